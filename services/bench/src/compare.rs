@@ -7,7 +7,7 @@ use crate::report::Report;
 /// One figure from both reports.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Compared {
+pub struct FigureComparison {
     pub figure: &'static str,
     pub before: f64,
     pub after: f64,
@@ -15,9 +15,9 @@ pub struct Compared {
 }
 
 /// The name of a figure and a function that reads it from a report.
-type Named = (&'static str, fn(&Report) -> Option<f64>);
+type NamedFigure = (&'static str, fn(&Report) -> Option<f64>);
 
-const FIGURES: [Named; 12] = [
+const FIGURES: [NamedFigure; 12] = [
     ("executionsPerSecond", |it| it.figures.executions_per_second),
     ("cpuMsPerExecution", |it| it.figures.cpu_ms_per_execution),
     ("latencyMs.p50", |it| Some(it.figures.latency_ms?.p50)),
@@ -39,10 +39,10 @@ const FIGURES: [Named; 12] = [
 ];
 
 /// Compares the figures that are present in both reports.
-pub fn figures(before: &Report, after: &Report) -> Vec<Compared> {
+pub fn figures(before: &Report, after: &Report) -> Vec<FigureComparison> {
     let both = FIGURES.iter().filter_map(|(figure, of)| {
         let (before, after) = (of(before)?, of(after)?);
-        Some(Compared {
+        Some(FigureComparison {
             figure,
             before,
             after,
@@ -53,7 +53,7 @@ pub fn figures(before: &Report, after: &Report) -> Vec<Compared> {
 }
 
 /// Returns true if both reports were measured under the same conditions.
-pub fn is_fair(before: &Report, after: &Report) -> bool {
+pub fn is_comparable(before: &Report, after: &Report) -> bool {
     conditions(before) == conditions(after)
 }
 

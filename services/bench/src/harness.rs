@@ -8,7 +8,7 @@
 //!
 //! * [`conditions`]: the command-line options of a benchmark
 //! * [`load`]: submits executions at a fixed concurrency or rate and tracks each to completion
-//! * [`bare`], [`worker`]: the baseline processes and the worker
+//! * [`baseline`], [`worker`]: the baseline processes and the worker
 //! * [`cluster`]: a three-server broker
 //! * [`compare`]: compares two reports
 
@@ -28,10 +28,10 @@ use std::{
 use anyhow::Context as _;
 use auth::principals::{Credential, Document, token_hash};
 use client::{
-    api::{Api, Over},
+    api::{Api, ApiTransport},
     context::{Context, Identity, NatsTls},
     failure::Failure,
-    secrets::{random_text, write_private},
+    secrets::{random_secret, write_private},
 };
 use contracts::{
     event::Service,
@@ -40,23 +40,25 @@ use contracts::{
     registry::Role,
 };
 use journal::{jetstream::JetStreamJournal, permissions::caller_name};
-use local::up::{self, Plane, child::Children, directory::Directory, ground::Ground};
+use local::up::{
+    self, LocalControlPlane, child::Children, directory::Directory, ground::LocalSetup,
+};
 use ops::{
-    install::Survives,
+    install::DurabilityLevel,
     users::{Passwords, WORKER},
 };
-use terminal::{listener::Encryption, screen::Screen, session::Global, stop::Stop};
+use terminal::{listener::TlsArgs, screen::Screen, session::GlobalArgs, stop::Stop};
 
 use self::{
-    cluster::Servers,
+    cluster::ServerCount,
     conditions::Conditions,
     load::{Load, Pace},
 };
 use crate::{
     pattern::{ConsumerState, Pattern, PatternEvent},
-    plan::{self, Through},
-    process::{self, PartArgs},
-    report::{self, Machine, Measured, Report, Round},
+    plan::{self, StepRunner},
+    process::{self, RoleArgs},
+    report::{self, Machine, Measurement, Report, Round},
     timings::LogSize,
     usage::Usage,
     worker::{self as worker_process, WorkerArgs},
@@ -74,12 +76,12 @@ pub struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// Measure only the baseline: the same broker traffic without the services
-    Floor(Box<OnlyFloor>),
+    Floor(Box<FloorArgs>),
     /// Compare two reports written by `bench --json`
     Compare { before: PathBuf, after: PathBuf },
     /// Run one of the baseline processes
     #[command(hide = true)]
-    Part(PartArgs),
+    Part(RoleArgs),
     /// Run the worker that serves the benchmark skill
     #[command(hide = true)]
     Worker(WorkerArgs),
@@ -109,15 +111,15 @@ impl Run {
         let conditions = &self.conditions;
         Pattern {
             streams: conditions.streams.get(),
-            calls: conditions.through == Through::Nats,
-            grouped: matches!(conditions.durability, Survives::Disk),
+            calls: conditions.through == StepRunner::Nats,
+            grouped: matches!(conditions.durability, DurabilityLevel::Disk),
             state_in_memory: matches!(self.consumer_state, Some(ConsumerState::Memory)),
             events,
         }
     }
 
     /// Returns the conditions in the form used by the report.
-    fn reported(&self, over: Over, at_first: LogSize) -> report::Conditions {
+    fn report_conditions(&self, over: ApiTransport, at_first: LogSize) -> report::Conditions {
         let conditions = &self.conditions;
         let machine = Machine::now();
         report::Conditions {
@@ -128,8 +130,8 @@ impl Run {
             size: conditions.size,
             through: conditions.through,
             over: match over {
-                Over::Http => "http".to_owned(),
-                Over::Nats => "nats".to_owned(),
+                ApiTransport::Http => "http".to_owned(),
+                ApiTransport::Nats => "nats".to_owned(),
             },
             durability: conditions.durability.as_str().to_owned(),
             servers: conditions.servers.number(),
@@ -144,7 +146,7 @@ impl Run {
 }
 
 #[derive(Debug, Clone, clap::Args)]
-struct OnlyFloor {
+struct FloorArgs {
     #[command(flatten)]
     conditions: Conditions,
     /// Where the broker stores consumer acknowledgments
@@ -152,7 +154,7 @@ struct OnlyFloor {
     consumer_state: ConsumerState,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let (run, only_floor) = match args.command {
         None => (args.run, false),
         Some(Command::Floor(only)) => (
@@ -181,52 +183,56 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     };
     let temporary = temporary.context("cannot create a temporary directory")?;
     let directory = Directory::open(&temporary.path().join("data"))?;
-    let mut stage = Stage {
+    let mut stage = BenchEnvironment {
         screen: global.screen(),
         directory,
-        plane: Children::new(global.screen().aside(), stop.hurry()),
-        bare: Children::new(global.screen().aside(), stop.hurry()),
+        services: Children::new(global.screen().with_notes_to_stderr(), stop.force_token()),
+        baseline: Children::new(global.screen().with_notes_to_stderr(), stop.force_token()),
     };
     let measured = stop
-        .unless(Box::pin(stage.measure(&run, only_floor, global.over())))
+        .run_until_stopped(Box::pin(stage.measure(
+            &run,
+            only_floor,
+            global.transport(),
+        )))
         .await;
     stage.finish().await;
     let report = measured?;
-    global.screen().answer(&report, || report.to_string());
+    global.screen().print_result(&report, || report.to_string());
     Ok(())
 }
 
 /// The directory and child processes of a benchmark run.
-struct Stage {
+struct BenchEnvironment {
     screen: Screen,
     directory: Directory,
-    plane: Children,
-    bare: Children,
+    services: Children,
+    baseline: Children,
 }
 
-impl Stage {
+impl BenchEnvironment {
     async fn measure(
         &mut self,
         run: &Run,
         only_floor: bool,
-        over: Over,
+        over: ApiTransport,
     ) -> Result<Report, Failure> {
         let conditions = &run.conditions;
-        let screen = self.screen.aside();
+        let screen = self.screen.with_notes_to_stderr();
         let submitters = self.submitters()?;
-        let plane = Box::pin(self.bring_up(conditions)).await?;
-        if conditions.through == Through::Nats {
-            worker::start(&self.directory, &plane, &mut self.plane).await?;
+        let plane = Box::pin(self.start_control_plane(conditions)).await?;
+        if conditions.through == StepRunner::Nats {
+            worker::start(&self.directory, &plane, &mut self.services).await?;
         }
-        let context = beside_the_gateway(&plane);
+        let context = direct_context(&plane);
         let mut load = Load::new(
             submitters
                 .iter()
-                .map(|identity| Api::of(&context, identity, over))
+                .map(|identity| Api::for_identity(&context, identity, over))
                 .collect::<Result<_, _>>()?,
-            JetStreamJournal::connect(&ops::log::reader(&plane.context)?)
+            JetStreamJournal::connect(&ops::log::reader_options(&plane.context)?)
                 .await
-                .map_err(ops::log::refused)?,
+                .map_err(ops::log::connection_error)?,
             plan::body(
                 &context.workspace,
                 conditions.size,
@@ -235,57 +241,61 @@ impl Stage {
             ),
         )
         .await?;
-        let at_once = Pace::AtOnce(conditions.concurrency as usize);
+        let at_once = Pace::Concurrent(conditions.concurrency as usize);
         screen.note("warm-up", &format!("{} executions", conditions.warm_up));
         let warm_up = conditions.warm_up.max(1) as usize;
         load.run(warm_up, at_once).await?;
         self.prefill(&mut load, run.prefill).await?;
-        let stored = load.stored().await?;
-        let mut report = Report::new(run.reported(over, stored), stored);
+        let stored = load.log_size().await?;
+        let mut report = Report::new(run.report_conditions(over, stored), stored);
         let mut bare = if run.no_floor {
             None
         } else {
             let pattern = run.pattern(load.pattern().await?);
-            let bare = bare::start(&self.directory, conditions, &pattern, &mut self.bare).await?;
+            let bare =
+                bare::start(&self.directory, conditions, &pattern, &mut self.baseline).await?;
             Some(bare)
         };
         if let Some(bare) = &mut bare {
             bare.generate(warm_up, conditions.concurrency).await?;
-            report.raw_appends_per_second = Some(bare.append_only().await?);
+            report.raw_appends_per_second = Some(bare.measure_append_rate().await?);
         }
         let of_one = conditions.executions.div_ceil(conditions.rounds);
-        let pace = run.rate.map_or(at_once, Pace::ASecond);
+        let pace = run.rate.map_or(at_once, Pace::PerSecond);
         for number in 1..=conditions.rounds {
             screen.note("round", &format!("{number} of {}", conditions.rounds));
             let mut round = Round::default();
             if !only_floor {
                 let before = Usage::now()?;
                 let took = load.run(of_one as usize, pace).await?;
-                load.caught_up().await?;
-                round.services = Some(Measured::of(&took, &before, &Usage::now()?));
+                load.wait_for_read_model().await?;
+                round.services = Some(Measurement::compute(&took, &before, &Usage::now()?));
             }
             if let Some(bare) = &mut bare {
                 let before = Usage::now()?;
                 let took = bare
                     .generate(of_one as usize, conditions.concurrency)
                     .await?;
-                round.floor = Some(Measured::of(&took, &before, &Usage::now()?));
+                round.floor = Some(Measurement::compute(&took, &before, &Usage::now()?));
             }
             report.rounds.push(round);
         }
-        report.settle(load.stored().await?, &Usage::now()?);
+        report.finalize(load.log_size().await?, &Usage::now()?);
         Ok(report)
     }
 
-    async fn bring_up(&mut self, conditions: &Conditions) -> Result<Plane, Failure> {
-        let screen = self.screen.aside();
+    async fn start_control_plane(
+        &mut self,
+        conditions: &Conditions,
+    ) -> Result<LocalControlPlane, Failure> {
+        let screen = self.screen.with_notes_to_stderr();
         let args = up_args(conditions, self.directory.root())?;
         match conditions.servers {
-            Servers::One => up::start(&self.directory, &args, screen, &mut self.plane).await,
-            Servers::Three => {
-                let ground = Ground::settle(&self.directory, &args, screen).await?;
-                let broker = cluster::start(&ground, &mut self.plane).await?;
-                up::start_on(ground, broker, &mut self.plane).await
+            ServerCount::One => up::start(&self.directory, &args, screen, &mut self.services).await,
+            ServerCount::Three => {
+                let ground = LocalSetup::resolve(&self.directory, &args, screen).await?;
+                let broker = cluster::start(&ground, &mut self.services).await?;
+                up::start_on(ground, broker, &mut self.services).await
             }
         }
     }
@@ -294,19 +304,19 @@ impl Stage {
     async fn prefill(&self, load: &mut Load, events: u64) -> Result<(), Failure> {
         const AT_ONCE: usize = 64;
         const SLICE: u64 = 30_000;
-        let screen = self.screen.aside();
+        let screen = self.screen.with_notes_to_stderr();
         loop {
-            let stored = load.stored().await?;
+            let stored = load.log_size().await?;
             if stored.events >= events {
                 break;
             }
-            let of_one = load.events_of_one().await?;
+            let of_one = load.events_per_execution().await?;
             let missing = (events - stored.events).min(SLICE).div_ceil(of_one);
             let number = usize::try_from(missing).unwrap_or(usize::MAX);
-            load.run(number, Pace::AtOnce(AT_ONCE)).await?;
+            load.run(number, Pace::Concurrent(AT_ONCE)).await?;
             screen.note("prefill", &format!("{} of {events} events", stored.events));
         }
-        load.caught_up().await
+        load.wait_for_read_model().await
     }
 
     /// Creates several principals, because requests are rate-limited per principal.
@@ -320,7 +330,7 @@ impl Stage {
             let id: PrincipalId = format!("bench-{number}")
                 .parse()
                 .map_err(anyhow::Error::new)?;
-            let token = random_text();
+            let token = random_secret();
             document.principals.push(Credential {
                 id: id.clone(),
                 kind: ActorType::Service,
@@ -343,8 +353,13 @@ impl Stage {
     }
 
     async fn finish(self) {
-        self.bare.stop().await;
-        up::finish(&self.directory, self.screen.aside(), self.plane).await;
+        self.baseline.stop().await;
+        up::shut_down(
+            &self.directory,
+            self.screen.with_notes_to_stderr(),
+            self.services,
+        )
+        .await;
     }
 }
 
@@ -362,7 +377,7 @@ fn up_args(conditions: &Conditions, data: &Path) -> Result<up::Args, Failure> {
         streams: Some(conditions.streams),
         durability: Some(conditions.durability),
         listen: Some(up::ANY_ADDRESS),
-        encryption: Encryption::default(),
+        encryption: TlsArgs::default(),
         tls_ca: None,
         workspace: Some(workspace()?),
         bridges: Vec::new(),
@@ -376,7 +391,7 @@ fn up_args(conditions: &Conditions, data: &Path) -> Result<up::Args, Failure> {
 
 /// Returns a context that addresses the services directly. The gateway runs in this process, which also generates
 /// the load.
-fn beside_the_gateway(plane: &Plane) -> Context {
+fn direct_context(plane: &LocalControlPlane) -> Context {
     let at = |service: Service| {
         let metrics = plane.metrics.get(&service)?;
         Some(metrics.trim_end_matches("/metrics").to_owned())

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// The role of a baseline process. It generates the same traffic as the service of the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part {
+pub enum ProcessRole {
     Intake,
     Planner,
     Verifier,
@@ -16,7 +16,7 @@ pub enum Part {
     Worker,
 }
 
-impl Part {
+impl ProcessRole {
     pub const ALL: [Self; 6] = [
         Self::Intake,
         Self::Planner,
@@ -60,7 +60,7 @@ pub struct PatternEvent {
 }
 
 impl PatternEvent {
-    pub fn of(name: EventName, raw: &Raw) -> Self {
+    pub fn new(name: EventName, raw: &Raw) -> Self {
         Self {
             name,
             headers: raw.headers.clone(),

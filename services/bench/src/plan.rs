@@ -33,7 +33,7 @@ impl Default for Size {
     Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
 )]
 #[serde(rename_all = "lowercase")]
-pub enum Width {
+pub enum StepLayout {
     /// Run the steps one after another
     Sequence,
     /// Run all steps concurrently
@@ -44,7 +44,7 @@ pub enum Width {
     Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
 )]
 #[serde(rename_all = "lowercase")]
-pub enum Through {
+pub enum StepRunner {
     /// Run the steps in the executor
     Builtin,
     /// Run the steps in a worker process, over NATS
@@ -52,18 +52,18 @@ pub enum Through {
 }
 
 /// Returns the request body used for every submission.
-pub fn body(workspace: &WorkspaceId, size: Size, width: Width, through: Through) -> Value {
+pub fn body(workspace: &WorkspaceId, size: Size, width: StepLayout, through: StepRunner) -> Value {
     let action = match through {
-        Through::Builtin => "core.echo/echo".to_owned(),
-        Through::Nats => format!("{SKILL}/echo"),
+        StepRunner::Builtin => "core.echo/echo".to_owned(),
+        StepRunner::Nats => format!("{SKILL}/echo"),
     };
     let id = |number: u16| format!("step-{number}");
     let filler = " and".repeat(usize::from(size.payload_kib) * 256);
     let steps: Vec<Value> = (1..=size.steps)
         .map(|number| {
             let needs: Vec<String> = match width {
-                Width::Sequence if number > 1 => vec![id(number - 1)],
-                Width::Sequence | Width::Parallel => Vec::new(),
+                StepLayout::Sequence if number > 1 => vec![id(number - 1)],
+                StepLayout::Sequence | StepLayout::Parallel => Vec::new(),
             };
             let says = format!("this is what step {number} says{filler}");
             let inputs = json!({ "message": says });

@@ -19,9 +19,9 @@ use tokio::{
 };
 
 use crate::{
-    pattern::{Part, Pattern},
+    pattern::{Pattern, ProcessRole},
     timings::Timings,
-    traffic::{Generated, Traffic},
+    traffic::{GeneratorResult, Traffic},
 };
 
 /// The number of appends used to measure the raw rate: about one second's worth. More than [`RAW_IN_FLIGHT`]
@@ -33,21 +33,23 @@ const RAW_IN_FLIGHT: usize = 512;
 pub const READY: &str = "ready";
 
 #[derive(Debug, clap::Args)]
-pub struct PartArgs {
-    #[arg(value_parser = part_of)]
-    part: Part,
+pub struct RoleArgs {
+    #[arg(value_parser = parse_role)]
+    part: ProcessRole,
     url: String,
     pattern: PathBuf,
 }
 
-fn part_of(text: &str) -> Result<Part, String> {
-    let known = Part::ALL.into_iter().find(|part| part.as_str() == text);
+fn parse_role(text: &str) -> Result<ProcessRole, String> {
+    let known = ProcessRole::ALL
+        .into_iter()
+        .find(|part| part.as_str() == text);
     known.ok_or_else(|| "unknown part".to_owned())
 }
 
 /// A command for the intake process, sent as one line on its standard input.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-enum Order {
+enum GeneratorCommand {
     Generate { number: usize, at_once: usize },
     AppendOnly { number: usize, in_flight: usize },
 }
@@ -57,45 +59,47 @@ fn new_id() -> ExecutionId {
 }
 
 /// Runs one baseline process.
-pub async fn run(args: PartArgs) -> anyhow::Result<()> {
+pub async fn run(args: RoleArgs) -> anyhow::Result<()> {
     let failed = |error: anyhow::Error| anyhow!("the baseline process failed: {error}");
     let pattern = fs::read(&args.pattern).context("cannot read the traffic pattern")?;
     let pattern: Pattern = serde_json::from_slice(&pattern)?;
     let traffic = Traffic::connect(&args.url, args.part, pattern).await;
     let traffic = traffic.map_err(failed)?;
-    if args.part != Part::Intake {
+    if args.part != ProcessRole::Intake {
         return traffic
-            .serve(args.part, || say(READY))
+            .serve(args.part, || print_line(READY))
             .await
             .map_err(failed);
     }
-    say(READY);
+    print_line(READY);
     let mut orders = BufReader::new(stdin()).lines();
     while let Some(line) = orders.next_line().await? {
-        let order: Order = serde_json::from_str(&line)?;
+        let order: GeneratorCommand = serde_json::from_str(&line)?;
         let generated = match order {
-            Order::Generate { number, at_once } => traffic.generate(number, at_once, new_id).await,
-            Order::AppendOnly { number, in_flight } => {
-                let took = traffic.append_only(number, in_flight, new_id).await;
-                took.map(|took| Generated {
+            GeneratorCommand::Generate { number, at_once } => {
+                traffic.generate(number, at_once, new_id).await
+            }
+            GeneratorCommand::AppendOnly { number, in_flight } => {
+                let took = traffic.measure_appends(number, in_flight, new_id).await;
+                took.map(|took| GeneratorResult {
                     took,
-                    ..Generated::default()
+                    ..GeneratorResult::default()
                 })
             }
         };
         let generated = generated.map_err(failed)?;
-        say(&serde_json::to_string(&generated)?);
+        print_line(&serde_json::to_string(&generated)?);
     }
     Ok(())
 }
 
 /// Prints a line. Ignores errors, because the parent process may have exited.
-pub fn say(line: &str) {
+pub fn print_line(line: &str) {
     let _ = writeln!(io::stdout().lock(), "{line}");
 }
 
 /// Returns the command that starts one baseline process.
-pub fn command(part: Part, url: &str, pattern: &Path) -> Command {
+pub fn command(part: ProcessRole, url: &str, pattern: &Path) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap_or_default());
     command
         .args(["bench", "part", part.as_str(), url])
@@ -107,8 +111,8 @@ pub fn command(part: Part, url: &str, pattern: &Path) -> Command {
 pub struct Generator {
     // Dropping the handle kills the process.
     _process: Child,
-    orders: ChildStdin,
-    answers: Lines<BufReader<ChildStdout>>,
+    commands: ChildStdin,
+    responses: Lines<BufReader<ChildStdout>>,
 }
 
 impl Generator {
@@ -124,47 +128,49 @@ impl Generator {
         let (orders, answers) = (process.stdin.take(), process.stdout.take());
         let mut generator = Self {
             _process: process,
-            orders: orders.context("the load generator has no stdin pipe")?,
-            answers: BufReader::new(answers.context("the load generator has no stdout pipe")?)
+            commands: orders.context("the load generator has no stdin pipe")?,
+            responses: BufReader::new(answers.context("the load generator has no stdout pipe")?)
                 .lines(),
         };
-        generator.answer().await?;
+        generator.read_response().await?;
         Ok(generator)
     }
 
     pub async fn generate(&mut self, number: usize, at_once: u32) -> anyhow::Result<Timings> {
         let at_once = at_once as usize;
-        let generated = self.ask(Order::Generate { number, at_once }).await?;
+        let generated = self
+            .request(GeneratorCommand::Generate { number, at_once })
+            .await?;
         Ok(Timings {
-            all: generated.took,
-            to_end: generated.latencies,
+            elapsed: generated.took,
+            completion_times: generated.latencies,
             ..Timings::default()
         })
     }
 
     /// Measures appends per second when appends do not wait for each other.
-    pub async fn append_only(&mut self) -> anyhow::Result<f64> {
-        let order = Order::AppendOnly {
+    pub async fn measure_append_rate(&mut self) -> anyhow::Result<f64> {
+        let order = GeneratorCommand::AppendOnly {
             number: RAW_APPENDS,
             in_flight: RAW_IN_FLIGHT,
         };
-        let generated = self.ask(order).await?;
+        let generated = self.request(order).await?;
         #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
         let number = RAW_APPENDS as f64;
         Ok(number / generated.took.max(Duration::from_millis(1)).as_secs_f64())
     }
 
-    async fn ask(&mut self, order: Order) -> anyhow::Result<Generated> {
+    async fn request(&mut self, order: GeneratorCommand) -> anyhow::Result<GeneratorResult> {
         let mut line = serde_json::to_string(&order)?;
         line.push('\n');
-        let sent = self.orders.write_all(line.as_bytes()).await;
+        let sent = self.commands.write_all(line.as_bytes()).await;
         sent.context("the baseline load generator has exited")?;
-        let answer = self.answer().await?;
+        let answer = self.read_response().await?;
         Ok(serde_json::from_str(&answer)?)
     }
 
-    async fn answer(&mut self) -> anyhow::Result<String> {
-        let line = self.answers.next_line().await?;
+    async fn read_response(&mut self) -> anyhow::Result<String> {
+        let line = self.responses.next_line().await?;
         line.context("the baseline load generator has exited")
     }
 }

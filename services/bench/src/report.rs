@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     pattern::ConsumerState,
-    plan::{Size, Through, Width},
+    plan::{Size, StepLayout, StepRunner},
     timings::{LogSize, Timings},
-    usage::{Usage, Used},
+    usage::{ProcessUsage, Usage},
 };
 
 /// The result of a benchmark run and its conditions.
@@ -39,10 +39,10 @@ pub struct Conditions {
     /// The number of concurrent executions. Absent if they were submitted at a fixed rate.
     pub concurrency: Option<u32>,
     pub rate: Option<u32>,
-    pub plan: Width,
+    pub plan: StepLayout,
     #[serde(default)]
     pub size: Size,
-    pub through: Through,
+    pub through: StepRunner,
     pub over: String,
     /// `process` or `disk`: the kind of failure that an acknowledged event survives.
     pub durability: String,
@@ -115,8 +115,8 @@ pub struct Figures {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Round {
-    pub services: Option<Measured>,
-    pub floor: Option<Measured>,
+    pub services: Option<Measurement>,
+    pub floor: Option<Measurement>,
 }
 
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -128,7 +128,7 @@ pub struct Percentiles {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Measured {
+pub struct Measurement {
     /// The number of completed executions.
     #[serde(default)]
     pub executions: u64,
@@ -145,7 +145,7 @@ pub struct Measured {
 }
 
 impl Percentiles {
-    fn of(durations: &[Duration]) -> Option<Self> {
+    fn compute(durations: &[Duration]) -> Option<Self> {
         let mut sorted = durations.to_vec();
         sorted.sort_unstable();
         let at = |percent: usize| {
@@ -159,36 +159,37 @@ impl Percentiles {
         })
     }
 
-    fn middle(of: impl Iterator<Item = Self> + Clone) -> Option<Self> {
+    fn median(of: impl Iterator<Item = Self> + Clone) -> Option<Self> {
         Some(Self {
-            p50: middle(of.clone().map(|it| it.p50))?,
-            p95: middle(of.clone().map(|it| it.p95))?,
-            p99: middle(of.map(|it| it.p99))?,
+            p50: median(of.clone().map(|it| it.p50))?,
+            p95: median(of.clone().map(|it| it.p95))?,
+            p99: median(of.map(|it| it.p99))?,
         })
     }
 }
 
-impl Measured {
+impl Measurement {
     /// Computes a round's figures, counting only the processes that did the work: either the services' or the
     /// baseline's.
-    pub fn of(timings: &Timings, before: &Usage, after: &Usage) -> Self {
+    pub fn compute(timings: &Timings, before: &Usage, after: &Usage) -> Self {
         #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
-        let number = timings.to_end.len().max(1) as f64;
-        let is_bare = timings.to_answer.is_empty() && timings.refused + timings.unanswered == 0;
+        let number = timings.completion_times.len().max(1) as f64;
+        let is_bare =
+            timings.response_times.is_empty() && timings.rate_limited + timings.timed_out == 0;
         let each = after.since(before).into_iter();
         let each = each.filter(|(name, _)| name.starts_with("floor ") == is_bare);
         let cpu_ms_by_process: BTreeMap<_, _> =
             each.map(|(name, cpu)| (name, cpu / number)).collect();
         Self {
-            executions: timings.to_end.len() as u64,
-            refused: timings.refused,
-            unanswered: timings.unanswered,
-            executions_per_second: number / timings.all.as_secs_f64(),
+            executions: timings.completion_times.len() as u64,
+            refused: timings.rate_limited,
+            unanswered: timings.timed_out,
+            executions_per_second: number / timings.elapsed.as_secs_f64(),
             cpu_ms_per_execution: cpu_ms_by_process.values().sum(),
             cpu_ms_by_process,
             client_cpu_ms_per_execution: (after.own.cpu_ms - before.own.cpu_ms) / number,
-            latency_ms: Percentiles::of(&timings.to_end),
-            submit_ms: Percentiles::of(&timings.to_answer),
+            latency_ms: Percentiles::compute(&timings.completion_times),
+            submit_ms: Percentiles::compute(&timings.response_times),
         }
     }
 }
@@ -209,58 +210,58 @@ impl Report {
 
     /// Computes the figures after the last round.
     #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
-    pub fn settle(&mut self, stored: LogSize, usage: &Usage) {
+    pub fn finalize(&mut self, stored: LogSize, usage: &Usage) {
         let services = self.rounds.iter().filter_map(|it| it.services.as_ref());
         let number = services.map(|it| it.executions).sum::<u64>() as f64;
         if number > 0.0 {
             self.events_per_execution = (stored.events - self.at_first.events) as f64 / number;
-            self.stored_bytes_per_execution = stored.bytes_of_one() * self.events_per_execution;
+            self.stored_bytes_per_execution = stored.bytes_per_event() * self.events_per_execution;
         }
-        let memory = |(name, used): (&String, &Used)| (name.clone(), used.memory_mib);
+        let memory = |(name, used): (&String, &ProcessUsage)| (name.clone(), used.memory_mib);
         self.memory_mib = usage.children.iter().map(memory).collect();
-        self.figures = Figures::of(&self.rounds);
+        self.figures = Figures::compute(&self.rounds);
     }
 }
 
 impl Figures {
-    fn of(rounds: &[Round]) -> Self {
+    fn compute(rounds: &[Round]) -> Self {
         let services = rounds.iter().filter_map(|round| round.services.as_ref());
         let floors = rounds.iter().filter_map(|round| round.floor.as_ref());
         let both = rounds
             .iter()
             .filter_map(|round| Some((round.services.as_ref()?, round.floor.as_ref()?)));
-        let cpu = |it: &Measured| it.cpu_ms_per_execution;
-        let rate = |it: &Measured| it.executions_per_second;
+        let cpu = |it: &Measurement| it.cpu_ms_per_execution;
+        let rate = |it: &Measurement| it.executions_per_second;
         Self {
-            executions_per_second: middle(services.clone().map(rate)),
-            cpu_ms_per_execution: middle(services.clone().map(cpu)),
+            executions_per_second: median(services.clone().map(rate)),
+            cpu_ms_per_execution: median(services.clone().map(cpu)),
             cpu_ms_by_process: by_process(&services),
-            client_cpu_ms_per_execution: middle(
+            client_cpu_ms_per_execution: median(
                 services.clone().map(|it| it.client_cpu_ms_per_execution),
             ),
-            latency_ms: Percentiles::middle(services.clone().filter_map(|it| it.latency_ms)),
-            submit_ms: Percentiles::middle(services.clone().filter_map(|it| it.submit_ms)),
+            latency_ms: Percentiles::median(services.clone().filter_map(|it| it.latency_ms)),
+            submit_ms: Percentiles::median(services.clone().filter_map(|it| it.submit_ms)),
             refused: services.clone().map(|it| it.refused).sum(),
             unanswered: services.map(|it| it.unanswered).sum(),
-            floor_executions_per_second: middle(floors.clone().map(rate)),
-            floor_cpu_ms_per_execution: middle(floors.clone().map(cpu)),
+            floor_executions_per_second: median(floors.clone().map(rate)),
+            floor_cpu_ms_per_execution: median(floors.clone().map(cpu)),
             floor_cpu_ms_by_process: by_process(&floors),
-            floor_latency_ms: Percentiles::middle(floors.filter_map(|it| it.latency_ms)),
-            cpu_ratio: middle(both.clone().map(|(ours, bare)| cpu(ours) / cpu(bare))),
-            throughput_ratio: middle(both.clone().map(|(ours, bare)| rate(ours) / rate(bare))),
-            latency_ratio: middle(
+            floor_latency_ms: Percentiles::median(floors.filter_map(|it| it.latency_ms)),
+            cpu_ratio: median(both.clone().map(|(ours, bare)| cpu(ours) / cpu(bare))),
+            throughput_ratio: median(both.clone().map(|(ours, bare)| rate(ours) / rate(bare))),
+            latency_ratio: median(
                 both.filter_map(|(ours, bare)| Some(ours.latency_ms?.p50 / bare.latency_ms?.p50)),
             ),
         }
     }
 }
 
-fn by_process<'a>(of: &(impl Iterator<Item = &'a Measured> + Clone)) -> BTreeMap<String, f64> {
+fn by_process<'a>(of: &(impl Iterator<Item = &'a Measurement> + Clone)) -> BTreeMap<String, f64> {
     let names = of.clone().flat_map(|it| it.cpu_ms_by_process.keys());
     let names: BTreeSet<&String> = names.collect();
     let figure = |name: &String| {
         let figures = of.clone().filter_map(|it| it.cpu_ms_by_process.get(name));
-        middle(figures.copied())
+        median(figures.copied())
     };
     names
         .into_iter()
@@ -269,7 +270,7 @@ fn by_process<'a>(of: &(impl Iterator<Item = &'a Measured> + Clone)) -> BTreeMap
 }
 
 /// Returns the median. For an even number of values, this is the mean of the middle two.
-fn middle(of: impl Iterator<Item = f64>) -> Option<f64> {
+fn median(of: impl Iterator<Item = f64>) -> Option<f64> {
     let mut sorted: Vec<f64> = of.filter(|it| it.is_finite()).collect();
     sorted.sort_by(f64::total_cmp);
     let (low, high) = (sorted.len().checked_sub(1)? / 2, sorted.len() / 2);

@@ -6,7 +6,7 @@ use contracts::wording::count;
 
 use crate::{
     pattern::ConsumerState,
-    plan::{Through, Width},
+    plan::{StepLayout, StepRunner},
     report::{Conditions, Percentiles, Report},
 };
 
@@ -51,12 +51,12 @@ impl Display for Conditions {
             kib => format!(" of {kib} KiB"),
         };
         let plan = match plan {
-            Width::Sequence => "in sequence",
-            Width::Parallel => "in parallel",
+            StepLayout::Sequence => "in sequence",
+            StepLayout::Parallel => "in parallel",
         };
         let through = match through {
-            Through::Builtin => "the built-in skill",
-            Through::Nats => "a worker over NATS",
+            StepRunner::Builtin => "the built-in skill",
+            StepRunner::Nats => "a worker over NATS",
         };
         writeln!(
             f,
@@ -100,13 +100,13 @@ impl Display for Report {
             let ours = figures.cpu_ms_by_process.get(process).copied();
             let bare = format!("floor {process}");
             let bare = figures.floor_cpu_ms_by_process.get(&bare).copied();
-            both(f, &format!("  {process}"), ours, bare)?;
+            write_comparison(f, &format!("  {process}"), ours, bare)?;
         }
         let (ours, bare) = (figures.latency_ms, figures.floor_latency_ms);
-        percentiles(f, "end-to-end latency, ms", ours, bare)?;
-        percentiles(f, "submit latency, ms", figures.submit_ms, None)?;
+        write_percentiles(f, "end-to-end latency, ms", ours, bare)?;
+        write_percentiles(f, "submit latency, ms", figures.submit_ms, None)?;
         let client = figures.client_cpu_ms_per_execution;
-        both(f, "client CPU per execution, ms", client, None)?;
+        write_comparison(f, "client CPU per execution, ms", client, None)?;
         for (what, number) in [
             ("rate-limited (429)", figures.refused),
             ("timed out", figures.unanswered),
@@ -115,31 +115,31 @@ impl Display for Report {
                 row(f, what, [number.to_string(), String::new(), String::new()])?;
             }
         }
-        both(
+        write_comparison(
             f,
             "raw appends per second",
             None,
             self.raw_appends_per_second,
         )?;
         let some = |figure: f64| Some(figure).filter(|figure| *figure > 0.0);
-        both(
+        write_comparison(
             f,
             "events per execution",
             some(self.events_per_execution),
             None,
         )?;
         let bytes = some(self.stored_bytes_per_execution);
-        both(f, "bytes stored per execution", bytes, None)?;
+        write_comparison(f, "bytes stored per execution", bytes, None)?;
         for (name, memory) in &self.memory_mib {
             if !name.starts_with("floor ") {
-                both(f, &format!("memory of {name}, MiB"), Some(*memory), None)?;
+                write_comparison(f, &format!("memory of {name}, MiB"), Some(*memory), None)?;
             }
         }
         Ok(())
     }
 }
 
-fn percentiles(
+fn write_percentiles(
     f: &mut Formatter<'_>,
     what: &str,
     ours: Option<Percentiles>,
@@ -151,13 +151,18 @@ fn percentiles(
     };
     let figures = each(ours).into_iter().zip(each(bare));
     for (name, (ours, bare)) in ["p50", "p95", "p99"].into_iter().zip(figures) {
-        both(f, &format!("{what}, {name}"), ours, bare)?;
+        write_comparison(f, &format!("{what}, {name}"), ours, bare)?;
     }
     Ok(())
 }
 
 /// Writes two figures and their ratio, unless neither was measured.
-fn both(f: &mut Formatter<'_>, what: &str, ours: Option<f64>, bare: Option<f64>) -> fmt::Result {
+fn write_comparison(
+    f: &mut Formatter<'_>,
+    what: &str,
+    ours: Option<f64>,
+    bare: Option<f64>,
+) -> fmt::Result {
     if ours.or(bare).is_none() {
         return Ok(());
     }
@@ -172,7 +177,7 @@ fn line(
     bare: Option<f64>,
     ratio: Option<f64>,
 ) -> fmt::Result {
-    let cell = |figure: Option<f64>| figure.map_or_else(String::new, shown);
+    let cell = |figure: Option<f64>| figure.map_or_else(String::new, format_figure);
     row(f, what, [cell(ours), cell(bare), cell(ratio)])
 }
 
@@ -182,7 +187,7 @@ fn row(f: &mut Formatter<'_>, what: &str, cells: [String; 3]) -> fmt::Result {
     writeln!(f, "{}", line.trim_end())
 }
 
-fn shown(figure: f64) -> String {
+fn format_figure(figure: f64) -> String {
     if figure >= 100.0 {
         format!("{figure:.0}")
     } else if figure >= 10.0 {

@@ -5,21 +5,21 @@ use std::time::Duration;
 /// The timings of a batch of executions.
 #[derive(Debug, Clone, Default)]
 pub struct Timings {
-    pub all: Duration,
+    pub elapsed: Duration,
     /// Times from submission to completion.
-    pub to_end: Vec<Duration>,
+    pub completion_times: Vec<Duration>,
     /// Times from submission to the response, at which point the first event is stored.
-    pub to_answer: Vec<Duration>,
+    pub response_times: Vec<Duration>,
     /// Rate-limited submissions, counted only in fixed-rate runs. Nothing is stored for them.
-    pub refused: u64,
+    pub rate_limited: u64,
     /// Submissions that timed out. They may still have started an execution.
-    pub unanswered: u64,
+    pub timed_out: u64,
 }
 
 impl Timings {
     pub fn add(&mut self, to_answer: Duration, to_end: Duration) {
-        self.to_answer.push(to_answer);
-        self.to_end.push(to_end);
+        self.response_times.push(to_answer);
+        self.completion_times.push(to_end);
     }
 }
 
@@ -34,7 +34,7 @@ pub struct LogSize {
 }
 
 impl LogSize {
-    pub fn bytes_of_one(&self) -> f64 {
+    pub fn bytes_per_event(&self) -> f64 {
         #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
         let (bytes, events) = (self.live_bytes as f64, self.live.max(1) as f64);
         bytes / events

@@ -27,7 +27,7 @@ use contracts::{
 };
 use futures::StreamExt as _;
 use journal::{
-    jetstream::{ConnectOptions, Gathered, Gathering, header_map},
+    jetstream::{ConnectOptions, GroupAppendOutcome, GroupCommitClient, header_map},
     layout::{StreamCount, event_filter},
 };
 use serde::{Deserialize, Serialize};
@@ -37,32 +37,32 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::pattern::{Part, Pattern};
+use crate::pattern::{Pattern, ProcessRole};
 
 /// The maximum number of unacknowledged appends per process.
 const IN_FLIGHT_MAX: usize = 4096;
 
-/// The number of deliveries that the planner and verifier process concurrently. `DRIVEN_AT_ONCE` is the number of
+/// The number of deliveries that the planner and verifier process concurrently. `EXECUTOR_CONCURRENCY` is the number of
 /// executions that the executor runs concurrently.
-const ANSWERED_AT_ONCE: usize = 64;
-const DRIVEN_AT_ONCE: usize = 2048;
+const DELIVERY_CONCURRENCY: usize = 64;
+const EXECUTOR_CONCURRENCY: usize = 2048;
 
 /// How long to wait for the next execution to finish before assuming that a message was lost.
-const END_WITHIN: Duration = Duration::from_mins(1);
+const COMPLETION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The retry interval for a new consumer that is not responding yet.
-const ASKED_EVERY: Duration = Duration::from_millis(50);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The number of messages that a subscription buffers, matching the services.
 const SUBSCRIPTION_MESSAGES: usize = 65_536;
 
-const CALLED: &str = "floor.call";
+const CALL_SUBJECT: &str = "floor.call";
 
 /// The state of one baseline process.
 pub struct Traffic {
     client: Client,
     jetstream: jetstream::Context,
-    gathering: Option<Gathering>,
+    batching: Option<GroupCommitClient>,
     pattern: Pattern,
     payloads: Vec<Bytes>,
     count: StreamCount,
@@ -72,13 +72,17 @@ pub struct Traffic {
 /// The result of generating executions. Each latency is measured from an execution's first append to its
 /// completion.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Generated {
+pub struct GeneratorResult {
     pub took: Duration,
     pub latencies: Vec<Duration>,
 }
 
 impl Traffic {
-    pub async fn connect(url: &str, part: Part, pattern: Pattern) -> anyhow::Result<Arc<Self>> {
+    pub async fn connect(
+        url: &str,
+        part: ProcessRole,
+        pattern: Pattern,
+    ) -> anyhow::Result<Arc<Self>> {
         let options = BrokerOptions::new().name(format!("floor-{}", part.as_str()));
         let addresses: Vec<&str> = url.split(',').collect();
         let client = options
@@ -92,14 +96,14 @@ impl Traffic {
         let count = StreamCount::try_new(pattern.streams)?;
         let gathering = if pattern.grouped {
             let options = ConnectOptions::new(url, part.as_str()).streams(count);
-            Some(Gathering::open(&options).await?)
+            Some(GroupCommitClient::open(&options).await?)
         } else {
             None
         };
         Ok(Arc::new(Self {
             client,
             jetstream,
-            gathering,
+            batching: gathering,
             count,
             payloads: pattern
                 .events
@@ -112,15 +116,15 @@ impl Traffic {
     }
 
     /// Handles this part's messages for as long as the broker runs. Calls `ready` once it is subscribed.
-    pub async fn serve(self: Arc<Self>, part: Part, ready: impl Fn()) -> anyhow::Result<()> {
+    pub async fn serve(self: Arc<Self>, part: ProcessRole, ready: impl Fn()) -> anyhow::Result<()> {
         match part {
             // Intake generates executions instead, in `Self::generate`.
-            Part::Intake => Ok(()),
-            Part::Planner => self.answer(0, ANSWERED_AT_ONCE, part, ready).await,
-            Part::Verifier => self.answer(1, ANSWERED_AT_ONCE, part, ready).await,
-            Part::Executor => self.answer(2, DRIVEN_AT_ONCE, part, ready).await,
-            Part::Projector => self.follow(ready).await,
-            Part::Worker => self.work(ready).await,
+            ProcessRole::Intake => Ok(()),
+            ProcessRole::Planner => self.consume(0, DELIVERY_CONCURRENCY, part, ready).await,
+            ProcessRole::Verifier => self.consume(1, DELIVERY_CONCURRENCY, part, ready).await,
+            ProcessRole::Executor => self.consume(2, EXECUTOR_CONCURRENCY, part, ready).await,
+            ProcessRole::Projector => self.follow(ready).await,
+            ProcessRole::Worker => self.run_worker(ready).await,
         }
     }
 
@@ -130,8 +134,8 @@ impl Traffic {
         number: usize,
         at_once: usize,
         new_id: fn() -> ExecutionId,
-    ) -> anyhow::Result<Generated> {
-        let mut ended = self.ended().await?;
+    ) -> anyhow::Result<GeneratorResult> {
+        let mut ended = self.completions().await?;
         let room = Arc::new(Semaphore::new(at_once));
         let (begun, mut beginnings) = mpsc::unbounded_channel();
         let start = Instant::now();
@@ -156,7 +160,7 @@ impl Traffic {
         let mut open = BTreeMap::new();
         let mut latencies = Vec::with_capacity(number);
         while latencies.len() < number {
-            let id = timeout(END_WITHIN, ended.recv())
+            let id = timeout(COMPLETION_TIMEOUT, ended.recv())
                 .await?
                 .context("the stream of completion events closed")?;
             while let Ok((id, at)) = beginnings.try_recv() {
@@ -168,19 +172,19 @@ impl Traffic {
             }
         }
         beginning.await??;
-        Ok(Generated {
+        Ok(GeneratorResult {
             took: start.elapsed(),
             latencies,
         })
     }
 
     /// Returns a channel with the ID of each execution that finishes from now on.
-    async fn ended(&self) -> anyhow::Result<mpsc::Receiver<String>> {
+    async fn completions(&self) -> anyhow::Result<mpsc::Receiver<String>> {
         let last = self.pattern.events.last().context("the pattern is empty")?;
         let filter = event_filter(last.name);
         let (sender, ended) = mpsc::channel(IN_FLIGHT_MAX);
-        for stream in self.log() {
-            let mut messages = self.pushed(stream, filter.clone()).await?;
+        for stream in self.log_streams() {
+            let mut messages = self.push_messages(stream, filter.clone()).await?;
             let sender = sender.clone();
             tokio::spawn(async move {
                 while let Some(Ok(message)) = messages.next().await {
@@ -194,7 +198,11 @@ impl Traffic {
         Ok(ended)
     }
 
-    async fn pushed(&self, stream: StreamId, filter: String) -> anyhow::Result<push::Messages> {
+    async fn push_messages(
+        &self,
+        stream: StreamId,
+        filter: String,
+    ) -> anyhow::Result<push::Messages> {
         let inbox = self.client.new_inbox();
         let config = push::Config {
             deliver_subject: inbox,
@@ -208,11 +216,11 @@ impl Traffic {
         Ok(stream.create_consumer(config).await?.messages().await?)
     }
 
-    async fn answer(
+    async fn consume(
         self: Arc<Self>,
         waking: usize,
         at_once: usize,
-        part: Part,
+        part: ProcessRole,
         ready: impl Fn(),
     ) -> anyhow::Result<()> {
         let woken_by = self
@@ -221,7 +229,7 @@ impl Traffic {
             .get(waking)
             .context("the pattern has too few events")?;
         let mut consumers = JoinSet::new();
-        for stream in self.log() {
+        for stream in self.log_streams() {
             let config = pull::Config {
                 durable_name: Some(part.as_str().to_owned()),
                 ack_policy: AckPolicy::Explicit,
@@ -234,7 +242,7 @@ impl Traffic {
             };
             let stream = self.jetstream.get_stream(stream.name()).await?;
             let consumer: consumer::Consumer<pull::Config> = stream.create_consumer(config).await?;
-            self.reached(&consumer).await?;
+            self.wait_for_consumer(&consumer).await?;
             let mut messages = consumer
                 .stream()
                 .max_messages_per_batch(64)
@@ -248,7 +256,7 @@ impl Traffic {
                     let place = Arc::clone(&room).acquire_owned().await?;
                     let traffic = Arc::clone(&traffic);
                     tokio::spawn(async move {
-                        if let Err(error) = traffic.go_on(&message, waking, part).await {
+                        if let Err(error) = traffic.handle_delivery(&message, waking, part).await {
                             tracing::error!(%error, "cannot advance an execution");
                         }
                         drop(place);
@@ -266,7 +274,10 @@ impl Traffic {
 
     /// Waits until the consumer responds. In a cluster, the connected server may not yet know where a new consumer
     /// is, and requests have no responders until it does. This probe cannot lose a message, because none exist yet.
-    async fn reached(&self, consumer: &consumer::Consumer<pull::Config>) -> anyhow::Result<()> {
+    async fn wait_for_consumer(
+        &self,
+        consumer: &consumer::Consumer<pull::Config>,
+    ) -> anyhow::Result<()> {
         let info = consumer.cached_info();
         let (stream, name) = (&info.stream_name, &info.name);
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}");
@@ -276,24 +287,24 @@ impl Traffic {
                 match self.client.request(subject.clone(), asked.clone()).await {
                     Ok(_) => return Ok(()),
                     Err(error) if error.kind() == RequestErrorKind::NoResponders => {
-                        sleep(ASKED_EVERY).await;
+                        sleep(RETRY_INTERVAL).await;
                     }
                     Err(error) => return Err(error.into()),
                 }
             }
         };
-        timeout(END_WITHIN, asking).await?
+        timeout(COMPLETION_TIMEOUT, asking).await?
     }
 
-    async fn go_on(
+    async fn handle_delivery(
         &self,
         message: &jetstream::Message,
         waking: usize,
-        part: Part,
+        part: ProcessRole,
     ) -> anyhow::Result<()> {
         let id = message.subject.split('.').nth(4).unwrap_or_default();
         let id: ExecutionId = id.parse()?;
-        let to = if part == Part::Executor {
+        let to = if part == ProcessRole::Executor {
             self.pattern.events.len()
         } else {
             waking + 2
@@ -334,12 +345,12 @@ impl Traffic {
             header_map(guards.into_iter().chain(own)).context("invalid message header")?;
         let payload = self.payloads.get(index).cloned().unwrap_or_default();
         let mut turn = None;
-        if let Some(gathering) = &self.gathering {
+        if let Some(gathering) = &self.batching {
             let headers = headers.clone();
             let gathered = gathering.append(&aggregate, subject.clone(), headers, payload.clone());
             match gathered.await {
-                Gathered::Stored => return Ok(()),
-                Gathered::Alone(alone) => turn = alone,
+                GroupAppendOutcome::Stored => return Ok(()),
+                GroupAppendOutcome::Ungrouped(alone) => turn = alone,
             }
         }
         let publishing = self
@@ -355,15 +366,15 @@ impl Traffic {
         let event = self.pattern.events.get(index);
         if self.pattern.calls && event.is_some_and(|event| event.name == EventName::StepStarted) {
             let asked = self.payloads.get(index).cloned().unwrap_or_default();
-            self.client.request(CALLED, asked).await?;
+            self.client.request(CALL_SUBJECT, asked).await?;
         }
         Ok(())
     }
 
     async fn follow(self: Arc<Self>, ready: impl Fn()) -> anyhow::Result<()> {
         let mut readers = JoinSet::new();
-        for stream in self.log() {
-            let mut messages = self.pushed(stream, String::new()).await?;
+        for stream in self.log_streams() {
+            let mut messages = self.push_messages(stream, String::new()).await?;
             readers.spawn(async move { while let Some(Ok(_)) = messages.next().await {} });
         }
         ready();
@@ -371,10 +382,10 @@ impl Traffic {
         Ok(())
     }
 
-    async fn work(self: Arc<Self>, ready: impl Fn()) -> anyhow::Result<()> {
+    async fn run_worker(self: Arc<Self>, ready: impl Fn()) -> anyhow::Result<()> {
         let mut calls = self
             .client
-            .queue_subscribe(CALLED, "worker".to_owned())
+            .queue_subscribe(CALL_SUBJECT, "worker".to_owned())
             .await?;
         self.client.flush().await?;
         ready();
@@ -386,14 +397,14 @@ impl Traffic {
         Ok(())
     }
 
-    fn log(&self) -> impl Iterator<Item = StreamId> {
+    fn log_streams(&self) -> impl Iterator<Item = StreamId> {
         let streams = self.count.streams().into_iter();
         streams.filter(|stream| *stream != StreamId::Catalogue)
     }
 
     /// Measures the maximum append rate of the streams. Appends the pattern's last event `number` times, each to a
     /// new execution, with `in_flight` concurrent appends. This event does not wake any other part.
-    pub async fn append_only(
+    pub async fn measure_appends(
         self: &Arc<Self>,
         number: usize,
         in_flight: usize,

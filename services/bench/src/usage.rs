@@ -9,7 +9,7 @@ const FLOOR_BROKER: &str = "/broker/floor/";
 
 /// The resources that a process has used since it started.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct Used {
+pub struct ProcessUsage {
     /// The user and kernel CPU time of all threads.
     pub cpu_ms: f64,
     /// The current resident memory.
@@ -18,9 +18,9 @@ pub struct Used {
 
 #[derive(Debug, Clone, Default)]
 pub struct Usage {
-    pub children: BTreeMap<String, Used>,
+    pub children: BTreeMap<String, ProcessUsage>,
     /// The usage of this process, which generates the load.
-    pub own: Used,
+    pub own: ProcessUsage,
 }
 
 impl Usage {
@@ -31,16 +31,16 @@ impl Usage {
         let processes =
             fs::read_dir("/proc").context("cannot read `/proc`: the benchmark requires Linux")?;
         for process in processes.flatten() {
-            let Some(stat) = Stat::of(&process.path()) else {
+            let Some(stat) = Stat::read(&process.path()) else {
                 continue;
             };
             if process.file_name().to_str() == Some(&own.to_string()) {
-                usage.own = stat.used;
+                usage.own = stat.usage;
             } else if stat.parent == own {
                 let name = name(&process.path()).unwrap_or(stat.command);
                 let sum = usage.children.entry(name).or_default();
-                sum.cpu_ms += stat.used.cpu_ms;
-                sum.memory_mib += stat.used.memory_mib;
+                sum.cpu_ms += stat.usage.cpu_ms;
+                sum.memory_mib += stat.usage.memory_mib;
             }
         }
         Ok(usage)
@@ -61,12 +61,12 @@ impl Usage {
 struct Stat {
     command: String,
     parent: u32,
-    used: Used,
+    usage: ProcessUsage,
 }
 
 impl Stat {
     /// Returns `None` if the process has exited in the meantime.
-    fn of(process: &Path) -> Option<Self> {
+    fn read(process: &Path) -> Option<Self> {
         let text = fs::read_to_string(process.join("stat")).ok()?;
         let (before, after) = text.rsplit_once(')')?;
         let (_, command) = before.split_once('(')?;
@@ -79,8 +79,8 @@ impl Stat {
         Some(Self {
             command: command.to_owned(),
             parent: fields.get(1)?.parse().ok()?,
-            used: Used {
-                cpu_ms: (number(11)? + number(12)?) * 1000.0 / ticks_a_second(),
+            usage: ProcessUsage {
+                cpu_ms: (number(11)? + number(12)?) * 1000.0 / ticks_per_second(),
                 memory_mib: resident.unwrap_or_default() / 1024.0,
             },
         })
@@ -106,7 +106,7 @@ fn name(process: &Path) -> Option<String> {
     unsafe_code,
     reason = "the standard library does not expose the clock tick rate"
 )]
-fn ticks_a_second() -> f64 {
+fn ticks_per_second() -> f64 {
     // SAFETY: `sysconf` has no preconditions and changes nothing.
     let ticks = unsafe { libc::sysconf(libc::_SC_CLK_TCK) };
     u32::try_from(ticks).map_or(100.0, f64::from)

@@ -6,7 +6,7 @@ use contracts::ids::WorkspaceId;
 use serde_json::json;
 use worker::{Call, Limits, Worker};
 
-use crate::{plan::ENTRY_POINT, process::say};
+use crate::{plan::ENTRY_POINT, process::print_line};
 
 /// The line that the worker prints once it is ready.
 pub const READY: &str = "serves the skill";
@@ -30,7 +30,7 @@ pub async fn run(args: WorkerArgs, user: &str) -> anyhow::Result<()> {
     };
     let worker = Worker::connect(&args.url, user, password.trim_end(), limits).await?;
     let echo = |call: Call| async move { Ok(json!({ "message": call.inputs.get("message") })) };
-    say(READY);
+    print_line(READY);
     let forever = std::future::pending();
     let served = worker
         .serve(args.workspace.as_str(), ENTRY_POINT, echo, forever)

@@ -50,7 +50,7 @@ pub enum Tools {
 
 /// An error in a bridge file.
 #[derive(Debug, thiserror::Error)]
-pub enum Unusable {
+pub enum BridgeFileError {
     #[error(transparent)]
     Secret(#[from] outbound::secret::SecretError),
     #[error(
@@ -68,7 +68,7 @@ pub enum Unusable {
     #[error("the MCP server has no command")]
     NoCommand,
     #[error("`{0}@{1}` is defined more than once in the bridge files")]
-    Twice(SkillKey, SkillVersion),
+    DuplicateSkill(SkillKey, SkillVersion),
     #[error("invalid HTTP method `{0}`")]
     Method(String),
     #[error(transparent)]
@@ -81,7 +81,7 @@ impl BridgeFile {
     }
 
     /// Resolves the relative paths of secrets against `directory`, which contains the bridge file.
-    pub fn placed_in(&mut self, directory: &Path) {
+    pub fn resolve_paths(&mut self, directory: &Path) {
         for skill in &mut self.skills {
             match &mut skill.tools {
                 Tools::Mcp(McpTools { server, .. }) => match server {

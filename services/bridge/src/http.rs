@@ -20,9 +20,9 @@ use reqwest::{Request, StatusCode, Url, header::LOCATION};
 use tokio::time::{Instant, timeout_at};
 use worker::{Call, Failure, Reply, Response, Unavailable};
 
-use self::{outcome::Unanswered, response::Received, routes::Routes};
+use self::{outcome::NoResponse, response::ReceivedResponse, routes::Routes};
 use crate::{
-    file::{HttpAction, HttpApi, Unusable},
+    file::{BridgeFileError, HttpAction, HttpApi},
     remote::{Connection, Credentials},
 };
 
@@ -41,19 +41,20 @@ struct Operation {
 }
 
 impl Api {
-    pub fn new(api: HttpApi) -> Result<Self, Unusable> {
+    pub fn new(api: HttpApi) -> Result<Self, BridgeFileError> {
         let default = Connection::new(&api.server)?;
         let routes = Routes::of(&api);
         let mut others: BTreeMap<String, Connection> = BTreeMap::new();
         let mut operations = BTreeMap::new();
         for (name, action) in api.actions {
-            request::method(&action).ok_or_else(|| Unusable::Method(action.method.clone()))?;
+            request::method(&action)
+                .ok_or_else(|| BridgeFileError::Method(action.method.clone()))?;
             if let Some(url) = action
                 .server
                 .as_ref()
                 .filter(|it| !others.contains_key(*it))
             {
-                others.insert(url.clone(), default.at(url)?);
+                others.insert(url.clone(), default.with_url(url)?);
             }
             let own = action.server.as_ref().and_then(|url| others.get(url));
             let connection = own.unwrap_or(&default).clone();
@@ -70,7 +71,7 @@ impl Api {
             let message = format!("this bridge has no operation for `{}`", call.action);
             return failed("NOT_SERVED", message);
         };
-        let request = match request::of(
+        let request = match request::build(
             operation.connection.url(),
             &self.routes,
             &operation.action,
@@ -82,10 +83,10 @@ impl Api {
         let secrets = operation.connection.secrets();
         match operation.attempt(&request, Instant::now() + within).await {
             Ok(received) => {
-                outcome::of_response(&received, &operation.action, &call.inputs, secrets)
+                outcome::classify_response(&received, &operation.action, &call.inputs, secrets)
             }
-            Err(Unanswered::Failed(failure)) => Reply::Error(failure).into(),
-            Err(Unanswered::Unreachable(failure)) => {
+            Err(NoResponse::Failed(failure)) => Reply::Error(failure).into(),
+            Err(NoResponse::Unreachable(failure)) => {
                 Response::unavailable(failure, Unavailable::default())
             }
         }
@@ -104,12 +105,16 @@ impl Api {
 impl Operation {
     /// Sends a request, resends it if its credentials have expired, and follows redirects for reads. Returns an
     /// error if no response arrives.
-    async fn attempt(&self, request: &Request, deadline: Instant) -> Result<Received, Unanswered> {
+    async fn attempt(
+        &self,
+        request: &Request,
+        deadline: Instant,
+    ) -> Result<ReceivedResponse, NoResponse> {
         let mut credentials = self.credentials(deadline).await?;
         let mut url = request.url().clone();
         let mut received = self.send(request, &url, &credentials, deadline).await?;
         if received.status == StatusCode::UNAUTHORIZED {
-            self.connection.rejected(&credentials);
+            self.connection.invalidate(&credentials);
             let renewed = self.credentials(deadline).await?;
             if renewed != credentials {
                 credentials = renewed;
@@ -126,7 +131,7 @@ impl Operation {
         Ok(received)
     }
 
-    async fn credentials(&self, deadline: Instant) -> Result<Credentials, Unanswered> {
+    async fn credentials(&self, deadline: Instant) -> Result<Credentials, NoResponse> {
         let credentials = match timeout_at(deadline, self.connection.credentials()).await {
             Ok(credentials) => credentials.map_err(|error| error.failure()),
             Err(_) => Err(Failure::transient(
@@ -136,9 +141,9 @@ impl Operation {
         };
         credentials.map_err(|failure| {
             if failure.retryable {
-                Unanswered::Unreachable(failure)
+                NoResponse::Unreachable(failure)
             } else {
-                Unanswered::Failed(failure)
+                NoResponse::Failed(failure)
             }
         })
     }
@@ -149,24 +154,24 @@ impl Operation {
         url: &Url,
         credentials: &Credentials,
         deadline: Instant,
-    ) -> Result<Received, Unanswered> {
-        let request = request::authenticated(request, url, credentials).ok_or_else(|| {
+    ) -> Result<ReceivedResponse, NoResponse> {
+        let request = request::with_credentials(request, url, credentials).ok_or_else(|| {
             Failure::permanent("INVALID_INPUT", "cannot add credentials to the request")
         })?;
         let client = self.connection.client();
         timeout_at(deadline, response::fetch(&client, request))
             .await
-            .map_err(|_| outcome::of_timeout())?
-            .map_err(|error| outcome::of_error(&error, self.connection.secrets()))
+            .map_err(|_| outcome::timeout_failure())?
+            .map_err(|error| outcome::classify_error(&error, self.connection.secrets()))
     }
 
     /// Returns the redirect to follow. Only reads follow redirects, and only within the server's origin, because
     /// the request carries credentials.
-    fn redirect_target(&self, from: &Url, received: &Received) -> Option<Url> {
+    fn redirect_target(&self, from: &Url, received: &ReceivedResponse) -> Option<Url> {
         let is_followed = self.action.response.is_some()
             && self.action.is_safe()
             && received.status.is_redirection()
-            && !outcome::is_result(received, &self.action);
+            && !outcome::completes_step(received, &self.action);
         let target = from.join(received.header(&LOCATION)?).ok()?;
         (is_followed && target.origin() == from.origin()).then_some(target)
     }

@@ -25,7 +25,7 @@ pub const OUTPUT_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX / 2;
 
 /// Returns a non-retryable failure with an unknown outcome: the effect may have happened, and another attempt would
 /// get the same response.
-fn in_doubt_permanently(code: &str, message: impl Into<String>) -> Failure {
+fn permanent_unknown_outcome(code: &str, message: impl Into<String>) -> Failure {
     Failure {
         retryable: false,
         ..Failure::in_doubt(code, message)

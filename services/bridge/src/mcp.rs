@@ -1,6 +1,6 @@
 //! Serves the tools, prompts and resources of an MCP server as actions.
 //!
-//! * [`link`]: the connection, which is reopened when it is lost
+//! * [`connection`]: the connection, which is reopened when it is lost
 //! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
 //! * `outcome`: determines the outcome of the effect from the response or its absence
 //! * [`native`]: the server's original result, for agents
@@ -28,10 +28,10 @@ use worker::{Call, Failure, Progress, Reply, Response, Unavailable};
 
 use self::{
     endpoint::Endpoint,
-    link::{Link, OpenError},
+    link::{McpConnection, OpenError},
 };
 use crate::{
-    file::{McpAction, McpMethod, McpTools, Unusable},
+    file::{BridgeFileError, McpAction, McpMethod, McpTools},
     milliseconds,
 };
 
@@ -44,11 +44,11 @@ const RECONNECT_MAX: Duration = Duration::from_secs(15);
 const CALL_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The maximum time that an exclusive call is queued in the bridge. It is then returned to the control plane, which
-/// resends it for up to `OCCUPIED_WAIT`.
+/// resends it for up to `BUSY_WAIT`.
 const QUEUE_MAX: Duration = Duration::from_secs(10);
-const OCCUPIED_WAIT: Duration = Duration::from_mins(15);
+const BUSY_WAIT: Duration = Duration::from_mins(15);
 
-const OCCUPIED: &str = "TOOL_OCCUPIED";
+const BUSY: &str = "TOOL_OCCUPIED";
 
 const UNREACHABLE: &str = "TOOL_UNREACHABLE";
 
@@ -62,17 +62,17 @@ const KEY: &str = "idempotencyKey";
 pub struct Server {
     endpoint: Arc<Endpoint>,
     actions: BTreeMap<ActionName, McpAction>,
-    link: Arc<Mutex<Option<Link>>>,
+    connection: Arc<Mutex<Option<McpConnection>>>,
     /// Held during an exclusive call. Waiting calls acquire it in arrival order.
     exclusive: Arc<Mutex<()>>,
 }
 
 impl Server {
-    pub fn new(tools: McpTools) -> Result<Self, Unusable> {
+    pub fn new(tools: McpTools) -> Result<Self, BridgeFileError> {
         Ok(Self {
             endpoint: Arc::new(Endpoint::new(&tools.server, tools.start_timeout_ms)?),
             actions: tools.actions,
-            link: Arc::default(),
+            connection: Arc::default(),
             exclusive: Arc::default(),
         })
     }
@@ -83,16 +83,16 @@ impl Server {
         Self {
             endpoint: Arc::clone(&self.endpoint),
             actions,
-            link: Arc::clone(&self.link),
+            connection: Arc::clone(&self.connection),
             exclusive: Arc::clone(&self.exclusive),
         }
     }
 
     /// Waits for the first successful connection, and warns about tools that have changed.
-    pub async fn connected(&self) {
+    pub async fn wait_until_connected(&self) {
         let mut pause = RECONNECT_MIN;
         let link = loop {
-            if let Ok(link) = self.link().await {
+            if let Ok(link) = self.connection().await {
                 break link;
             }
             sleep(pause).await;
@@ -111,7 +111,7 @@ impl Server {
     }
 
     pub async fn close(&self) {
-        if let Some(link) = self.link.lock().await.take() {
+        if let Some(link) = self.connection.lock().await.take() {
             link.close().await;
         }
     }
@@ -123,7 +123,7 @@ impl Server {
             return Reply::Error(Failure::permanent("NOT_SERVED", message)).into();
         };
         let until = Instant::now() + within;
-        let mut response = match self.turn(known, within).await {
+        let mut response = match self.lock_exclusive(known, within).await {
             Ok(_turn) => self.send(known, call, until, progress).await,
             Err(failure) => Reply::Error(failure).into(),
         };
@@ -133,7 +133,7 @@ impl Server {
                 UNREACHABLE | "CREDENTIALS_UNAVAILABLE" => Some(self.endpoint.start_timeout),
                 // The server may have used all of its start timeout.
                 JUST_READY => Some(self.endpoint.start_timeout * 3),
-                OCCUPIED => Some(OCCUPIED_WAIT),
+                BUSY => Some(BUSY_WAIT),
                 _ => None,
             };
             response.unavailable = wait.filter(|_| failure.retryable).map(|wait| Unavailable {
@@ -154,7 +154,7 @@ impl Server {
     }
 
     /// Acquires the lock for an exclusive call, leaving at least half of the call's time for the tool.
-    async fn turn(
+    async fn lock_exclusive(
         &self,
         known: &McpAction,
         within: Duration,
@@ -165,7 +165,7 @@ impl Server {
         let turn = timeout(QUEUE_MAX.min(within / 2), self.exclusive.lock()).await;
         let message = "the MCP server is still running another write";
         turn.map(Some)
-            .map_err(|_| Failure::transient(OCCUPIED, message))
+            .map_err(|_| Failure::transient(BUSY, message))
     }
 
     async fn send(
@@ -195,20 +195,24 @@ impl Server {
             };
             if may_resend && result.as_ref().is_err_and(http_client::was_not_handled) {
                 may_resend = false;
-                link.abandon();
+                link.invalidate();
                 continue;
             }
-            return outcome::of(result, known, has_output_schema, secrets);
+            return outcome::classify_result(result, known, has_output_schema, secrets);
         }
     }
 
     /// Connects and checks that the tool matches the signed one. Also returns whether it has an output schema.
-    async fn prepare(&self, known: &McpAction, until: Instant) -> Result<(Link, bool), Failure> {
+    async fn prepare(
+        &self,
+        known: &McpAction,
+        until: Instant,
+    ) -> Result<(McpConnection, bool), Failure> {
         let unreachable = |cause: &dyn Display| {
             Failure::transient(UNREACHABLE, format!("cannot reach the MCP server: {cause}"))
         };
         let prepared = async {
-            let link = self.link().await.map_err(|error| match error {
+            let link = self.connection().await.map_err(|error| match error {
                 OpenError::Credentials(failure) => failure,
                 OpenError::Start { .. }
                 | OpenError::Handshake(_)
@@ -222,9 +226,9 @@ impl Server {
                 Ok(Some(tool)) if Some(tool.digest) == known.digest => {
                     Ok((link, tool.has_output_schema))
                 }
-                Ok(found) => Err(changed(&known.tool, found.is_some())),
+                Ok(found) => Err(tool_changed_failure(&known.tool, found.is_some())),
                 Err(error) => {
-                    link.abandon();
+                    link.invalidate();
                     Err(unreachable(&format!("failed to list its tools: {error}")))
                 }
             }
@@ -241,8 +245,8 @@ impl Server {
     }
 
     /// Returns the connection. Reopens it if it was lost or if the child process's secrets have changed.
-    async fn link(&self) -> Result<Link, OpenError> {
-        let mut current = self.link.lock().await;
+    async fn connection(&self) -> Result<McpConnection, OpenError> {
+        let mut current = self.connection.lock().await;
         if let Some(link) = current
             .as_ref()
             .filter(|link| link.is_usable(&self.endpoint))
@@ -252,9 +256,11 @@ impl Server {
         if let Some(lost) = current.take() {
             lost.close().await;
         }
-        let link = Link::open(&self.endpoint).await.inspect_err(|error| {
-            tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
-        })?;
+        let link = McpConnection::open(&self.endpoint)
+            .await
+            .inspect_err(|error| {
+                tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
+            })?;
         Ok(current.insert(link).clone())
     }
 }
@@ -272,7 +278,7 @@ fn meta(call: &Call) -> RequestMetaObject {
     RequestMetaObject(meta)
 }
 
-fn changed(tool: &str, is_listed: bool) -> Failure {
+fn tool_changed_failure(tool: &str, is_listed: bool) -> Failure {
     let what = if is_listed {
         "differs from the signed one"
     } else {

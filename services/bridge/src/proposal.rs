@@ -27,11 +27,11 @@ use serde::Serialize;
 use serde_json::Value;
 
 pub use self::{
-    access::{Access, Configured, OAuthClient, Scheme},
+    access::{Access, ConfiguredServer, OAuthClient, Scheme},
     classification::{classify, may_handle_secrets},
     merging::Change,
     renaming::keep_names,
-    revision::{Previous, Revision, RevisionError, Snapshot, revise},
+    revision::{PreviousImport, Revision, RevisionError, Snapshot, revise},
     splitting::Size,
 };
 use crate::file::{BridgeFile, BridgedSkill, Tools};
@@ -44,7 +44,7 @@ pub const DESCRIPTION_CHARS_MAX: usize = 2000;
 
 /// The identifying names of a proposed skill.
 #[derive(Debug, Clone)]
-pub struct Names {
+pub struct SkillIdentity {
     pub key: SkillKey,
     pub version: SkillVersion,
     pub publisher: String,
@@ -53,16 +53,16 @@ pub struct Names {
 
 /// The actions that a server offers.
 #[derive(Debug, Clone)]
-pub struct Found {
+pub struct DiscoveredActions {
     pub description: Option<String>,
     pub actions: BTreeMap<ActionName, ActionDefinition>,
     pub tools: Tools,
-    pub left_out: Vec<LeftOut>,
+    pub skipped: Vec<SkippedTool>,
 }
 
 /// A tool that cannot be imported as an action.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct LeftOut {
+pub struct SkippedTool {
     pub name: String,
     pub reason: String,
 }
@@ -83,7 +83,7 @@ impl Note {
         }
     }
 
-    pub fn about(action: &ActionName, message: String) -> Self {
+    pub fn for_action(action: &ActionName, message: String) -> Self {
         Self {
             action: Some(action.clone()),
             message,
@@ -97,21 +97,21 @@ pub struct Proposal {
     pub bridge: BridgeFile,
 }
 
-impl Found {
+impl DiscoveredActions {
     /// Removes an action and records the reason.
-    pub fn leave_out(&mut self, action: &ActionName, reason: String) {
+    pub fn skip(&mut self, action: &ActionName, reason: String) {
         self.actions.remove(action);
         match &mut self.tools {
             Tools::Mcp(tools) => drop(tools.actions.remove(action)),
             Tools::Http(api) => drop(api.actions.remove(action)),
         }
-        self.left_out.push(LeftOut {
+        self.skipped.push(SkippedTool {
             name: action.to_string(),
             reason,
         });
     }
 
-    pub fn proposal(&self, names: &Names) -> Result<Proposal, NotCanonical> {
+    pub fn proposal(&self, names: &SkillIdentity) -> Result<Proposal, NotCanonical> {
         let entry_point = entry_point(&names.key);
         let metadata = SkillMetadata {
             description: self.description.clone(),
@@ -140,7 +140,7 @@ impl Found {
                 required_capabilities: Optional::Absent,
             },
             metadata: match serde_json::to_value(metadata) {
-                Ok(Value::Object(members)) => Optional::Given(members),
+                Ok(Value::Object(members)) => Optional::Present(members),
                 Ok(_) | Err(_) => Optional::Absent,
             },
             signature: None,
@@ -183,7 +183,7 @@ fn entry_point(key: &SkillKey) -> String {
 }
 
 /// Derives a skill key from a server's name: `@acme/Files Server` becomes `files-server`.
-pub fn key_of(server: &str) -> Result<SkillKey, InvalidId> {
+pub fn derive_key(server: &str) -> Result<SkillKey, InvalidId> {
     let last = server.rsplit('/').next().unwrap_or(server);
     let name = slug(last);
     let name = if name.is_empty() { "tools" } else { &name };
@@ -212,7 +212,7 @@ pub fn action_name(text: &str) -> Option<ActionName> {
     name.parse().ok()
 }
 
-pub fn shortened(text: &str) -> String {
+pub fn truncate_text(text: &str) -> String {
     match text.char_indices().nth(DESCRIPTION_CHARS_MAX) {
         Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
         None => text.to_owned(),
@@ -234,7 +234,7 @@ mod tests {
             ("Acme Files (beta)", "acme-files-beta"),
             ("сервер", "tools"),
         ] {
-            assert_eq!(key_of(server).unwrap().as_str(), key);
+            assert_eq!(derive_key(server).unwrap().as_str(), key);
         }
         assert_eq!(
             entry_point(&"support.refunds".parse().unwrap()),

@@ -8,8 +8,8 @@ use auth::watched::Watched;
 use outbound::{Options, SetupError};
 use reqwest::{Client, Url};
 
-use self::credentials::Source;
-use crate::file::{Remote, Unusable};
+use self::credentials::CredentialSource;
+use crate::file::{BridgeFileError, Remote};
 pub use outbound::Secrets;
 
 pub use self::credentials::{Credentials, CredentialsError};
@@ -18,7 +18,7 @@ pub use self::credentials::{Credentials, CredentialsError};
 #[derive(Clone)]
 pub struct Connection {
     server: Arc<Server>,
-    source: Arc<Source>,
+    source: Arc<CredentialSource>,
 }
 
 /// A URL and a client for its origin. The client is rebuilt when a certificate file changes.
@@ -30,20 +30,20 @@ struct Server {
 
 impl Connection {
     /// Validates the settings and checks that the secrets are readable, without sending a request.
-    pub fn new(remote: &Remote) -> Result<Self, Unusable> {
+    pub fn new(remote: &Remote) -> Result<Self, BridgeFileError> {
         let options = Options {
-            private: remote.private,
+            allow_private: remote.private,
             tls: remote.tls.clone(),
             ..Options::default()
         };
         Ok(Self {
             server: Arc::new(Server::new(&remote.url, &options)?),
-            source: Arc::new(Source::new(remote, &options)?),
+            source: Arc::new(CredentialSource::new(remote, &options)?),
         })
     }
 
     /// Returns a connection to another URL with the same credentials, certificates and private-address setting.
-    pub fn at(&self, url: &str) -> Result<Self, Unusable> {
+    pub fn with_url(&self, url: &str) -> Result<Self, BridgeFileError> {
         Ok(Self {
             server: Arc::new(Server::new(url, &self.server.options)?),
             source: Arc::clone(&self.source),
@@ -66,8 +66,8 @@ impl Connection {
 
     /// Reports that the server rejected the credentials, so that [`Self::credentials`] obtains new ones.
     /// A retry is useful only if those differ.
-    pub fn rejected(&self, credentials: &Credentials) {
-        self.source.rejected(credentials);
+    pub fn invalidate(&self, credentials: &Credentials) {
+        self.source.invalidate(credentials);
     }
 
     /// Returns the secrets to mask in all server responses.
@@ -77,16 +77,16 @@ impl Connection {
 }
 
 impl Server {
-    fn new(text: &str, options: &Options) -> Result<Self, Unusable> {
+    fn new(text: &str, options: &Options) -> Result<Self, BridgeFileError> {
         let url = Url::parse(text).ok();
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
-        let url = url.ok_or_else(|| Unusable::Url(text.to_owned()))?;
+        let url = url.ok_or_else(|| BridgeFileError::Url(text.to_owned()))?;
         let what = "the bridge's certificates";
         let client = match Watched::load(what, options.tls.paths(), || options.client(&url)) {
             Ok(client) => client,
             // The rest of the URL may contain a secret.
             Err(SetupError::Private(_)) => {
-                return Err(Unusable::Private(url.origin().ascii_serialization()));
+                return Err(BridgeFileError::Private(url.origin().ascii_serialization()));
             }
             Err(error) => return Err(error.into()),
         };

@@ -8,24 +8,24 @@ use tokio_util::sync::CancellationToken;
 use worker::{Failure, Progress, Reply, Request, Response, ServeError, Unavailable, Worker};
 
 use crate::{
-    file::{BridgeFile, BridgedSkill, McpServer, McpTools, Tools, Unusable},
+    file::{BridgeFile, BridgeFileError, BridgedSkill, McpServer, McpTools, Tools},
     http, mcp,
 };
 
 /// The time reserved for a reply to reach the executor before it times out.
-const MARGIN: Duration = Duration::from_millis(300);
+const REPLY_MARGIN: Duration = Duration::from_millis(300);
 
 /// How long a call waits for a bridge that serves its version of the skill, which is the same as the wait for a
 /// missing worker. During an upgrade, old and new bridges share a subject, and the broker selects one at random.
-const VERSION_AWAITED_MS: u64 = domain::execution::ending::WORKER_AWAITED_MS;
+const VERSION_WAIT_MS: u64 = domain::execution::ending::WORKER_WAIT_MS;
 
 /// The skills that a bridge serves, with all settings from its files resolved.
 pub struct Bridge {
-    skills: BTreeMap<String, Served>,
+    skills: BTreeMap<String, ServedSkills>,
 }
 
 /// The skills behind one entry point.
-type Served = BTreeMap<(SkillKey, SkillVersion), Arc<Tool>>;
+type ServedSkills = BTreeMap<(SkillKey, SkillVersion), Arc<Tool>>;
 
 enum Tool {
     Mcp(mcp::Server),
@@ -33,8 +33,8 @@ enum Tool {
 }
 
 impl Bridge {
-    pub fn new(files: impl IntoIterator<Item = BridgeFile>) -> Result<Self, Unusable> {
-        let mut skills: BTreeMap<String, Served> = BTreeMap::new();
+    pub fn new(files: impl IntoIterator<Item = BridgeFile>) -> Result<Self, BridgeFileError> {
+        let mut skills: BTreeMap<String, ServedSkills> = BTreeMap::new();
         let mut servers = Vec::new();
         for skill in files.into_iter().flat_map(|file| file.skills) {
             let BridgedSkill {
@@ -44,20 +44,20 @@ impl Bridge {
                 tools,
             } = skill;
             let tool = match tools {
-                Tools::Mcp(tools) => Tool::Mcp(shared(&mut servers, &key, tools)?),
+                Tools::Mcp(tools) => Tool::Mcp(shared_server(&mut servers, &key, tools)?),
                 Tools::Http(api) => Tool::Http(http::Api::new(api)?),
             };
             let served = skills.entry(entry_point).or_default();
             let id = (key.clone(), version.clone());
             if served.insert(id, Arc::new(tool)).is_some() {
-                return Err(Unusable::Twice(key, version));
+                return Err(BridgeFileError::DuplicateSkill(key, version));
             }
         }
         Ok(Self { skills })
     }
 
     /// Returns the skills and their versions, ordered by entry point.
-    pub fn serves(&self) -> impl Iterator<Item = String> {
+    pub fn served_skills(&self) -> impl Iterator<Item = String> {
         let skills = self.skills.values().flat_map(BTreeMap::keys);
         skills.map(|(key, version)| format!("{key}@{version}"))
     }
@@ -84,14 +84,15 @@ impl Bridge {
                 for tool in served.values() {
                     if let Tool::Mcp(server) = tool.as_ref() {
                         tokio::select! {
-                            () = server.connected() => {}
+                            () = server.wait_until_connected() => {}
                             () = stop.cancelled() => return Ok(()),
                         }
                     }
                 }
                 let served = Arc::new(served);
                 let progress = worker.progress(workspace, &entry_point);
-                let handler = move |request| answer(Arc::clone(&served), request, progress.clone());
+                let handler =
+                    move |request| handle_call(Arc::clone(&served), request, progress.clone());
                 let stopped = stop.cancelled();
                 worker
                     .serve_responses(workspace, &entry_point, handler, stopped)
@@ -109,11 +110,11 @@ impl Bridge {
 
 /// Returns the server for one version of a skill. Versions with the same server settings share its process and
 /// state.
-fn shared(
+fn shared_server(
     servers: &mut Vec<(SkillKey, McpServer, mcp::Server)>,
     key: &SkillKey,
     tools: McpTools,
-) -> Result<mcp::Server, Unusable> {
+) -> Result<mcp::Server, BridgeFileError> {
     let mut known = servers.iter();
     if let Some((.., server)) = known.find(|it| it.0 == *key && it.1 == tools.server) {
         return Ok(server.with_actions(tools.actions));
@@ -128,7 +129,11 @@ fn shared(
     Ok(server)
 }
 
-async fn answer(by_version: Arc<Served>, request: Request, progress: Progress) -> Response {
+async fn handle_call(
+    by_version: Arc<ServedSkills>,
+    request: Request,
+    progress: Progress,
+) -> Response {
     let Request { call, reads_only } = request;
     let named = |(key, version): &&(SkillKey, SkillVersion)| {
         key.as_str() == call.skill && version.as_str() == call.version
@@ -144,11 +149,14 @@ async fn answer(by_version: Arc<Served>, request: Request, progress: Progress) -
         );
         let wait = Unavailable {
             retry_after_ms: None,
-            wait_ms: Some(VERSION_AWAITED_MS),
+            wait_ms: Some(VERSION_WAIT_MS),
         };
         return Response::unavailable(Failure::permanent("NOT_SERVED", message), wait);
     };
-    let within = call.time_left().unwrap_or_default().saturating_sub(MARGIN);
+    let within = call
+        .time_left()
+        .unwrap_or_default()
+        .saturating_sub(REPLY_MARGIN);
     let (mut response, is_read) = match tool.as_ref() {
         Tool::Mcp(server) => (
             server.call(&call, within, &progress).await,

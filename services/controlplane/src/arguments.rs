@@ -10,17 +10,17 @@ use terminal::input::InputText;
 pub const STATUSES: &str = "use received, awaiting_draft, drafted, compiled, verified, running, \
                         blocked, paused, stopping, completed, failed, rejected or corrupt";
 
-pub fn word<T: DeserializeOwned>(text: &str, known: &str) -> Result<T, String> {
+pub fn parse_enum<T: DeserializeOwned>(text: &str, known: &str) -> Result<T, String> {
     serde_json::from_value(json!(text)).map_err(|_| known.to_owned())
 }
 
-pub fn status(text: &str) -> Result<Status, String> {
-    word(text, STATUSES)
+pub fn parse_status(text: &str) -> Result<Status, String> {
+    parse_enum(text, STATUSES)
 }
 
 /// Parses a timestamp, or a relative time in the past such as `24h`.
-pub fn instant(text: &str) -> Result<Timestamp, String> {
-    ago(text, System.now())
+pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
+    parse_relative_time(text, System.now())
         .or_else(|| text.parse().ok())
         .ok_or_else(|| {
             "use a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90m, 24h or 7d"
@@ -29,18 +29,18 @@ pub fn instant(text: &str) -> Result<Timestamp, String> {
 }
 
 /// Parses a positive duration into milliseconds.
-pub fn milliseconds(text: &str) -> Result<u64, String> {
-    let length = length(text).filter(|ms| *ms > 0);
+pub fn parse_duration_ms(text: &str) -> Result<u64, String> {
+    let length = parse_duration(text).filter(|ms| *ms > 0);
     let length = length.and_then(|ms| u64::try_from(ms).ok());
     length.ok_or_else(|| "use a duration such as 30s, 90m, 24h or 7d".to_owned())
 }
 
-pub fn ago(text: &str, now: Timestamp) -> Option<Timestamp> {
-    let ms = length(text).filter(|ms| *ms >= 0)?;
+pub fn parse_relative_time(text: &str, now: Timestamp) -> Option<Timestamp> {
+    let ms = parse_duration(text).filter(|ms| *ms >= 0)?;
     Some(Timestamp::from_millis(now.as_millis().saturating_sub(ms)))
 }
 
-pub fn length(text: &str) -> Option<i64> {
+pub fn parse_duration(text: &str) -> Option<i64> {
     let unit = text.chars().last()?;
     let number: i64 = text.strip_suffix(unit)?.parse().ok()?;
     let seconds = match unit {
@@ -55,9 +55,9 @@ pub fn length(text: &str) -> Option<i64> {
 
 /// Options that specify how the intent is planned.
 #[derive(Debug, clap::Args)]
-pub struct Planned {
+pub struct PlanArgs {
     /// Playbook parameter: `name=text` for a string, or `name:=JSON` for other types
-    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter)]
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parse_parameter)]
     params: Vec<(String, Value)>,
     /// Use this playbook regardless of the intent's text
     #[arg(long, value_name = "NAME")]
@@ -67,11 +67,11 @@ pub struct Planned {
     draft: Option<String>,
 }
 
-impl Planned {
+impl PlanArgs {
     /// Adds the draft, the playbook and its parameters to a request.
-    pub fn put_into(&self, body: &mut Map<String, Value>) -> Result<(), Failure> {
+    pub fn add_to_body(&self, body: &mut Map<String, Value>) -> Result<(), Failure> {
         if let Some(draft) = &self.draft {
-            let draft = InputText::argument(draft, "--draft")?.object()?;
+            let draft = InputText::read_argument(draft, "--draft")?.object()?;
             body.insert("draft".to_owned(), Value::Object(draft));
         }
         if self.playbook.is_some() || !self.params.is_empty() {
@@ -93,14 +93,14 @@ impl Planned {
     }
 }
 
-pub fn words(text: &str) -> Result<String, String> {
+pub fn parse_intent_text(text: &str) -> Result<String, String> {
     if text.trim().is_empty() {
         return Err("the intent's text must not be empty".to_owned());
     }
     Ok(text.to_owned())
 }
 
-pub fn parameter(text: &str) -> Result<(String, Value), String> {
+pub fn parse_parameter(text: &str) -> Result<(String, Value), String> {
     let (name, value) = text
         .split_once('=')
         .filter(|(name, _)| !name.is_empty())
@@ -115,7 +115,7 @@ pub fn parameter(text: &str) -> Result<(String, Value), String> {
 }
 
 /// Parses a reason, which must not be empty.
-pub fn said(text: &str) -> Result<String, String> {
+pub fn parse_reason(text: &str) -> Result<String, String> {
     match text.trim() {
         "" => Err("the text must not be empty".to_owned()),
         text => Ok(text.to_owned()),

@@ -36,8 +36,8 @@ use client::failure::{EXIT_CODES, Failure};
 use contracts::{bundle::Bundle, draft::Draft, manifest::SkillManifest};
 use local::demo;
 use terminal::{
-    screen::{put, unwritten},
-    session::Global,
+    screen::{print_line, stdout_error},
+    session::GlobalArgs,
 };
 
 /// Govern the actions of AI agents and people: compile intents into plans, check them against policy, collect
@@ -51,7 +51,7 @@ use terminal::{
 )]
 pub struct CommandLine {
     #[command(flatten)]
-    global: Global,
+    global: GlobalArgs,
     #[command(subcommand)]
     command: Command,
 }
@@ -161,8 +161,8 @@ pub async fn run(line: CommandLine) -> ExitCode {
     // This fails only if a provider is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let CommandLine { global, command } = line;
-    match Box::pin(carry_out(command, &global)).await {
-        Ok(code) => match unwritten() {
+    match Box::pin(dispatch(command, &global)).await {
+        Ok(code) => match stdout_error() {
             None => code,
             Some(error) => {
                 eprintln!("error: cannot write the output: {error}");
@@ -176,7 +176,7 @@ pub async fn run(line: CommandLine) -> ExitCode {
     }
 }
 
-async fn carry_out(command: Command, global: &Global) -> Result<ExitCode, Failure> {
+async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
         Command::Up(args) => Box::pin(up::run(args, global)).await?,
         Command::Bench(args) => Box::pin(bench::run(*args, global)).await?,
@@ -206,7 +206,7 @@ async fn carry_out(command: Command, global: &Global) -> Result<ExitCode, Failur
         Command::Doctor(args) => return doctor::run(*args, global).await,
         Command::Backup(args) => backup::run(*args, global).await?,
         Command::Restore(args) => Box::pin(restore::run(*args, global)).await?,
-        Command::Service(command) => return service::become_one(command),
+        Command::Service(command) => return service::exec_service(command),
         Command::Contracts { document } => {
             let document = match document {
                 Document::Openapi => openapi::document(),
@@ -216,16 +216,16 @@ async fn carry_out(command: Command, global: &Global) -> Result<ExitCode, Failur
                 Document::Manifest => SkillManifest::complete_schema(),
                 Document::Bundle => Bundle::schema(),
             };
-            put(&format!("{document:#}"));
+            print_line(&format!("{document:#}"));
         }
-        Command::Completion { shell } => complete(shell),
+        Command::Completion { shell } => print_completions(shell),
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn complete(shell: Shell) {
+fn print_completions(shell: Shell) {
     let mut command = CommandLine::command();
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut command, "controlplane", &mut script);
-    put(String::from_utf8_lossy(&script).trim_end());
+    print_line(String::from_utf8_lossy(&script).trim_end());
 }

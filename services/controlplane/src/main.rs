@@ -10,7 +10,7 @@ use controlplane::commands::{CommandLine, service};
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     apidocs::build::set_commit(env!("BUILT_COMMIT"));
-    match service::called() {
+    match service::invoked_service() {
         Some(service) => service::run(service).await,
         None => controlplane::commands::run(CommandLine::parse()).await,
     }

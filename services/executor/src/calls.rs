@@ -8,11 +8,11 @@ use telemetry::trace::told::Parent;
 use tokio::task::{Id, JoinSet};
 use tracing::Instrument as _;
 
-use crate::dispatch::{self, Call, Ran};
+use crate::dispatch::{self, Call, CallResult};
 
 /// The outcome of one attempt.
 #[derive(Debug, Clone)]
-pub struct Brought {
+pub struct FinishedAttempt {
     pub step: StepId,
     pub attempt: u32,
     pub outcome: Outcome,
@@ -24,31 +24,31 @@ pub struct Brought {
 /// drop.
 #[derive(Default)]
 pub struct Calls {
-    running: JoinSet<Ran>,
+    running: JoinSet<CallResult>,
     attempts: HashMap<Id, (StepId, u32)>,
     /// Outcomes that have not been stored yet.
-    brought: Vec<Brought>,
+    finished: Vec<FinishedAttempt>,
     /// An index of the attempt numbers in `attempts` and `brought`, because each decision looks up every started
     /// step.
-    under_way: HashMap<StepId, Vec<u32>>,
+    in_flight: HashMap<StepId, Vec<u32>>,
 }
 
 impl Calls {
     pub fn start(&mut self, call: Call) {
         let attempt = (call.started.step_id.clone(), call.started.attempt);
-        self.begin(&attempt.0, attempt.1);
+        self.mark_in_flight(&attempt.0, attempt.1);
         let task = self.running.spawn(call.run().in_current_span());
         self.attempts.insert(task.id(), attempt);
     }
 
     /// Adds the outcome of an attempt that was not dispatched.
-    pub fn bring(&mut self, brought: Brought) {
-        self.begin(&brought.step, brought.attempt);
-        self.brought.push(brought);
+    pub fn add_finished(&mut self, brought: FinishedAttempt) {
+        self.mark_in_flight(&brought.step, brought.attempt);
+        self.finished.push(brought);
     }
 
-    fn begin(&mut self, step: &StepId, attempt: u32) {
-        self.under_way
+    fn mark_in_flight(&mut self, step: &StepId, attempt: u32) {
+        self.in_flight
             .entry(step.clone())
             .or_default()
             .push(attempt);
@@ -56,11 +56,11 @@ impl Calls {
 
     /// Returns `true` if every attempt has finished and its outcome is stored.
     pub fn is_idle(&self) -> bool {
-        self.attempts.is_empty() && self.brought.is_empty()
+        self.attempts.is_empty() && self.finished.is_empty()
     }
 
-    pub fn is_under_way(&self, step: &StepId, attempt: u32) -> bool {
-        self.under_way
+    pub fn is_in_flight(&self, step: &StepId, attempt: u32) -> bool {
+        self.in_flight
             .get(step)
             .is_some_and(|numbers| numbers.contains(&attempt))
     }
@@ -71,15 +71,15 @@ impl Calls {
             return std::future::pending().await;
         };
         let (id, outcome, span) = match ended {
-            Ok((id, Ran { outcome, span })) => (id, outcome, Some(span)),
+            Ok((id, CallResult { outcome, span })) => (id, outcome, Some(span)),
             Err(error) => (
                 error.id(),
-                dispatch::lost("the call ended without a response"),
+                dispatch::lost_outcome("the call ended without a response"),
                 None,
             ),
         };
         if let Some((step, attempt)) = self.attempts.remove(&id) {
-            self.brought.push(Brought {
+            self.finished.push(FinishedAttempt {
                 step,
                 attempt,
                 outcome,
@@ -89,19 +89,19 @@ impl Calls {
     }
 
     /// Returns the next outcome to store.
-    pub fn to_store(&self) -> Option<&Brought> {
-        self.brought.last()
+    pub fn to_store(&self) -> Option<&FinishedAttempt> {
+        self.finished.last()
     }
 
     /// Returns `true` if more than one outcome is waiting to be stored.
     pub fn has_more_to_store(&self) -> bool {
-        self.brought.len() > 1
+        self.finished.len() > 1
     }
 
     /// Removes the outcome last returned by [`Self::to_store`], after it has been stored or rejected.
-    pub fn stored(&mut self) {
-        if let Some(brought) = self.brought.pop()
-            && let Some(numbers) = self.under_way.get_mut(&brought.step)
+    pub fn mark_stored(&mut self) {
+        if let Some(brought) = self.finished.pop()
+            && let Some(numbers) = self.in_flight.get_mut(&brought.step)
         {
             numbers.retain(|number| *number != brought.attempt);
         }
@@ -111,7 +111,7 @@ impl Calls {
     pub fn abandon(&mut self) {
         self.running.abort_all();
         self.attempts.clear();
-        self.brought.clear();
-        self.under_way.clear();
+        self.finished.clear();
+        self.in_flight.clear();
     }
 }

@@ -22,17 +22,17 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::ending::{CALL_LOST, FACTS_CHANGED, Failure, Outcome, Returned},
+    execution::ending::{CALL_LOST, FACTS_CHANGED, Failure, Outcome, WorkerSuccess},
 };
 use host::{clock::Ambient, failpoint};
 use journal::{Journal, request::RequestError};
 use serde_json::Value;
 use telemetry::{
-    metrics::{Metrics, driving::Brought},
+    metrics::{Metrics, driving::SkillCallOutcome},
     trace::{
         KeyValue, SpanContext, SpanKind,
         export::Tracer,
-        span::{self, Above, Span},
+        span::{self, ParentSpan, Span},
         told::{self, Parent},
     },
 };
@@ -54,38 +54,38 @@ pub struct Call {
     pub tracestate: Option<String>,
     pub catalogue: Arc<Catalogue>,
     /// The ID of the stored start event.
-    pub stored: EventId,
+    pub start_event: EventId,
     pub metrics: Arc<Metrics>,
     pub tracer: Option<Tracer>,
 }
 
 /// The outcome of a call, and its span.
-pub struct Ran {
+pub struct CallResult {
     pub outcome: Outcome,
     pub span: Parent,
 }
 
 impl Call {
     /// Runs the effect. Its start event must already be stored.
-    pub async fn run(self) -> Ran {
+    pub async fn run(self) -> CallResult {
         let (began_at, began) = (self.ambient.now(), Instant::now());
-        let in_flight = self.metrics.driving.calls();
+        let in_flight = self.metrics.executor.track_call();
         let outcome = self.outcome().await;
         drop(in_flight);
         failpoint::reach("after-dispatch");
         let brought = match &outcome {
-            Outcome::Completed(_) => Brought::Completed,
-            Outcome::Accepted { .. } => Brought::Accepted,
+            Outcome::Completed(_) => SkillCallOutcome::Completed,
+            Outcome::Accepted { .. } => SkillCallOutcome::Accepted,
             Outcome::Failed(failure) => match failure.outcome {
-                EffectOutcome::NotDone => Brought::NotDone,
-                EffectOutcome::Unknown => Brought::Unknown,
+                EffectOutcome::NotDone => SkillCallOutcome::NotExecuted,
+                EffectOutcome::Unknown => SkillCallOutcome::Unknown,
             },
         };
-        self.metrics.driving.called(brought, began.elapsed());
+        self.metrics.executor.record_call(brought, began.elapsed());
         let ended = self.ambient.now().max(began_at);
-        self.tell(&outcome, began_at, ended);
-        let id = span::of_call(self.stored);
-        Ran {
+        self.record_span(&outcome, began_at, ended);
+        let id = span::call_span_id(self.start_event);
+        CallResult {
             outcome,
             span: Parent::Span { id, ended },
         }
@@ -96,10 +96,10 @@ impl Call {
     fn context(&self) -> Option<SpanContext> {
         let context = span::context(self.traceparent.as_deref()?, self.tracestate.as_deref())?;
         let told = self.tracer.is_some() && context.is_sampled();
-        told.then(|| span::beside(&context, span::of_call(self.stored)))
+        told.then(|| span::context_in_trace(&context, span::call_span_id(self.start_event)))
     }
 
-    fn tell(&self, outcome: &Outcome, began: Timestamp, ended: Timestamp) {
+    fn record_span(&self, outcome: &Outcome, began: Timestamp, ended: Timestamp) {
         let (Some(tracer), Some(context)) = (&self.tracer, self.context()) else {
             return;
         };
@@ -109,7 +109,7 @@ impl Call {
             Outcome::Failed(failure) => Some(failure.code.clone()),
         };
         let mut attributes = vec![
-            KeyValue::new(told::SKILL, told::pinned(pin)),
+            KeyValue::new(told::SKILL, told::format_pin(pin)),
             KeyValue::new(told::EXECUTION, self.started.execution_id.to_string()),
             KeyValue::new(told::WORKSPACE, self.workspace.to_string()),
             KeyValue::new(told::STEP, self.started.step_id.to_string()),
@@ -118,12 +118,12 @@ impl Call {
         if let Some(code) = &error {
             attributes.push(KeyValue::new(told::CODE, code.clone()));
         }
-        tracer.tell(Span {
+        tracer.record(Span {
             context,
-            parent: Some(Above::here(span::of_event(self.stored))),
+            parent: Some(ParentSpan::local(span::event_span_id(self.start_event))),
             name: format!("call {}/{}", pin.key, self.step.action).into(),
             kind: SpanKind::Client,
-            began,
+            started: began,
             ended,
             attributes,
             error,
@@ -141,25 +141,27 @@ impl Call {
             );
         };
         let answered = match &skill.entry_point {
-            EntryPoint::Builtin(Builtin::Echo) => Ok(Done::With(self.inputs.clone().into())),
+            EntryPoint::Builtin(Builtin::Echo) => {
+                Ok(CallSuccess::Returned(self.inputs.clone().into()))
+            }
             // A wait needs no call. Its completion is decided by time.
             EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => std::future::pending().await,
             EntryPoint::Nats(name) => self.call(name).await,
         };
         match answered {
-            Ok(Done::With(returned)) => {
+            Ok(CallSuccess::Returned(returned)) => {
                 Outcome::of_output(Rules::NEWEST, Some(skill), &self.step, returned)
             }
-            Ok(Done::Later { within_ms }) => Outcome::Accepted { within_ms },
+            Ok(CallSuccess::Deferred { within_ms }) => Outcome::Accepted { within_ms },
             Err(failure) => Outcome::Failed(failure),
         }
     }
 }
 
-fn unreachable(error: &RequestError, outcome: EffectOutcome) -> Failure {
+fn broker_unavailable(error: &RequestError, outcome: EffectOutcome) -> Failure {
     Failure {
         code: "BROKER_UNAVAILABLE".to_owned(),
-        message: Some(journal::chain(error)),
+        message: Some(journal::format_error_chain(error)),
         retryable: true,
         outcome,
         // The call is retried as soon as it can be sent.
@@ -171,7 +173,7 @@ fn unreachable(error: &RequestError, outcome: EffectOutcome) -> Failure {
 
 /// Returns the failure for a reply that breaks its connection. The call used a dedicated connection, so no other
 /// reply can be the cause.
-fn unreadable() -> Failure {
+fn unreadable_reply() -> Failure {
     Failure {
         code: "INVALID_REPLY".to_owned(),
         message: Some("the worker's reply has invalid headers".to_owned()),
@@ -184,20 +186,20 @@ fn unreadable() -> Failure {
 }
 
 /// Returns the outcome of an attempt whose call was lost. Its effect may or may not have happened.
-pub fn lost(message: &str) -> Outcome {
+pub fn lost_outcome(message: &str) -> Outcome {
     failed(CALL_LOST, message, true, EffectOutcome::Unknown)
 }
 
 /// Returns the outcome of an attempt that was not dispatched because the skill or the policy changed while its
 /// start was being stored. The step is then reevaluated.
-pub fn outdated() -> Outcome {
+pub fn outdated_outcome() -> Outcome {
     let message = "the skill or the policy changed before the step was dispatched";
     failed(FACTS_CHANGED, message, true, EffectOutcome::NotDone)
 }
 
 /// Returns the outcome of an attempt that was not dispatched because its run was stopped while its start was being
 /// stored. After a takeover, the effect may already have happened.
-pub fn called_off(takeover: bool) -> Outcome {
+pub fn cancelled_outcome(takeover: bool) -> Outcome {
     let message = "the run was stopped before the step was dispatched";
     let outcome = if takeover {
         EffectOutcome::Unknown
@@ -208,25 +210,25 @@ pub fn called_off(takeover: bool) -> Outcome {
 }
 
 /// Returns the outcome of an attempt that could not be dispatched.
-pub fn impossible(message: &str) -> Outcome {
+pub fn undispatchable_outcome(message: &str) -> Outcome {
     failed("NOT_DISPATCHED", message, false, EffectOutcome::NotDone)
 }
 
 /// The successful result of a call.
-enum Done {
-    With(Returned),
+enum CallSuccess {
+    Returned(WorkerSuccess),
     /// The worker will report the result later.
-    Later {
+    Deferred {
         within_ms: u64,
     },
 }
 
 /// The interpretation of a worker's reply.
-enum Answered {
-    Done(Done),
+enum ReplyStatus {
+    Succeeded(CallSuccess),
     InProgress,
     /// The connection closed, and the reply is unknown.
-    Ended,
+    ConnectionClosed,
 }
 
 fn failed(code: &str, message: &str, retryable: bool, outcome: EffectOutcome) -> Outcome {

@@ -15,7 +15,7 @@ use futures::FutureExt as _;
 use host::{
     engine,
     process::Host,
-    trouble::{self, Trouble},
+    trouble::{self, ProcessingError},
     wake::Wake,
 };
 use journal::{
@@ -33,10 +33,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument as _;
 
 use crate::{
-    driver::{self, FINISH_WITHIN},
-    held::{Deliveries, is_too_old},
+    driver::{self, EFFECT_GRACE_PERIOD},
+    held::{Deliveries, is_stale},
     lifting,
-    turns::OthersTurns,
+    turns::WriterTurns,
 };
 
 /// The number of executions that one process drives concurrently. Each keeps its folded state and step inputs in
@@ -45,16 +45,16 @@ const DRIVERS_MAX: usize = 2048;
 
 /// The hard limit, which includes executions woken by votes, cancellations and timers. These are exempt from
 /// `DRIVERS_MAX`.
-const DRIVERS_MAX_AT_ALL: usize = 2 * DRIVERS_MAX;
+const DRIVERS_HARD_MAX: usize = 2 * DRIVERS_MAX;
 
 /// The number of wake-ups that can be queued for one driver. Additional ones are redelivered later.
 const WAKES_MAX: usize = 64;
 
 /// The redelivery delay for a wake-up that exceeded a capacity limit.
-const NO_ROOM_RETRY_AFTER: Duration = Duration::from_millis(250);
+const AT_CAPACITY_RETRY_AFTER: Duration = Duration::from_millis(250);
 
 /// A wake-up and its delivery metadata.
-pub struct Woken {
+pub struct WakeDelivery {
     pub wake: Wake,
     /// The number of deliveries so far, including this one.
     pub delivered: u64,
@@ -63,18 +63,18 @@ pub struct Woken {
 }
 
 /// A running driver.
-struct Awake {
-    wakes: mpsc::Sender<Woken>,
+struct DriverHandle {
+    wakes: mpsc::Sender<WakeDelivery>,
     held: Deliveries,
-    turns: OthersTurns,
+    turns: WriterTurns,
 }
 
 /// The running drivers, keyed by execution.
 pub struct Fleet {
     host: Arc<Host>,
-    drivers: Mutex<BTreeMap<AggregateId, Awake>>,
+    drivers: Mutex<BTreeMap<AggregateId, DriverHandle>>,
     /// Notified when a driver exits.
-    room: Notify,
+    driver_exited: Notify,
     /// Cancelled once shutdown has been requested and all drivers have finished.
     stopped: CancellationToken,
 }
@@ -83,18 +83,18 @@ pub async fn run(host: Arc<Host>, specs: [ConsumerSpec; 5]) -> Result<(), Unavai
     let fleet = Arc::new(Fleet {
         host: Arc::clone(&host),
         drivers: Mutex::new(BTreeMap::new()),
-        room: Notify::new(),
+        driver_exited: Notify::new(),
         stopped: CancellationToken::new(),
     });
     let mut tasks = JoinSet::new();
     for (purpose, deliveries) in engine::consume_all(&host, specs).await? {
         let consumption = &host.metrics.consumption;
-        let counted = consumption.consumer(purpose, deliveries.unanswered());
+        let counted = consumption.consumer(purpose, deliveries.outstanding_counter());
         let fleet = Arc::clone(&fleet);
         tasks.spawn(consume(fleet, deliveries, counted, purpose));
     }
     let turns = host.journal.turns().await?;
-    tasks.spawn(hear(Arc::clone(&fleet), turns));
+    tasks.spawn(forward_turn_requests(Arc::clone(&fleet), turns));
     tasks.spawn(stop(Arc::clone(&fleet)));
     tasks.spawn(keep_alive(fleet));
     while let Some(ended) = tasks.join_next().await {
@@ -133,13 +133,16 @@ async fn stop(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
     /// The time allowed for returning the held deliveries after the effects have finished.
     const GRACE: Duration = Duration::from_secs(1);
     fleet.host.shutdown.cancelled().await;
-    let _ = timeout(FINISH_WITHIN + GRACE, fleet.is_empty()).await;
+    let _ = timeout(EFFECT_GRACE_PERIOD + GRACE, fleet.wait_until_empty()).await;
     fleet.stopped.cancel();
     Ok(())
 }
 
 /// Forwards turn requests to the drivers of their executions.
-async fn hear(fleet: Arc<Fleet>, mut turns: Box<dyn Turns>) -> Result<(), Unavailable> {
+async fn forward_turn_requests(
+    fleet: Arc<Fleet>,
+    mut turns: Box<dyn Turns>,
+) -> Result<(), Unavailable> {
     loop {
         let turn = tokio::select! {
             biased;
@@ -147,7 +150,7 @@ async fn hear(fleet: Arc<Fleet>, mut turns: Box<dyn Turns>) -> Result<(), Unavai
             turn = turns.next() => turn,
         };
         if let Some(awake) = fleet.drivers().get(&turn.aggregate) {
-            awake.turns.hear(turn.writer, turn.state);
+            awake.turns.update(turn.writer, turn.state);
         }
     }
 }
@@ -162,8 +165,8 @@ async fn consume(
     loop {
         // Only new work waits for capacity. All other messages are for executions that are already running.
         let next = async {
-            if matches!(purpose, Purpose::Drive | Purpose::Asked) {
-                fleet.has_room().await;
+            if matches!(purpose, Purpose::Drive | Purpose::OnDemand) {
+                fleet.wait_for_capacity().await;
             }
             deliveries.next().await
         };
@@ -172,7 +175,7 @@ async fn consume(
             () = shutdown.cancelled() => break,
             delivery = next => delivery,
         };
-        counted.delivered(&delivery);
+        counted.record_delivery(&delivery);
         fleet.receive(delivery, purpose);
     }
     // The drivers stop on the same signal, but some must finish an effect first. The remaining deliveries are
@@ -182,9 +185,9 @@ async fn consume(
 }
 
 impl Fleet {
-    async fn has_room(&self) {
+    async fn wait_for_capacity(&self) {
         loop {
-            let ended = self.room.notified();
+            let ended = self.driver_exited.notified();
             if self.drivers().len() < DRIVERS_MAX {
                 return;
             }
@@ -193,14 +196,14 @@ impl Fleet {
     }
 
     fn receive(self: &Arc<Self>, delivery: Delivery, purpose: Purpose) {
-        if is_too_old(delivery.received, self.host.ack_wait) {
+        if is_stale(delivery.received, self.host.ack_wait) {
             // The delivery was buffered for so long that it may have been redelivered to another process.
             delivery.handle.release();
             return;
         }
         let Some(wake) = Wake::of(&delivery.message, delivery.epoch) else {
-            let trouble = trouble::unreadable(&delivery.message);
-            self.answer(delivery, Err(trouble));
+            let trouble = trouble::classify_unreadable(&delivery.message);
+            self.settle(delivery, Err(trouble));
             return;
         };
         if wake.aggregate.kind() != AggregateKind::Execution {
@@ -208,31 +211,31 @@ impl Fleet {
             return;
         }
         let may_wait = match purpose {
-            Purpose::Drive | Purpose::Asked => true,
+            Purpose::Drive | Purpose::OnDemand => true,
             Purpose::Steps | Purpose::Control | Purpose::Inbox => false,
             // An execution's own timer is as urgent as a vote. A timer that replaces postponed work is not.
-            Purpose::Timers => is_put_off(&delivery),
+            Purpose::Timers => is_postponed(&delivery),
         };
         if may_wait && self.is_over_share(&wake) {
             let host = Arc::clone(&self.host);
-            tokio::spawn(async move { trouble::put_off(&host, &delivery).await });
+            tokio::spawn(async move { trouble::postpone(&host, &delivery).await });
             return;
         }
-        let woken = Woken {
+        let woken = WakeDelivery {
             wake,
-            delivered: delivery.delivered,
+            delivered: delivery.delivery_count,
             received: delivery.received,
             handle: Arc::clone(&delivery.handle),
         };
-        if self.hand_over(woken).is_err() {
-            tokio::spawn(async move { delivery.handle.retry_later(NO_ROOM_RETRY_AFTER).await });
+        if self.route_to_driver(woken).is_err() {
+            tokio::spawn(async move { delivery.handle.retry_later(AT_CAPACITY_RETRY_AFTER).await });
         }
     }
 
     /// Wakes the executions that were waiting on a hold, if the message reports that it was lifted.
     fn lift(&self, delivery: Delivery) {
         let host = Arc::clone(&self.host);
-        let span = logging::woken(&delivery.message);
+        let span = logging::message_span(&delivery.message);
         let lifted = async move {
             let outcome = lifting::wake_all(&host, &delivery).await;
             trouble::settle_delivery(&host, &delivery, outcome).await;
@@ -241,35 +244,35 @@ impl Fleet {
     }
 
     /// Settles a delivery in a separate task, so that the consumer is not blocked.
-    fn answer(&self, delivery: Delivery, outcome: Result<(), Trouble>) {
+    fn settle(&self, delivery: Delivery, outcome: Result<(), ProcessingError>) {
         let host = Arc::clone(&self.host);
-        let span = logging::woken(&delivery.message);
+        let span = logging::message_span(&delivery.message);
         let settled = async move { trouble::settle_delivery(&host, &delivery, outcome).await };
         tokio::spawn(settled.instrument(span));
     }
 
     /// Passes a wake-up to its execution's driver, starting the driver if necessary.
-    fn hand_over(self: &Arc<Self>, woken: Woken) -> Result<(), NoRoom> {
+    fn route_to_driver(self: &Arc<Self>, woken: WakeDelivery) -> Result<(), AtCapacity> {
         let mut drivers = self.drivers();
         let aggregate = woken.wake.aggregate.clone();
         if let Some(awake) = drivers.get(&aggregate) {
-            return awake.wakes.try_send(woken).map_err(|_| NoRoom);
+            return awake.wakes.try_send(woken).map_err(|_| AtCapacity);
         }
-        if drivers.len() >= DRIVERS_MAX_AT_ALL {
-            return Err(NoRoom);
+        if drivers.len() >= DRIVERS_HARD_MAX {
+            return Err(AtCapacity);
         }
         let (wakes, receiver) = mpsc::channel(WAKES_MAX);
         // The channel is new and empty, so this cannot fail.
         let _ = wakes.try_send(woken);
-        let (held, turns) = (Deliveries::default(), OthersTurns::default());
-        let awake = Awake {
+        let (held, turns) = (Deliveries::default(), WriterTurns::default());
+        let awake = DriverHandle {
             wakes,
             held: held.clone(),
             turns: turns.clone(),
         };
         drivers.insert(aggregate.clone(), awake);
         let fleet = Arc::clone(self);
-        let span = logging::about(&aggregate, None);
+        let span = logging::aggregate_span(&aggregate, None);
         let driven = async move {
             let driving = driver::run(Arc::clone(&fleet), aggregate, receiver, held, turns);
             if AssertUnwindSafe(driving).catch_unwind().await.is_err() {
@@ -282,28 +285,32 @@ impl Fleet {
 
     /// Removes a driver unless a wake-up has arrived for it in the meantime. The check runs under the same lock
     /// that wake-ups are routed under.
-    pub fn leave(&self, aggregate: &AggregateId, wakes: &mpsc::Receiver<Woken>) -> bool {
+    pub fn remove_if_idle(
+        &self,
+        aggregate: &AggregateId,
+        wakes: &mpsc::Receiver<WakeDelivery>,
+    ) -> bool {
         let mut drivers = self.drivers();
         if !wakes.is_empty() {
             return false;
         }
         drivers.remove(aggregate);
         drop(drivers);
-        self.room.notify_waiters();
+        self.driver_exited.notify_waiters();
         true
     }
 
     /// Removes a stopped driver, even if wake-ups are still queued for it.
-    pub fn forget(&self, aggregate: &AggregateId) {
+    pub fn remove_driver(&self, aggregate: &AggregateId) {
         self.drivers().remove(aggregate);
-        self.room.notify_waiters();
+        self.driver_exited.notify_waiters();
     }
 
     /// Waits until there are no drivers left.
-    async fn is_empty(&self) {
+    async fn wait_until_empty(&self) {
         loop {
             // Created before the check, so that no driver exit is missed.
-            let ended = self.room.notified();
+            let ended = self.driver_exited.notified();
             if self.drivers().is_empty() {
                 return;
             }
@@ -315,7 +322,7 @@ impl Fleet {
         &self.host
     }
 
-    fn drivers(&self) -> MutexGuard<'_, BTreeMap<AggregateId, Awake>> {
+    fn drivers(&self) -> MutexGuard<'_, BTreeMap<AggregateId, DriverHandle>> {
         self.drivers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -336,9 +343,9 @@ impl Fleet {
     }
 }
 
-fn is_put_off(delivery: &Delivery) -> bool {
+fn is_postponed(delivery: &Delivery) -> bool {
     matches!(&*delivery.message, Message::Timer(timer) if timer.wake.is_some())
 }
 
 /// The driver's queue is full, or there are too many drivers. The message is redelivered later.
-struct NoRoom;
+struct AtCapacity;

@@ -9,19 +9,19 @@ use std::{
 
 use contracts::ids::EventId;
 use host::wake::Wake;
-use journal::chain;
+use journal::format_error_chain;
 use journal::{Unavailable, delivery::Handle};
 use telemetry::trace::told::Parent;
 use tokio::time::Instant;
 
 /// The wake-up that the current decisions are based on.
 #[derive(Debug, Clone, Copy)]
-pub struct Lead {
+pub struct CausingWake {
     pub wake: EventId,
     pub parent: Parent,
 }
 
-struct Held {
+struct HeldDelivery {
     wake: EventId,
     /// The parent span for the events that result from the wake-up.
     parent: Parent,
@@ -38,7 +38,7 @@ struct Held {
 /// The deliveries of one driver. They are shared with the fleet, which keeps them alive while the
 /// driver waits for the broker.
 #[derive(Clone, Default)]
-pub struct Deliveries(Arc<Mutex<Vec<Held>>>);
+pub struct Deliveries(Arc<Mutex<Vec<HeldDelivery>>>);
 
 /// Returns `true` if the broker may have redelivered a message to another process because progress was not reported
 /// in time. This process may have been paused, disconnected or busy.
@@ -48,24 +48,24 @@ pub fn is_lost(touched: Instant, ack_wait: Duration) -> bool {
 
 /// Returns `true` if a delivery was buffered for so long that it may be lost before the next progress report, a
 /// quarter of `ack_wait` from now. Such a delivery is skipped and redelivered later.
-pub fn is_too_old(received: Instant, ack_wait: Duration) -> bool {
+pub fn is_stale(received: Instant, ack_wait: Duration) -> bool {
     received.elapsed() >= ack_wait / 2
 }
 
 impl Deliveries {
-    fn lock(&self) -> MutexGuard<'_, Vec<Held>> {
+    fn lock(&self) -> MutexGuard<'_, Vec<HeldDelivery>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds a delivery. If its wake-up is already held, only the handle is replaced.
-    pub fn take(&self, wake: &Wake, handle: Handle, received: Instant) {
+    pub fn add(&self, wake: &Wake, handle: Handle, received: Instant) {
         let mut all = self.lock();
         if let Some(held) = all.iter_mut().find(|held| held.wake == wake.id) {
             held.handle.release();
             held.handle = handle;
             held.touched = received;
         } else {
-            all.push(Held {
+            all.push(HeldDelivery {
                 wake: wake.id,
                 parent: wake.parent(),
                 version: wake.version,
@@ -101,11 +101,11 @@ impl Deliveries {
     /// Any wake-up that is held until the execution is idle would work, but another process that also received one
     /// may already have acknowledged it when the execution was last idle. This function therefore picks the newest,
     /// breaking ties by the most recent progress report.
-    pub fn cause(&self) -> Option<Lead> {
+    pub fn cause(&self) -> Option<CausingWake> {
         let all = self.lock();
         all.iter()
             .max_by_key(|held| (held.version, held.touched))
-            .map(|held| Lead {
+            .map(|held| CausingWake {
                 wake: held.wake,
                 parent: held.parent,
             })
@@ -129,24 +129,24 @@ impl Deliveries {
     }
 
     /// Marks all wake-ups as considered.
-    pub fn decided(&self) {
+    pub fn mark_considered(&self) {
         for held in self.lock().iter_mut() {
             held.fresh = false;
         }
     }
 
     /// Releases the wake-ups under which another process now drives the execution. That process acknowledges them.
-    pub fn forget(&self, wakes: &BTreeSet<EventId>) {
-        self.let_go(|held| wakes.contains(&held.wake));
+    pub fn release(&self, wakes: &BTreeSet<EventId>) {
+        self.release_where(|held| wakes.contains(&held.wake));
     }
 
     /// Releases deliveries that the broker may have redelivered to another process. Acknowledging them would take
     /// them away from that process.
     pub fn expire(&self, ack_wait: Duration) {
-        self.let_go(|held| is_lost(held.touched, ack_wait));
+        self.release_where(|held| is_lost(held.touched, ack_wait));
     }
 
-    fn let_go(&self, which: impl Fn(&Held) -> bool) {
+    fn release_where(&self, which: impl Fn(&HeldDelivery) -> bool) {
         self.lock().retain(|held| {
             let goes = which(held);
             if goes {
@@ -177,30 +177,33 @@ impl Deliveries {
                         held.touched = now;
                     }
                 }
-                error @ Err(_) => said(error),
+                error @ Err(_) => log_ack_failure(error),
             }
         }
     }
 
     pub async fn acknowledge(&self) {
-        let all: Vec<Held> = self.lock().drain(..).collect();
+        let all: Vec<HeldDelivery> = self.lock().drain(..).collect();
         for held in all {
-            said(held.handle.ack().await);
+            log_ack_failure(held.handle.ack().await);
         }
     }
 
-    pub async fn give_back(&self, after: Duration, ack_wait: Duration) {
+    pub async fn return_to_broker(&self, after: Duration, ack_wait: Duration) {
         self.expire(ack_wait);
-        let all: Vec<Held> = self.lock().drain(..).collect();
+        let all: Vec<HeldDelivery> = self.lock().drain(..).collect();
         for held in all {
-            said(held.handle.retry_later(after).await);
+            log_ack_failure(held.handle.retry_later(after).await);
         }
     }
 }
 
-fn said(result: Result<(), Unavailable>) {
+fn log_ack_failure(result: Result<(), Unavailable>) {
     if let Err(error) = result {
         // The broker redelivers the message, which is harmless.
-        tracing::debug!(reason = chain(&error), "failed to send an acknowledgment");
+        tracing::debug!(
+            reason = format_error_chain(&error),
+            "failed to send an acknowledgment"
+        );
     }
 }

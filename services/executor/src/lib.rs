@@ -31,7 +31,7 @@ use journal::delivery::{ConsumerSpec, Purpose};
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
     let specs = [
         ConsumerSpec::of(Service::Executor, Purpose::Drive),
-        ConsumerSpec::of(Service::Executor, Purpose::Asked),
+        ConsumerSpec::of(Service::Executor, Purpose::OnDemand),
         ConsumerSpec::of(Service::Executor, Purpose::Steps),
         ConsumerSpec::of(Service::Executor, Purpose::Control),
         ConsumerSpec::timers(Service::Executor),

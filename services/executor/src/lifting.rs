@@ -12,17 +12,17 @@ use std::{collections::BTreeMap, sync::Arc};
 use contracts::{
     event::{Event, Service},
     events::intake::HoldLifted,
-    hold::PER_SECOND_MAX,
+    hold::RESUMES_PER_SECOND_MAX,
     ids::{ExecutionId, PrincipalId, WorkspaceId},
     operations::intent::MCP_CHANNEL,
     subject::{AggregateId, AggregateKind},
 };
 use domain::{
-    execution::{Execution, Known, StepState, waits::HOLD_LIFTED},
+    execution::{Execution, ExecutionState, StepState, waits::HOLD_LIFTED},
     hold::Holds,
 };
 use futures::future::join_all;
-use host::{aggregate, failpoint, process::Host, trouble::Trouble};
+use host::{aggregate, failpoint, process::Host, trouble::ProcessingError};
 use journal::{
     delivery::{Delivery, Message},
     timer::Timer,
@@ -32,23 +32,23 @@ use tokio::time::Instant;
 /// The maximum number of executions that are resumed in submission order. Ordering requires reading each one's
 /// history.
 const ORDERED_MAX: usize = 1000;
-const READ_AT_ONCE: usize = 16;
+const READ_CONCURRENCY: usize = 16;
 
 /// The maximum time that a call waits for each earlier call from its agent, and for all of them in total.
 const PREDECESSOR_MS_MAX: u64 = 60_000;
 const PREDECESSORS_MS_MAX: u64 = 15 * PREDECESSOR_MS_MAX;
 
 /// An execution to resume and, if it is an agent's held call, that agent.
-type Waiting = (AggregateId, Option<PrincipalId>);
+type HeldExecution = (AggregateId, Option<PrincipalId>);
 
 /// Triggers the timers of all held executions. Those covered by another hold keep waiting.
-pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
-    let Some((hold, lifted)) = lifted(host, &delivery.message).await? else {
+pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), ProcessingError> {
+    let Some((hold, lifted)) = load_lift_event(host, &delivery.message).await? else {
         return Ok(());
     };
-    let catalogue = host.catalogue.confirmed_since(Instant::now()).await?;
+    let catalogue = host.catalogue.catalogue_since(Instant::now()).await?;
     let mut waiting = Vec::new();
-    for workspace in catalogue.held_from(hold.workspace()) {
+    for workspace in catalogue.workspaces_covered_from(hold.workspace()) {
         waiting.extend(
             host.journal
                 .armed(Service::Executor, workspace, HOLD_LIFTED)
@@ -66,12 +66,12 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
             ordered.into_iter().map(|(id, _)| id).collect()
         };
     }
-    let pace = u64::from(lifted.per_second.unwrap_or(PER_SECOND_MAX).max(1));
+    let pace = u64::from(lifted.per_second.unwrap_or(RESUMES_PER_SECOND_MAX).max(1));
     let mut told = Instant::now();
     for (place, execution) in (0_u64..).zip(waiting) {
         let after_ms = place * 1000 / pace;
         host.journal
-            .arm(&goes_on(host, execution, after_ms))
+            .arm(&resume_timer(host, execution, after_ms))
             .await?;
         failpoint::reach("after-lifted");
         if told.elapsed() > host.ack_wait / 4 {
@@ -87,8 +87,8 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
 async fn queue_calls(
     host: &Host,
     delivery: &Delivery,
-    ordered: Vec<Waiting>,
-) -> Result<Vec<AggregateId>, Trouble> {
+    ordered: Vec<HeldExecution>,
+) -> Result<Vec<AggregateId>, ProcessingError> {
     let mut last: BTreeMap<(WorkspaceId, PrincipalId), (ExecutionId, u64)> = BTreeMap::new();
     let mut first = Vec::new();
     for (execution, agent) in ordered {
@@ -101,7 +101,7 @@ async fn queue_calls(
         if let Some((predecessor, its_ms)) = last.get(&queue) {
             after_ms = PREDECESSORS_MS_MAX.min(its_ms + PREDECESSOR_MS_MAX);
             host.journal
-                .arm(&follows(host, execution, *predecessor, after_ms))
+                .arm(&queued_timer(host, execution, *predecessor, after_ms))
                 .await?;
             let _ = delivery.handle.in_progress().await;
         } else {
@@ -113,43 +113,48 @@ async fn queue_calls(
 }
 
 /// Resumes the call queued behind this one, once this one has finished or is waiting for something external.
-pub async fn resume_next(host: &Host, known: &Known) -> Result<(), Trouble> {
+pub async fn resume_next(host: &Host, known: &ExecutionState) -> Result<(), ProcessingError> {
     let is_busy =
         |state: &StepState| matches!(state, StepState::Proposed { .. } | StepState::Started(_));
     let mut steps = known.steps().into_iter().flatten();
     if !known.was_held
         || !is_agent_call(known)
-        || (!known.is_ended() && steps.any(|(_, it)| is_busy(&it.state)))
+        || (!known.is_finished() && steps.any(|(_, it)| is_busy(&it.state)))
     {
         return Ok(());
     }
-    let key = key_behind(known.id);
+    let key = queued_timer_key(known.id);
     for next in host
         .journal
         .armed(Service::Executor, &known.workspace, &key)
         .await?
     {
         host.journal
-            .arm(&follows(host, next.clone(), known.id, 0))
+            .arm(&queued_timer(host, next.clone(), known.id, 0))
             .await?;
         // Also fire its other timer, so that it is not listed when the next hold is lifted.
-        host.journal.arm(&goes_on(host, next, 0)).await?;
+        host.journal.arm(&resume_timer(host, next, 0)).await?;
     }
     Ok(())
 }
 
-fn is_agent_call(known: &Known) -> bool {
+fn is_agent_call(known: &ExecutionState) -> bool {
     known.intent.channel_key.as_deref() == Some(MCP_CHANNEL)
 }
 
-fn key_behind(predecessor: ExecutionId) -> String {
+fn queued_timer_key(predecessor: ExecutionId) -> String {
     format!("behind:{predecessor}")
 }
 
-fn follows(host: &Host, execution: AggregateId, predecessor: ExecutionId, after_ms: u64) -> Timer {
+fn queued_timer(
+    host: &Host,
+    execution: AggregateId,
+    predecessor: ExecutionId,
+    after_ms: u64,
+) -> Timer {
     Timer {
-        key: key_behind(predecessor),
-        ..goes_on(host, execution, after_ms)
+        key: queued_timer_key(predecessor),
+        ..resume_timer(host, execution, after_ms)
     }
 }
 
@@ -158,16 +163,16 @@ async fn oldest_first(
     host: &Host,
     delivery: &Delivery,
     executions: Vec<AggregateId>,
-) -> Vec<Waiting> {
+) -> Vec<HeldExecution> {
     let mut dated = Vec::new();
-    for batch in executions.chunks(READ_AT_ONCE) {
+    for batch in executions.chunks(READ_CONCURRENCY) {
         dated.extend(
             join_all(batch.iter().map(|id| async move {
                 let execution = aggregate::load::<Execution>(host.journal.as_ref(), id, 0)
                     .await
                     .ok();
-                let known = execution.as_ref().and_then(Execution::known);
-                let call = known.filter(|known| is_agent_call(known) && !known.is_ended());
+                let known = execution.as_ref().and_then(Execution::valid_state);
+                let call = known.filter(|known| is_agent_call(known) && !known.is_finished());
                 let agent = call.map(|known| known.intent.actor.id.clone());
                 (
                     known.map(|known| known.intent.received_at),
@@ -183,10 +188,10 @@ async fn oldest_first(
 }
 
 /// Returns the hold and the lift event that a message refers to. A timer represents a postponed message.
-async fn lifted(
+async fn load_lift_event(
     host: &Host,
     message: &Message,
-) -> Result<Option<(AggregateId, Arc<HoldLifted>)>, Trouble> {
+) -> Result<Option<(AggregateId, Arc<HoldLifted>)>, ProcessingError> {
     match message {
         Message::Event { recorded, .. } => {
             let Event::HoldLifted(lifted) = &recorded.event else {
@@ -200,13 +205,13 @@ async fn lifted(
             let holds: Holds = aggregate::load(journal, hold, timer.version).await?;
             Ok(holds.lifted.map(|lifted| (hold.clone(), lifted)))
         }
-        Message::Timer(_) | Message::Letter { .. } | Message::Unreadable { .. } => Ok(None),
+        Message::Timer(_) | Message::Inbox { .. } | Message::Unreadable { .. } => Ok(None),
     }
 }
 
 /// Builds the wake-up for a held execution, regardless of its version. Each wake-up has its own time and therefore
 /// its own ID, so that no other process can mistake it for one that it received.
-fn goes_on(host: &Host, execution: AggregateId, after_ms: u64) -> Timer {
+fn resume_timer(host: &Host, execution: AggregateId, after_ms: u64) -> Timer {
     Timer {
         service: Service::Executor,
         aggregate: execution,
@@ -215,6 +220,6 @@ fn goes_on(host: &Host, execution: AggregateId, after_ms: u64) -> Timer {
         due: host.now().plus_ms(after_ms),
         after_ms,
         wake: None,
-        stays: false,
+        keep_existing: false,
     }
 }

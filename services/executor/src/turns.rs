@@ -14,59 +14,59 @@ use tokio::{
 
 /// The writers that currently have a turn. Clones share the same state.
 #[derive(Clone, Default)]
-pub struct OthersTurns(Arc<Shared>);
+pub struct WriterTurns(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
     /// The writers and the times at which their turns expire.
     writers: Mutex<BTreeMap<Incarnation, Instant>>,
     /// Notified when a turn ends.
-    over: Notify,
+    turn_ended: Notify,
 }
 
-impl OthersTurns {
+impl WriterTurns {
     fn writers(&self) -> MutexGuard<'_, BTreeMap<Incarnation, Instant>> {
         let writers = self.0.writers.lock();
         writers.unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn hear(&self, writer: Incarnation, state: TurnState) {
+    pub fn update(&self, writer: Incarnation, state: TurnState) {
         match state {
-            TurnState::Wanted => {
+            TurnState::Requested => {
                 self.writers().insert(writer, Instant::now() + TURN_MAX);
             }
-            TurnState::Over => {
+            TurnState::Finished => {
                 self.writers().remove(&writer);
-                self.0.over.notify_waiters();
+                self.0.turn_ended.notify_waiters();
             }
         }
     }
 
     /// Returns when the last turn expires, or `None` if no writer has a turn.
-    fn end(&self) -> Option<Instant> {
+    fn last_expiry(&self) -> Option<Instant> {
         let mut writers = self.writers();
         let now = Instant::now();
         writers.retain(|_, ends| *ends > now);
         writers.values().max().copied()
     }
 
-    pub fn is_any(&self) -> bool {
-        self.end().is_some()
+    pub fn has_writers(&self) -> bool {
+        self.last_expiry().is_some()
     }
 
     /// Waits until no writer has a turn. Returns `false` if none had one.
     ///
     /// The wait is limited to the length of one turn, even if more turns are requested meanwhile, so that frequent
     /// requests cannot starve the execution.
-    pub async fn pass(&self) -> bool {
-        let Some(end) = self.end() else {
+    pub async fn wait_until_clear(&self) -> bool {
+        let Some(end) = self.last_expiry() else {
             return false;
         };
         let passed = async {
             loop {
                 // Created before the check, so that the end of a turn is not missed.
-                let over = self.0.over.notified();
-                if !self.is_any() {
+                let over = self.0.turn_ended.notified();
+                if !self.has_writers() {
                     return;
                 }
                 over.await;

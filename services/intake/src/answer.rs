@@ -9,13 +9,13 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use contracts::{ids::ExecutionId, problem::Problem};
-use edge::http::seen::About;
+use edge::http::seen::ExecutionTrace;
 use serde::Serialize;
 use telemetry::trace::span;
 
 use crate::intent;
 
-pub(crate) fn done<T: Serialize>(output: Result<T, Problem>) -> Result<Response, Problem> {
+pub(crate) fn respond_ok<T: Serialize>(output: Result<T, Problem>) -> Result<Response, Problem> {
     output.map(|output| respond(StatusCode::OK, &output))
 }
 
@@ -29,10 +29,13 @@ pub(crate) fn created(submitted: &intent::Submitted) -> Response {
     };
     let mut response = respond(status, &submitted.output);
     let execution = submitted.output.execution_id;
-    let began = submitted.began.as_deref();
+    let began = submitted.started_trace.as_deref();
     let began = began.and_then(|began| span::context(began, None));
-    response.extensions_mut().insert(About { execution, began });
-    let path = path_of(execution);
+    response.extensions_mut().insert(ExecutionTrace {
+        execution,
+        root_span: began,
+    });
+    let path = execution_path(execution);
     if let Ok(location) = HeaderValue::try_from(path) {
         response.headers_mut().insert(LOCATION, location);
     }
@@ -44,6 +47,6 @@ fn respond<T: Serialize>(status: StatusCode, output: &T) -> Response {
     (status, no_store, Json(output)).into_response()
 }
 
-pub(crate) fn path_of(execution: ExecutionId) -> String {
+pub(crate) fn execution_path(execution: ExecutionId) -> String {
     format!("/v1/executions/{execution}")
 }

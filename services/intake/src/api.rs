@@ -17,10 +17,10 @@ use contracts::{
     registry::{OperationName, RESOURCES, cloud_events},
 };
 use edge::http::{
-    self, Refused,
+    self, HttpRejection,
     door::Caller,
     input,
-    seen::{self, About},
+    seen::{self, ExecutionTrace},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -30,7 +30,7 @@ use tracing::Instrument as _;
 
 use crate::{
     Intake,
-    answer::{created, done, path_of},
+    answer::{created, execution_path, respond_ok},
     call::Call,
     correct, event, execution, hold, incident, intent, many, message, notice, plan, policy, repeat,
     resolve, run, schedule, size, skill, step,
@@ -46,13 +46,13 @@ pub(crate) fn routes(intake: Arc<Intake>) -> Router {
                 one_finding("", INVALID_VALUE, format!("invalid URL path: {error}"))
             })?;
             let named = ids.iter().map(|(name, id)| (name.to_owned(), id.into()));
-            carry_out(&intake, resource.operation, named.collect(), request).await
+            handle_request(&intake, resource.operation, named.collect(), request).await
         };
         router.route(resource.path, any(serve))
     });
     resources
-        .route(cloud_events::PATH, any(event::take))
-        .route("/v1/{operation}", any(answer))
+        .route(cloud_events::PATH, any(event::handle_events))
+        .route("/v1/{operation}", any(handle_operation))
         .merge(http::published::routes())
         .with_state(intake)
         .fallback(http::fallback)
@@ -60,18 +60,21 @@ pub(crate) fn routes(intake: Arc<Intake>) -> Router {
 
 type Ids = Result<RawPathParams, RawPathParamsRejection>;
 
-async fn answer(State(intake): State<Arc<Intake>>, request: Request) -> Result<Response, Refused> {
+async fn handle_operation(
+    State(intake): State<Arc<Intake>>,
+    request: Request,
+) -> Result<Response, HttpRejection> {
     let operation = http::operation(request.method(), request.uri().path())?;
-    carry_out(&intake, operation, Map::new(), request).await
+    handle_request(&intake, operation, Map::new(), request).await
 }
 
 /// Handles one request. `named` contains the input fields that were given as path parameters.
-async fn carry_out(
+async fn handle_request(
     intake: &Intake,
     operation: OperationName,
     named: Map<String, Value>,
     request: Request,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpRejection> {
     let received = Instant::now();
     if is_query(operation) {
         // Queries are served by the projector, regardless of the request method.
@@ -80,16 +83,18 @@ async fn carry_out(
         return Err(Problem::new(Code::NotFound, detail).into());
     }
     if request.method() != Method::POST {
-        return Err(Refused::method_not_allowed("POST"));
+        return Err(HttpRejection::method_not_allowed("POST"));
     }
     let (parts, body) = request.into_parts();
-    let mut admitted = intake.door.admit(&Caller::of(&parts)).await?;
+    let mut admitted = intake.authenticator.admit(&Caller::of(&parts)).await?;
     let mut input = if let Some(reader) = size::large_reader(operation) {
-        let input = admitted.large_object(&parts.headers, body, reader).await?;
+        let input = admitted
+            .read_large_object(&parts.headers, body, reader)
+            .await?;
         size::check(operation, &input)?;
         input
     } else {
-        admitted.object(&parts.headers, body).await?
+        admitted.read_object(&parts.headers, body).await?
     };
     for (member, value) in named {
         let other = input.insert(member.clone(), value.clone());
@@ -103,18 +108,18 @@ async fn carry_out(
         operation,
         principal: &admitted.principal,
         headers: &parts.headers,
-        traceparent: seen::passed_on(&parts.extensions, &parts.headers),
+        traceparent: seen::propagated_traceparent(&parts.extensions, &parts.headers),
         tracestate: seen::tracestate(&parts.headers),
-        is_seen: true,
+        has_own_span: true,
         received,
     };
     let about = execution(&input);
     let asked = async {
-        logging::belongs_to(call.traceparent());
+        logging::record_trace(call.traceparent());
         if let Some(execution) = about {
-            logging::is_about(&execution.to_string());
+            logging::record_execution(&execution.to_string());
         }
-        let answered = command(&call, operation, input).await;
+        let answered = dispatch_command(&call, operation, input).await;
         if let Err(problem) = &answered {
             // The detail of an invalid-input error quotes the input, which must not be logged.
             let is_quoting = problem.code == Code::InvalidInput;
@@ -128,18 +133,21 @@ async fn carry_out(
         answered
     };
     let answered = asked
-        .instrument(logging::asked(operation.entry().key))
+        .instrument(logging::operation_span(operation.entry().key))
         .await;
     answered
         .map(|mut response| {
             if let Some(execution) = about {
                 let began = None;
-                response.extensions_mut().insert(About { execution, began });
+                response.extensions_mut().insert(ExecutionTrace {
+                    execution,
+                    root_span: began,
+                });
             }
             response
         })
         .map_err(|problem| match about {
-            Some(about) => problem.with_instance(path_of(about)).into(),
+            Some(about) => problem.with_instance(execution_path(about)).into(),
             None => problem.into(),
         })
 }
@@ -148,12 +156,12 @@ async fn carry_out(
     clippy::too_many_lines,
     reason = "a dispatch table with one row per operation"
 )]
-async fn command(
+async fn dispatch_command(
     call: &Call<'_>,
     operation: OperationName,
     mut input: Map<String, Value>,
 ) -> Result<Response, Problem> {
-    call.principal.authorise(operation.entry(), &input)?;
+    call.principal.authorize(operation.entry(), &input)?;
     if let Some(field) = operation.entry().actor_field {
         // The reference contract requires this field. Default it to the caller, who rarely acts for someone else.
         let caller = call.actor().id.as_str();
@@ -167,77 +175,95 @@ async fn command(
     )]
     match operation {
         OperationName::IntentSubmit => {
-            let submitted =
-                intent::submit(call, parse(operation, input)?, intent::once(call)?).await?;
+            let submitted = intent::submit(
+                call,
+                parse(operation, input)?,
+                intent::read_idempotency_key(call)?,
+            )
+            .await?;
             Ok(created(&submitted))
         }
-        OperationName::PlanCompile => done(plan::compile(call, parse(operation, input)?).await),
-        OperationName::PlanVerify => done(plan::verify(call, parse(operation, input)?).await),
+        OperationName::PlanCompile => {
+            respond_ok(plan::compile(call, parse(operation, input)?).await)
+        }
+        OperationName::PlanVerify => respond_ok(plan::verify(call, parse(operation, input)?).await),
         OperationName::ExecutionStart => {
-            done(execution::start(call, parse(operation, input)?).await)
+            respond_ok(execution::start(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionApprove => {
-            done(execution::approve(call, parse(operation, input)?).await)
+            respond_ok(execution::approve(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionReject => {
-            done(execution::reject(call, parse(operation, input)?).await)
+            respond_ok(execution::reject(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionCancel => {
-            done(execution::cancel(call, parse(operation, input)?).await)
+            respond_ok(execution::cancel(call, parse(operation, input)?).await)
         }
-        OperationName::ExecutionPause => done(run::pause(call, parse(operation, input)?).await),
-        OperationName::ExecutionResume => done(run::resume(call, parse(operation, input)?).await),
-        OperationName::ExecutionRetry => done(run::retry(call, parse(operation, input)?).await),
+        OperationName::ExecutionPause => {
+            respond_ok(run::pause(call, parse(operation, input)?).await)
+        }
+        OperationName::ExecutionResume => {
+            respond_ok(run::resume(call, parse(operation, input)?).await)
+        }
+        OperationName::ExecutionRetry => {
+            respond_ok(run::retry(call, parse(operation, input)?).await)
+        }
         OperationName::ExecutionCorrect => {
-            done(correct::correct(call, parse(operation, input)?).await)
+            respond_ok(correct::correct(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionSignal => {
-            done(message::signal(call, parse(operation, input)?).await)
+            respond_ok(message::signal(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionComment => {
-            done(message::comment(call, parse(operation, input)?).await)
+            respond_ok(message::comment(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionCallerReport => {
-            done(repeat::report(call, parse(operation, input)?).await)
+            respond_ok(repeat::report(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionResolve => {
-            done(resolve::resolve(call, parse(operation, input)?).await)
+            respond_ok(resolve::resolve(call, parse(operation, input)?).await)
         }
-        OperationName::ExecutionAbort => done(run::abort(call, parse(operation, input)?).await),
+        OperationName::ExecutionAbort => {
+            respond_ok(run::abort(call, parse(operation, input)?).await)
+        }
         OperationName::ExecutionShutdown => {
-            done(run::shutdown(call, parse(operation, input)?).await)
+            respond_ok(run::shutdown(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionCancelMany => {
-            done(many::cancel(call, parse(operation, input)?).await)
+            respond_ok(many::cancel(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionPauseMany => {
-            done(many::pause(call, parse(operation, input)?).await)
+            respond_ok(many::pause(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionResumeMany => {
-            done(many::resume(call, parse(operation, input)?).await)
+            respond_ok(many::resume(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionRetryMany => {
-            done(many::retry(call, parse(operation, input)?).await)
+            respond_ok(many::retry(call, parse(operation, input)?).await)
         }
-        OperationName::StepReport => done(step::report(call, parse(operation, input)?).await),
-        OperationName::SkillInstall => done(skill::install(call, parse(operation, input)?).await),
-        OperationName::SkillDisable => done(skill::disable(call, parse(operation, input)?).await),
+        OperationName::StepReport => respond_ok(step::report(call, parse(operation, input)?).await),
+        OperationName::SkillInstall => {
+            respond_ok(skill::install(call, parse(operation, input)?).await)
+        }
+        OperationName::SkillDisable => {
+            respond_ok(skill::disable(call, parse(operation, input)?).await)
+        }
         OperationName::PolicyActivate => {
-            done(policy::activate(call, parse(operation, input)?).await)
+            respond_ok(policy::activate(call, parse(operation, input)?).await)
         }
         OperationName::IncidentResolve => {
-            done(incident::resolve(call, parse(operation, input)?).await)
+            respond_ok(incident::resolve(call, parse(operation, input)?).await)
         }
-        OperationName::HoldPlace => done(hold::place(call, parse(operation, input)?).await),
-        OperationName::HoldLift => done(hold::lift(call, parse(operation, input)?).await),
+        OperationName::HoldPlace => respond_ok(hold::place(call, parse(operation, input)?).await),
+        OperationName::HoldLift => respond_ok(hold::lift(call, parse(operation, input)?).await),
         OperationName::ScheduleCreate => {
-            done(schedule::create(call, parse(operation, input)?).await)
+            respond_ok(schedule::create(call, parse(operation, input)?).await)
         }
         OperationName::ScheduleDisable => {
-            done(schedule::disable(call, parse(operation, input)?).await)
+            respond_ok(schedule::disable(call, parse(operation, input)?).await)
         }
-        OperationName::NoticeSet => done(notice::set(call, parse(operation, input)?).await),
-        OperationName::NoticeTest => done(notice::test(call, parse(operation, input)?).await),
+        OperationName::NoticeSet => respond_ok(notice::set(call, parse(operation, input)?).await),
+        OperationName::NoticeTest => respond_ok(notice::test(call, parse(operation, input)?).await),
         _ => Err(Problem::of(Code::NotFound)),
     }
 }

@@ -10,27 +10,27 @@ use std::{
 
 use contracts::problem::{Code, Problem};
 use journal::Journal;
-use journal::chain;
+use journal::format_error_chain;
 use tokio::time::{Instant, timeout};
 
 /// How long a queried backlog size is cached. Executions admitted in the meantime are added to it.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CACHE_TTL: Duration = Duration::from_secs(1);
 
 /// The timeout for the backlog query. If the broker is failing, the append reports the error.
-const LOOK_WITHIN: Duration = Duration::from_secs(1);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) struct Backlog {
     max: u64,
-    seen: Mutex<Seen>,
+    cached: Mutex<CachedSize>,
     /// Held by the request that is querying the backlog size.
-    looking: tokio::sync::Mutex<()>,
+    refresh_lock: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
-struct Seen {
+struct CachedSize {
     waiting: u64,
     /// Executions admitted since the last query, whether or not they have started.
-    since: u64,
+    admitted_since: u64,
     at: Option<Instant>,
 }
 
@@ -38,16 +38,16 @@ impl Backlog {
     pub fn new(max: u64) -> Self {
         Self {
             max,
-            seen: Mutex::default(),
-            looking: tokio::sync::Mutex::default(),
+            cached: Mutex::default(),
+            refresh_lock: tokio::sync::Mutex::default(),
         }
     }
 
     /// Admits one more execution, or rejects it if the backlog is full.
     pub async fn admit(&self, journal: &dyn Journal) -> Result<(), Problem> {
-        self.look(journal).await;
-        let mut seen = self.seen();
-        let waiting = seen.waiting + seen.since;
+        self.refresh(journal).await;
+        let mut seen = self.cached();
+        let waiting = seen.waiting + seen.admitted_since;
         if waiting >= self.max {
             let detail = format!(
                 "{waiting} executions are waiting to start and the limit is {}: retry after the delay in \
@@ -56,26 +56,29 @@ impl Backlog {
             );
             return Err(Problem::new(Code::RateLimited, detail));
         }
-        seen.since += 1;
+        seen.admitted_since += 1;
         Ok(())
     }
 
     /// Refreshes the backlog size if it is stale. If another request is already refreshing it, the previous value
     /// is used.
-    async fn look(&self, journal: &dyn Journal) {
-        let is_due = |seen: &Seen| seen.at.is_none_or(|at| at.elapsed() >= LOOK_EVERY);
-        if !is_due(&self.seen()) {
+    async fn refresh(&self, journal: &dyn Journal) {
+        let is_due = |seen: &CachedSize| seen.at.is_none_or(|at| at.elapsed() >= CACHE_TTL);
+        if !is_due(&self.cached()) {
             return;
         }
-        let Ok(_looking) = self.looking.try_lock() else {
+        let Ok(_looking) = self.refresh_lock.try_lock() else {
             return;
         };
-        let looked = timeout(LOOK_WITHIN, journal.waiting()).await;
+        let looked = timeout(QUERY_TIMEOUT, journal.backlog()).await;
         let waiting = match looked {
             Ok(Ok(waiting)) => waiting,
             // Fail open if the size is unknown. If the broker cannot accept more events, the append reports it.
             Ok(Err(error)) => {
-                tracing::warn!(reason = chain(&error), "failed to query the backlog size");
+                tracing::warn!(
+                    reason = format_error_chain(&error),
+                    "failed to query the backlog size"
+                );
                 0
             }
             Err(_) => {
@@ -83,15 +86,15 @@ impl Backlog {
                 0
             }
         };
-        *self.seen() = Seen {
+        *self.cached() = CachedSize {
             waiting,
-            since: 0,
+            admitted_since: 0,
             at: Some(Instant::now()),
         };
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
+    fn cached(&self) -> MutexGuard<'_, CachedSize> {
         // A panic cannot leave these counters partially updated.
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -17,15 +17,17 @@ pub(crate) struct Call<'a> {
     pub traceparent: Option<String>,
     pub tracestate: Option<String>,
     /// Whether the request has its own span. If the request starts a new trace, that span is the root.
-    pub is_seen: bool,
+    pub has_own_span: bool,
     pub received: Instant,
 }
 
 impl Call<'_> {
     /// Returns the actor of a command. The input may specify another principal if the caller is allowed to act for
     /// others.
-    pub fn acting(&self, named: Option<&PrincipalId>) -> Result<Actor, Problem> {
-        self.intake.door.acting(self.principal, named)
+    pub fn resolve_actor(&self, named: Option<&PrincipalId>) -> Result<Actor, Problem> {
+        self.intake
+            .authenticator
+            .resolve_actor(self.principal, named)
     }
 
     pub fn actor(&self) -> &Actor {

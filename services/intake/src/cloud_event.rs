@@ -30,11 +30,11 @@ pub fn is_binary<'a>(mut names: impl Iterator<Item = &'a str>) -> bool {
 }
 
 /// Parses an event in structured mode, or returns all of its errors.
-pub fn structured(mut event: Map<String, Value>) -> Result<Event, Vec<Finding>> {
+pub fn parse_structured(mut event: Map<String, Value>) -> Result<Event, Vec<Finding>> {
     let mut findings = Vec::new();
     let data = match (event.remove("data"), event.remove("data_base64")) {
         (Some(data), None) => object(data, "/data", &mut findings),
-        (None, Some(encoded)) => decoded(&encoded, &mut findings),
+        (None, Some(encoded)) => decode_base64_data(&encoded, &mut findings),
         (None, None) => {
             let message = "must contain the input of `controlPlane.intent.submit`".to_owned();
             findings.push(finding("/data", MISSING_MEMBER, message));
@@ -53,7 +53,7 @@ pub fn structured(mut event: Map<String, Value>) -> Result<Event, Vec<Finding>> 
                 attributes.insert(name, text);
             }
             Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_)
-                if READ.contains(&name.as_str()) =>
+                if SUPPORTED_ATTRIBUTES.contains(&name.as_str()) =>
             {
                 let message = "must be a string".to_owned();
                 findings.push(finding(&format!("/{name}"), WRONG_TYPE, message));
@@ -66,11 +66,11 @@ pub fn structured(mut event: Map<String, Value>) -> Result<Event, Vec<Finding>> 
             | Value::Object(_) => {}
         }
     }
-    read(&attributes, data, findings)
+    build_event(&attributes, data, findings)
 }
 
 /// Parses an event in binary mode from its headers and body, or returns all of its errors.
-pub fn binary<'a>(
+pub fn parse_binary<'a>(
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
     data: Value,
 ) -> Result<Event, Vec<Finding>> {
@@ -82,7 +82,7 @@ pub fn binary<'a>(
         };
         let path = format!("/{name}");
         let text = std::str::from_utf8(value).ok().and_then(|text| {
-            let text = unquoted(text);
+            let text = unquote(text);
             let decoded = percent_decode_str(&text).decode_utf8();
             decoded.ok().map(Cow::into_owned)
         });
@@ -99,11 +99,11 @@ pub fn binary<'a>(
     // The media type of the body takes precedence.
     attributes.remove("datacontenttype");
     let data = object(data, "/data", &mut findings);
-    read(&attributes, data, findings)
+    build_event(&attributes, data, findings)
 }
 
 /// The supported attributes. All others are ignored.
-const READ: [&str; 6] = [
+const SUPPORTED_ATTRIBUTES: [&str; 6] = [
     "specversion",
     "id",
     "source",
@@ -112,7 +112,7 @@ const READ: [&str; 6] = [
     "traceparent",
 ];
 
-fn read(
+fn build_event(
     attributes: &BTreeMap<String, String>,
     data: Option<Map<String, Value>>,
     mut findings: Vec<Finding>,
@@ -203,7 +203,7 @@ fn object(data: Value, path: &str, findings: &mut Vec<Finding>) -> Option<Map<St
 
 /// Unquotes a quoted string and returns any other string unchanged. A quoted value is still percent-encoded
 /// (`CloudEvents` HTTP binding, section 3.1.3.2).
-fn unquoted(text: &str) -> Cow<'_, str> {
+fn unquote(text: &str) -> Cow<'_, str> {
     let quoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
     let Some(quoted) = quoted else {
         return text.into();
@@ -221,7 +221,7 @@ fn unquoted(text: &str) -> Cow<'_, str> {
     unquoted.into()
 }
 
-fn decoded(encoded: &Value, findings: &mut Vec<Finding>) -> Option<Map<String, Value>> {
+fn decode_base64_data(encoded: &Value, findings: &mut Vec<Finding>) -> Option<Map<String, Value>> {
     let path = "/data_base64";
     let bytes = encoded.as_str().and_then(|text| STANDARD.decode(text).ok());
     let Some(bytes) = bytes else {
@@ -229,7 +229,7 @@ fn decoded(encoded: &Value, findings: &mut Vec<Finding>) -> Option<Map<String, V
         findings.push(finding(path, INVALID_VALUE, message));
         return None;
     };
-    match body::sent(&bytes) {
+    match body::parse_object(&bytes) {
         Ok(members) => Some(members),
         Err(problem) => {
             findings.push(finding(path, INVALID_VALUE, problem.detail));

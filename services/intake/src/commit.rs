@@ -17,19 +17,19 @@ use contracts::{
 use host::{
     aggregate::Aggregate,
     failpoint,
-    health::Why,
-    trouble::told_newer,
-    turn::Asking,
+    health::UnreadyReason,
+    trouble::report_newer,
+    turn::TurnRequest,
     write::{self, WriteError, Writer},
 };
 use journal::{
     Journal,
     append::AppendError,
-    history::{LoadError, Read},
+    history::{LoadError, ReadConsistency},
 };
 use telemetry::{logging, metrics::decisions::Outcome, trace::told::Parent};
 
-use crate::{Intake, call::Call, history::History, queue::Place, refusal};
+use crate::{Intake, call::Call, history::History, queue::QueueSlot, refusal};
 
 /// The maximum number of decision rounds when other processes keep writing first. An execution's driver writes at
 /// most once between two turns, so reaching this limit indicates a failure, not ordinary contention.
@@ -37,10 +37,11 @@ const ROUNDS_MAX: usize = 50;
 
 /// The readiness topic for a broker that is reachable but not responding.
 const LOG: &str = "log";
-const NO_ANSWER: Why = Why::of("no usable response from the broker: see the process log");
+const NO_RESPONSE: UnreadyReason =
+    UnreadyReason::new("no usable response from the broker: see the process log");
 
 /// The result of a decision.
-pub(crate) struct Done<A> {
+pub(crate) struct Committed<A> {
     pub history: History<A>,
     /// False if the request duplicates one that was already applied.
     pub appended: bool,
@@ -61,25 +62,25 @@ struct Lineage<'a> {
 
 impl Call<'_> {
     /// Makes a decision against the stored events and appends the resulting events.
-    pub async fn carry_out<A, D>(
+    pub async fn commit<A, D>(
         &self,
         aggregate: &AggregateId,
         decide: D,
-    ) -> Result<Done<A>, Problem>
+    ) -> Result<Committed<A>, Problem>
     where
         A: Aggregate + Clone + 'static,
         D: Fn(&History<A>, Timestamp) -> Decision,
     {
-        self.carry_out_as(None, aggregate, decide).await
+        self.commit_with_id(None, aggregate, decide).await
     }
 
-    /// Like [`Self::carry_out`], for a request that has its own ID. Its events record that ID as their cause.
-    pub async fn carry_out_as<A, D>(
+    /// Like [`Self::commit`], for a request that has its own ID. Its events record that ID as their cause.
+    pub async fn commit_with_id<A, D>(
         &self,
         request: Option<EventId>,
         aggregate: &AggregateId,
         decide: D,
-    ) -> Result<Done<A>, Problem>
+    ) -> Result<Committed<A>, Problem>
     where
         A: Aggregate + Clone + 'static,
         D: Fn(&History<A>, Timestamp) -> Decision,
@@ -87,26 +88,30 @@ impl Call<'_> {
         let mut place = self.intake.queue.enter(aggregate).await;
         let guess: History<A> = match place.take() {
             Some(left) => left,
-            None => self.intake.load(aggregate, Read::Nearest).await?,
+            None => {
+                self.intake
+                    .load(aggregate, ReadConsistency::Nearest)
+                    .await?
+            }
         };
         if self.traceparent().is_none() {
-            logging::belongs_to(guess.state().traceparent());
+            logging::record_trace(guess.state().traceparent());
         }
         let trace = self.traceparent();
         self.decide(place, guess, aggregate, (trace, request), decide)
             .await
     }
 
-    /// Like [`Self::carry_out`], but starts from a guess of the stored events. `by` contains the caller's
+    /// Like [`Self::commit`], but starts from a guess of the stored events. `by` contains the caller's
     /// `traceparent` and a cause. The cause distinguishes these events from those of another process that makes the
     /// same decision at the same time.
-    pub async fn carry_out_on<A, D>(
+    pub async fn commit_from_guess<A, D>(
         &self,
         guess: History<A>,
         aggregate: &AggregateId,
         by: (Option<&str>, Option<EventId>),
         decide: D,
-    ) -> Result<Done<A>, Problem>
+    ) -> Result<Committed<A>, Problem>
     where
         A: Aggregate + Clone + 'static,
         D: Fn(&History<A>, Timestamp) -> Decision,
@@ -118,17 +123,17 @@ impl Call<'_> {
 
     async fn decide<A, D>(
         &self,
-        place: Place<'_>,
+        place: QueueSlot<'_>,
         guess: History<A>,
         aggregate: &AggregateId,
         (traceparent, cause): (Option<&str>, Option<EventId>),
         decide: D,
-    ) -> Result<Done<A>, Problem>
+    ) -> Result<Committed<A>, Problem>
     where
         A: Aggregate + Clone + 'static,
         D: Fn(&History<A>, Timestamp) -> Decision,
     {
-        let parent = if self.traceparent().is_some() || self.is_seen {
+        let parent = if self.traceparent().is_some() || self.has_own_span {
             Parent::Trace
         } else {
             Parent::Root
@@ -149,7 +154,7 @@ impl Call<'_> {
             Err(_) => Outcome::Rejected,
         };
         let decisions = &self.intake.host.metrics.decisions;
-        decisions.made(self.operation.entry().key, outcome);
+        decisions.record(self.operation.entry().key, outcome);
         decided
     }
 }
@@ -159,26 +164,26 @@ impl Intake {
     pub async fn load<A: Aggregate>(
         &self,
         aggregate: &AggregateId,
-        read: Read,
+        read: ReadConsistency,
     ) -> Result<History<A>, Problem> {
         let loaded = History::load(&self.host, aggregate, read).await;
-        loaded.map_err(|error| self.refuse(&error))
+        loaded.map_err(|error| self.handle_load_error(&error))
     }
 
-    /// Like a confirmed [`Self::load`], optimized for an aggregate that is almost always new. Reads nothing if it
+    /// Like a confirmed [`Self::load_error`], optimized for an aggregate that is almost always new. Reads nothing if it
     /// does not exist.
-    pub async fn load_if_there<A: Aggregate>(
+    pub async fn load_if_exists<A: Aggregate>(
         &self,
         aggregate: &AggregateId,
     ) -> Result<History<A>, Problem> {
         if !self.exists(aggregate).await? {
             return Ok(History::empty(&self.host));
         }
-        let history = self.load(aggregate, Read::Confirmed).await?;
+        let history = self.load(aggregate, ReadConsistency::Confirmed).await?;
         if history.events.is_empty() {
             // The log's concurrency check would also miss the events, and would let the aggregate be created
             // twice.
-            return Err(refusal::unread(aggregate));
+            return Err(refusal::unreadable_error(aggregate));
         }
         Ok(history)
     }
@@ -186,7 +191,7 @@ impl Intake {
     /// Returns whether the aggregate has any event, as confirmed by the leaders.
     pub async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Problem> {
         let exists = self.journal().exists(aggregate).await;
-        exists.map_err(|error| self.refuse(&error.into()))
+        exists.map_err(|error| self.handle_load_error(&error.into()))
     }
 
     /// Updates a history to the leader's latest event.
@@ -196,27 +201,27 @@ impl Intake {
         aggregate: &AggregateId,
     ) -> Result<(), Problem> {
         let caught_up = history.catch_up(&self.host, aggregate).await;
-        caught_up.map_err(|error| self.refuse(&error))
+        caught_up.map_err(|error| self.handle_load_error(&error))
     }
 
-    fn refuse(&self, error: &LoadError) -> Problem {
+    fn handle_load_error(&self, error: &LoadError) -> Problem {
         if let LoadError::Newer { subject } = error {
-            told_newer(&self.host, subject);
+            report_newer(&self.host, subject);
         } else if let LoadError::Unavailable(_) = error {
-            self.host.health.unready_for_now(LOG, NO_ANSWER);
+            self.host.health.unready_temporarily(LOG, NO_RESPONSE);
         }
-        refusal::load(error)
+        refusal::load_error(error)
     }
 
     /// Makes a decision against a guess of the stored events and appends the resulting events.
     async fn decide<A, D>(
         &self,
-        mut place: Place<'_>,
+        mut place: QueueSlot<'_>,
         mut guess: History<A>,
         aggregate: &AggregateId,
         asked: Lineage<'_>,
         decide: D,
-    ) -> Result<Done<A>, Problem>
+    ) -> Result<Committed<A>, Problem>
     where
         A: Aggregate + Clone + 'static,
         D: Fn(&History<A>, Timestamp) -> Decision,
@@ -225,13 +230,13 @@ impl Intake {
         if confirmed {
             self.catch_up(&mut guess, aggregate).await?;
         }
-        let mut turn = Asking::new(&self.host, aggregate);
+        let mut turn = TurnRequest::new(&self.host, aggregate);
         let decided = self
             .decide_in_turn(guess, confirmed, &mut turn, asked, decide)
             .await;
-        turn.over().await;
+        turn.finish().await;
         if let Ok(done) = &decided {
-            place.leave(&done.history);
+            place.hand_off(&done.history);
         }
         decided
     }
@@ -240,10 +245,10 @@ impl Intake {
         &self,
         guess: History<A>,
         mut confirmed: bool,
-        turn: &mut Asking<'_>,
+        turn: &mut TurnRequest<'_>,
         asked: Lineage<'_>,
         decide: D,
-    ) -> Result<Done<A>, Problem>
+    ) -> Result<Committed<A>, Problem>
     where
         A: Aggregate,
         D: Fn(&History<A>, Timestamp) -> Decision,
@@ -251,22 +256,22 @@ impl Intake {
         let aggregate = turn.aggregate();
         let mut history = guess;
         for _ in 0..ROUNDS_MAX {
-            let now = history.tracked().instant(self.host.now(), None);
+            let now = history.tracked().decision_timestamp(self.host.now(), None);
             match decide(&history, now) {
                 Ok(events) if !events.is_empty() => {
                     if self
                         .store(&mut history, aggregate, asked, events, now)
                         .await?
                     {
-                        return Ok(Done {
+                        return Ok(Committed {
                             history,
                             appended: true,
                         });
                     }
-                    turn.ask().await;
+                    turn.request().await;
                 }
                 Ok(_) if confirmed => {
-                    return Ok(Done {
+                    return Ok(Committed {
                         history,
                         appended: false,
                     });
@@ -310,9 +315,9 @@ impl Intake {
                 Err(WriteError::Conflict { .. }) => return Ok(false),
                 Err(error) => {
                     if let WriteError::Append(AppendError::Unavailable { .. }) = &error {
-                        self.host.health.unready_for_now(LOG, NO_ANSWER);
+                        self.host.health.unready_temporarily(LOG, NO_RESPONSE);
                     }
-                    return Err(refusal::write(&error));
+                    return Err(refusal::write_error(&error));
                 }
             }
         }

@@ -11,8 +11,8 @@ use serde_json::Value;
 
 use crate::{
     call::Call,
-    execution::{decided, status, unrecorded},
-    plan::follow,
+    execution::{commit_on_existing, missing_event_error, status},
+    plan::catalogue_error,
 };
 
 pub(crate) async fn correct(
@@ -26,8 +26,8 @@ pub(crate) async fn correct(
             "a reason is required".to_owned(),
         ));
     }
-    let catalogue = call.intake.host.catalogue.confirmed_since(call.received);
-    let catalogue = catalogue.await.map_err(|error| follow(&error))?;
+    let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
+    let catalogue = catalogue.await.map_err(|error| catalogue_error(&error))?;
     let (execution_id, step_id) = (input.execution_id, input.step_id);
     let (inputs, reason) = (Value::Object(input.inputs), input.reason);
     let ballot = Ballot {
@@ -37,7 +37,7 @@ pub(crate) async fn correct(
         plan_hash: None,
         inputs_digest: input.inputs_digest,
     };
-    let done = decided(call, execution_id, |known, now| {
+    let done = commit_on_existing(call, execution_id, |known, now| {
         intake::correct(known, &ballot, &inputs, &reason, &catalogue, now)
     })
     .await?;
@@ -50,7 +50,7 @@ pub(crate) async fn correct(
     Ok(CorrectOutput {
         execution_id,
         status: status(&done.history),
-        corrected_at: corrected_at.ok_or_else(unrecorded)?,
+        corrected_at: corrected_at.ok_or_else(missing_event_error)?,
         position: Some(done.history.position()),
         step_id,
     })

@@ -18,8 +18,8 @@ use contracts::{
     problem::{Code, Problem},
     registry::cloud_events::{BATCH, BATCH_MAX, OPERATION, STRUCTURED},
 };
-use domain::execution::intake::Door;
-use edge::http::{Refused, body::JSON, door::Caller, input, seen};
+use domain::execution::intake::SubmissionEndpoint;
+use edge::http::{HttpRejection, body::JSON, door::Caller, input, seen};
 use futures::{StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::Value;
@@ -35,59 +35,59 @@ use crate::{
     answer::created,
     call::Call,
     cloud_event::{self, TRACEPARENT, TRACESTATE},
-    intent::{self, Once, Submitted},
+    intent::{self, ScopedIdempotencyKey, Submitted},
 };
 
 /// The number of events in a batch that are stored concurrently.
-const AT_ONCE: usize = 16;
+const BATCH_CONCURRENCY: usize = 16;
 
 /// The trace context of the request that delivers an event.
 pub(crate) struct RequestTrace {
     pub traceparent: Option<String>,
     pub tracestate: Option<String>,
     /// Whether the request has its own span and delivers only this event.
-    pub is_seen: bool,
+    pub has_own_span: bool,
 }
 
-pub(crate) async fn take(
+pub(crate) async fn handle_events(
     State(intake): State<Arc<Intake>>,
     request: Request,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpRejection> {
     if request.method() != Method::POST {
-        return Err(Refused::method_not_allowed("POST"));
+        return Err(HttpRejection::method_not_allowed("POST"));
     }
     let (parts, body) = request.into_parts();
     let headers = &parts.headers;
-    let mut admitted = intake.door.admit(&Caller::of(&parts)).await?;
+    let mut admitted = intake.authenticator.admit(&Caller::of(&parts)).await?;
     let kinds = [STRUCTURED, BATCH, JSON];
-    let (kind, sent) = admitted.json(headers, body, &kinds).await?;
+    let (kind, sent) = admitted.read_json(headers, body, &kinds).await?;
     let (intake, principal) = (&intake, &admitted.principal);
     let asked = RequestTrace {
-        traceparent: seen::passed_on(&parts.extensions, headers),
+        traceparent: seen::propagated_traceparent(&parts.extensions, headers),
         tracestate: seen::tracestate(headers),
-        is_seen: kind != BATCH,
+        has_own_span: kind != BATCH,
     };
     if kind == BATCH {
-        return Ok(batch(intake, principal, &asked, sent).await?);
+        return Ok(submit_batch(intake, principal, &asked, sent).await?);
     }
     let event = if kind == STRUCTURED {
-        one(sent)
+        parse_event(sent)
     } else {
         let pairs = headers
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_bytes()));
-        cloud_event::binary(pairs, sent).map_err(invalid)
+        cloud_event::parse_binary(pairs, sent).map_err(invalid)
     };
     let submitted = submit(intake, principal, &asked, event?).await?;
     Ok(created(&submitted))
 }
 
 /// Parses a single event, which must be an object.
-pub(crate) fn one(sent: Value) -> Result<Event, Problem> {
+pub(crate) fn parse_event(sent: Value) -> Result<Event, Problem> {
     let Value::Object(event) = sent else {
         return Err(Problem::of(Code::InvalidJson));
     };
-    cloud_event::structured(event).map_err(invalid)
+    cloud_event::parse_structured(event).map_err(invalid)
 }
 
 /// Submits the event's intent, like a call to `intent.submit`.
@@ -100,7 +100,7 @@ pub(crate) async fn submit(
     let Some(Data::Json(Value::Object(data))) = event.take_data().2 else {
         return Err(Problem::of(Code::InvalidJson));
     };
-    principal.authorise(OPERATION.entry(), &data)?;
+    principal.authorize(OPERATION.entry(), &data)?;
     // The event's own trace context takes precedence.
     let own = |name| event.extension(name).map(ToString::to_string);
     let (traceparent, tracestate) = match own(TRACEPARENT) {
@@ -117,35 +117,35 @@ pub(crate) async fn submit(
         headers: &HeaderMap::new(),
         traceparent,
         tracestate,
-        is_seen: asked.is_seen,
+        has_own_span: asked.has_own_span,
         received: Instant::now(),
     };
-    let once = Once {
-        door: Door::CloudEvents,
+    let once = ScopedIdempotencyKey {
+        endpoint: SubmissionEndpoint::CloudEvents,
         sender: event.source(),
-        key: event.id(),
+        value: event.id(),
     };
-    let input =
-        input::parse(OPERATION.entry(), data).map_err(|problem| within("/data", problem))?;
+    let input = input::parse(OPERATION.entry(), data)
+        .map_err(|problem| prefix_finding_paths("/data", problem))?;
     let submitting = async {
-        logging::belongs_to(call.traceparent());
+        logging::record_trace(call.traceparent());
         intent::submit(&call, input, Some(once)).await
     };
-    let submitted = submitting.instrument(logging::asked(OPERATION.entry().key));
+    let submitted = submitting.instrument(logging::operation_span(OPERATION.entry().key));
     let submitted = submitted.await;
-    submitted.map_err(|problem| within("/data", problem))
+    submitted.map_err(|problem| prefix_finding_paths("/data", problem))
 }
 
 /// An accepted event in a batch.
 #[derive(Serialize)]
-struct Taken {
+struct AcceptedEvent {
     source: String,
     id: String,
     #[serde(flatten)]
     submitted: SubmitOutput,
 }
 
-async fn batch(
+async fn submit_batch(
     intake: &Intake,
     principal: &Principal,
     asked: &RequestTrace,
@@ -164,25 +164,29 @@ async fn batch(
         return Err(Problem::new(Code::BodyTooLarge, detail));
     }
     let taking = events.into_iter().map(async |sent| {
-        let event = one(sent)?;
+        let event = parse_event(sent)?;
         let (source, id) = (event.source().clone(), event.id().to_owned());
         let submitted = submit(intake, principal, asked, event).await?.output;
-        Ok(Taken {
+        Ok(AcceptedEvent {
             source,
             id,
             submitted,
         })
     });
-    let outcomes: Vec<Result<Taken, Problem>> =
-        stream::iter(taking).buffered(AT_ONCE).collect().await;
+    let outcomes: Vec<Result<AcceptedEvent, Problem>> = stream::iter(taking)
+        .buffered(BATCH_CONCURRENCY)
+        .collect()
+        .await;
     let mut items = Vec::new();
     let mut findings = Vec::new();
     for (index, outcome) in outcomes.into_iter().enumerate() {
         match outcome {
             Ok(taken) => items.push(taken),
             // The error is transient, so the caller can retry the whole batch.
-            Err(problem) if is_passing(&problem) => return Err(problem),
-            Err(problem) => findings.extend(within(&format!("/{index}"), found(problem)).findings),
+            Err(problem) if is_transient(&problem) => return Err(problem),
+            Err(problem) => findings.extend(
+                prefix_finding_paths(&format!("/{index}"), ensure_finding(problem)).findings,
+            ),
         }
     }
     if findings.is_empty() {
@@ -193,12 +197,12 @@ async fn batch(
 }
 
 /// Returns whether the error is transient, so that a retry may succeed.
-pub(crate) fn is_passing(problem: &Problem) -> bool {
+pub(crate) fn is_transient(problem: &Problem) -> bool {
     matches!(problem.status, 429 | 500..)
 }
 
 /// Ensures that the problem has at least one finding.
-fn found(problem: Problem) -> Problem {
+fn ensure_finding(problem: Problem) -> Problem {
     if problem.findings.is_empty() {
         let one = finding(String::new(), problem.code.as_str(), problem.detail.clone());
         return problem.with_findings(vec![one]);
@@ -207,7 +211,7 @@ fn found(problem: Problem) -> Problem {
 }
 
 /// Prefixes the paths of the problem's findings with `path`.
-fn within(path: &str, problem: Problem) -> Problem {
+fn prefix_finding_paths(path: &str, problem: Problem) -> Problem {
     let findings = problem.findings.iter().map(|found| Finding {
         path: format!("{path}{}", found.path),
         ..found.clone()

@@ -14,38 +14,40 @@ use contracts::{
     time::Timestamp,
 };
 use domain::execution::{
-    Block, Execution, Known,
+    Block, Execution, ExecutionState,
     intake::{self, Ballot, Decision, Rejection},
 };
 
-use crate::{call::Call, commit::Done, history::History, outcome::Outcome, refusal::Rejected};
+use crate::{
+    call::Call, commit::Committed, history::History, outcome::Outcome, refusal::IntoProblem,
+};
 
 pub(crate) async fn start(call: &Call<'_>, input: StartInput) -> Result<StartOutput, Problem> {
-    let done = decided(call, input.execution_id, |known, now| {
+    let done = commit_on_existing(call, input.execution_id, |known, now| {
         intake::start(known, input.plan_id, input.mode, call.actor(), now)
     })
     .await?;
     let mut history = done.history;
     let aggregate = aggregate(call, input.execution_id);
-    call.outcome(&mut history, &aggregate, started).await
+    call.outcome(&mut history, &aggregate, start_outcome).await
 }
 
-struct Begun {
+struct StartedRun {
     run_id: RunId,
     at: Timestamp,
 }
 
 /// Returns the latest run, or the completion of an observe-only execution.
-fn begun(history: &History<Execution>) -> Option<Begun> {
+fn latest_run(history: &History<Execution>) -> Option<StartedRun> {
     history.last(|event| {
         if let Event::ExecutionStarted(started) = event {
-            Some(Begun {
+            Some(StartedRun {
                 run_id: started.run_id,
                 at: started.started_at,
             })
         } else if let Event::ExecutionCompleted(completed) = event {
             let observed = completed.outcome == Some(CompletionOutcome::Observed);
-            observed.then_some(Begun {
+            observed.then_some(StartedRun {
                 run_id: completed.run_id,
                 at: completed.completed_at,
             })
@@ -55,31 +57,31 @@ fn begun(history: &History<Execution>) -> Option<Begun> {
     })
 }
 
-fn started(history: &History<Execution>) -> Outcome<StartOutput> {
+fn start_outcome(history: &History<Execution>) -> Outcome<StartOutput> {
     let known = match history.state() {
-        Execution::Known(known) => known,
+        Execution::Valid(known) => known,
         Execution::Corrupt(_) => return Some(Err(Rejection::Corrupt.problem())),
         Execution::NeverReceived => return None,
     };
-    let begun = begun(history);
+    let begun = latest_run(history);
     // A failed run may be followed by another run. In that case, wait for the new one.
     let runs = known.run_id() == begun.as_ref().map(|run| run.run_id) && !awaits_run(known);
     match begun {
-        Some(Begun { run_id, at, .. }) if runs => Some(Ok(StartOutput {
+        Some(StartedRun { run_id, at, .. }) if runs => Some(Ok(StartOutput {
             run_id,
             status: known.status(),
             started_at: at,
             plan_hash: known.compiled().map(|compiled| compiled.deterministic_hash),
             position: Some(history.position()),
         })),
-        Some(_) | None if known.is_ended() || known.stop.is_some() => {
-            Some(Err(Rejection::Ended(known.status()).problem()))
+        Some(_) | None if known.is_finished() || known.stop.is_some() => {
+            Some(Err(Rejection::Finished(known.status()).problem()))
         }
         Some(_) | None => None,
     }
 }
 
-fn awaits_run(known: &Known) -> bool {
+fn awaits_run(known: &ExecutionState) -> bool {
     known.status() == Status::Verified
 }
 
@@ -90,12 +92,12 @@ pub(crate) async fn approve(
     let ballot = Ballot {
         step: input.step_id.clone(),
         block: input.block_id,
-        by: call.acting(Some(&input.approved_by))?,
+        by: call.resolve_actor(Some(&input.approved_by))?,
         plan_hash: input.plan_hash,
         inputs_digest: input.inputs_digest,
     };
     let note = input.note.as_deref();
-    let done = decided(call, input.execution_id, |known, now| {
+    let done = commit_on_existing(call, input.execution_id, |known, now| {
         intake::approve(known, &ballot, note, now)
     })
     .await?;
@@ -105,11 +107,11 @@ pub(crate) async fn approve(
             return None;
         };
         let is_it = vote.step_id == input.step_id
-            && vote.by.person() == ballot.by.person()
+            && vote.by.acting_principal() == ballot.by.acting_principal()
             && input.block_id.is_none_or(|block| block == vote.block_id);
         is_it.then_some((vote.approved_at, vote.block_id))
     });
-    let (approved_at, block_id) = vote.ok_or_else(unrecorded)?;
+    let (approved_at, block_id) = vote.ok_or_else(missing_event_error)?;
     Ok(ApproveOutput {
         execution_id: input.execution_id,
         plan_hash: block(&done.history, &input.step_id).map(|block| block.opened.plan_hash),
@@ -125,11 +127,11 @@ pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<Reject
     let ballot = Ballot {
         step: input.step_id.clone(),
         block: input.block_id,
-        by: call.acting(Some(&input.rejected_by))?,
+        by: call.resolve_actor(Some(&input.rejected_by))?,
         plan_hash: input.plan_hash,
         inputs_digest: input.inputs_digest,
     };
-    let done = decided(call, input.execution_id, |known, now| {
+    let done = commit_on_existing(call, input.execution_id, |known, now| {
         intake::reject(known, &ballot, &input.reason, now)
     })
     .await?;
@@ -139,7 +141,7 @@ pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<Reject
         };
         (vote.step_id == input.step_id).then_some((vote.rejected_at, vote.block_id))
     });
-    let (rejected_at, block_id) = vote.ok_or_else(unrecorded)?;
+    let (rejected_at, block_id) = vote.ok_or_else(missing_event_error)?;
     Ok(RejectOutput {
         execution_id: input.execution_id,
         plan_hash: block(&done.history, &input.step_id).map(|block| block.opened.plan_hash),
@@ -152,9 +154,9 @@ pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<Reject
 }
 
 pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<CancelOutput, Problem> {
-    let by = call.acting(Some(&input.cancelled_by))?;
+    let by = call.resolve_actor(Some(&input.cancelled_by))?;
     let reason = input.reason.as_deref();
-    let done = decided(call, input.execution_id, |known, now| {
+    let done = commit_on_existing(call, input.execution_id, |known, now| {
         intake::cancel(known, &by, reason, now)
     })
     .await?;
@@ -168,37 +170,38 @@ pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<Cancel
     Ok(CancelOutput {
         execution_id: input.execution_id,
         status: status(&done.history),
-        cancelled_at: requested.ok_or_else(unrecorded)?,
+        cancelled_at: requested.ok_or_else(missing_event_error)?,
         position: Some(done.history.position()),
     })
 }
 
-pub(crate) async fn decided<D>(
+pub(crate) async fn commit_on_existing<D>(
     call: &Call<'_>,
     id: ExecutionId,
     decide: D,
-) -> Result<Done<Execution>, Problem>
+) -> Result<Committed<Execution>, Problem>
 where
-    D: Fn(&Known, Timestamp) -> Decision,
+    D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
-    decided_on(call, id, |state, now| {
-        intake::existing(state, id).and_then(|known| decide(known, now))
+    commit_on_state(call, id, |state, now| {
+        intake::require_existing(state, id).and_then(|known| decide(known, now))
     })
     .await
 }
 
-pub(crate) async fn decided_on<D>(
+pub(crate) async fn commit_on_state<D>(
     call: &Call<'_>,
     id: ExecutionId,
     decide: D,
-) -> Result<Done<Execution>, Problem>
+) -> Result<Committed<Execution>, Problem>
 where
     D: Fn(&Execution, Timestamp) -> Decision,
 {
     let aggregate = aggregate(call, id);
-    let decide =
-        |history: &History<Execution>, now| decide(history.state(), now).map_err(Rejected::problem);
-    call.carry_out(&aggregate, decide).await
+    let decide = |history: &History<Execution>, now| {
+        decide(history.state(), now).map_err(IntoProblem::problem)
+    };
+    call.commit(&aggregate, decide).await
 }
 
 fn aggregate(call: &Call<'_>, id: ExecutionId) -> AggregateId {
@@ -206,7 +209,13 @@ fn aggregate(call: &Call<'_>, id: ExecutionId) -> AggregateId {
 }
 
 fn block<'a>(history: &'a History<Execution>, step: &StepId) -> Option<&'a Block> {
-    history.state().known()?.steps()?.get(step)?.block.as_ref()
+    history
+        .state()
+        .valid_state()?
+        .steps()?
+        .get(step)?
+        .block
+        .as_ref()
 }
 
 pub(crate) fn status(history: &History<Execution>) -> Status {
@@ -214,7 +223,7 @@ pub(crate) fn status(history: &History<Execution>) -> Status {
 }
 
 /// Returns the error for events that lack something their folded state contains.
-pub(crate) fn unrecorded() -> Problem {
+pub(crate) fn missing_event_error() -> Problem {
     Problem::new(
         Code::Internal,
         "the stored events are inconsistent with their folded state",

@@ -3,21 +3,21 @@
 use contracts::{
     event::Event,
     position::{Position, Positions},
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use host::{
     aggregate::Aggregate,
     process::Host,
-    tracked::{News, Tracked},
+    tracked::{LoadedEvents, Tracked},
     write::{WriteError, Writer},
 };
-use journal::history::{LoadError, Read};
+use journal::history::{LoadError, ReadConsistency};
 
 #[derive(Clone)]
 pub(crate) struct History<A> {
     tracked: Tracked<A>,
-    pub events: Vec<Recorded>,
+    pub events: Vec<RecordedEvent>,
     position: Option<Position>,
 }
 
@@ -32,10 +32,14 @@ impl<A: Aggregate> History<A> {
     }
 
     /// Loads the full history. Fails if this binary does not support all of its events.
-    pub async fn load(host: &Host, aggregate: &AggregateId, read: Read) -> Result<Self, LoadError> {
+    pub async fn load(
+        host: &Host,
+        aggregate: &AggregateId,
+        read: ReadConsistency,
+    ) -> Result<Self, LoadError> {
         let mut history = Self::empty(host);
         let events = history.tracked.load(host, aggregate, read).await?;
-        history.note(events);
+        history.record_events(events);
         Ok(history)
     }
 
@@ -46,31 +50,31 @@ impl<A: Aggregate> History<A> {
         aggregate: &AggregateId,
     ) -> Result<(), LoadError> {
         let events = match self.tracked.catch_up(host, aggregate).await? {
-            News::Since(events) => events,
-            News::Whole(events) => {
+            LoadedEvents::Incremental(events) => events,
+            LoadedEvents::FullHistory(events) => {
                 self.events.clear();
                 self.position = None;
                 events
             }
         };
-        self.note(events);
+        self.record_events(events);
         Ok(())
     }
 
     /// Appends the next event to the log.
     pub async fn append(&mut self, writer: &Writer<'_>, event: Event) -> Result<(), WriteError> {
         let stored = self.tracked.append(writer, event).await?;
-        self.note([stored]);
+        self.record_events([stored]);
         Ok(())
     }
 
     /// Applies the next event, which is already stored.
-    pub fn push(&mut self, position: Position, recorded: Recorded) {
+    pub fn push(&mut self, position: Position, recorded: RecordedEvent) {
         self.tracked.evolve(&recorded);
-        self.note([(position, recorded)]);
+        self.record_events([(position, recorded)]);
     }
 
-    fn note(&mut self, events: impl IntoIterator<Item = (Position, Recorded)>) {
+    fn record_events(&mut self, events: impl IntoIterator<Item = (Position, RecordedEvent)>) {
         for (position, recorded) in events {
             self.position = Some(position);
             self.events.push(recorded);
@@ -87,8 +91,7 @@ impl<A: Aggregate> History<A> {
 
     /// Returns the position of the last event.
     pub fn position(&self) -> Positions {
-        self.position
-            .map_or_else(Positions::beginning, Positions::from)
+        self.position.map_or_else(Positions::start, Positions::from)
     }
 
     /// Returns the result of `pick` for the last event that it matches.

@@ -2,22 +2,24 @@
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
-    hold::{HoldScope, PER_SECOND_MAX, REASON_CHARS_MAX},
+    hold::{HoldScope, REASON_CHARS_MAX, RESUMES_PER_SECOND_MAX},
     operations::hold::{LiftInput, LiftOutput, PlaceInput, PlaceOutput},
     problem::{Code, Problem},
     subject::AggregateId,
 };
 use domain::hold::{self, Holds};
 
-use crate::{call::Call, execution::unrecorded, plan::follow, refusal::Rejected};
+use crate::{
+    call::Call, execution::missing_event_error, plan::catalogue_error, refusal::IntoProblem,
+};
 
 pub(crate) async fn place(call: &Call<'_>, input: PlaceInput) -> Result<PlaceOutput, Problem> {
     let scope = &input.scope;
-    short(input.reason.as_deref())?;
-    covers_something(call, scope).await?;
+    check_reason_length(input.reason.as_deref())?;
+    check_scope_matches(call, scope).await?;
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), scope);
     let done = call
-        .carry_out::<Holds, _>(&aggregate, |history, now| {
+        .commit::<Holds, _>(&aggregate, |history, now| {
             let reason = input.reason.as_deref();
             Ok(hold::place(
                 history.state(),
@@ -28,33 +30,33 @@ pub(crate) async fn place(call: &Call<'_>, input: PlaceInput) -> Result<PlaceOut
             ))
         })
         .await?;
-    let placed = done.history.state().placed.clone();
+    let placed = done.history.state().active.clone();
     Ok(PlaceOutput {
-        hold: placed.ok_or_else(unrecorded)?,
+        hold: placed.ok_or_else(missing_event_error)?,
         placed: done.appended,
         position: Some(done.history.position()),
     })
 }
 
 pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput, Problem> {
-    short(input.reason.as_deref())?;
+    check_reason_length(input.reason.as_deref())?;
     if let Some(pace) = input.per_second
-        && !(1..=PER_SECOND_MAX).contains(&pace)
+        && !(1..=RESUMES_PER_SECOND_MAX).contains(&pace)
     {
-        let message = format!("must be between 1 and {PER_SECOND_MAX}");
+        let message = format!("must be between 1 and {RESUMES_PER_SECOND_MAX}");
         return Err(one_finding("/perSecond", INVALID_VALUE, message));
     }
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), &input.scope);
     let done = call
-        .carry_out::<Holds, _>(&aggregate, |history, now| {
+        .commit::<Holds, _>(&aggregate, |history, now| {
             let (scope, by, reason) = (&input.scope, call.actor(), input.reason.as_deref());
             hold::lift(history.state(), scope, by, reason, input.per_second, now)
-                .map_err(Rejected::problem)
+                .map_err(IntoProblem::problem)
         })
         .await?;
     let lifted = done.history.state().lifted.as_ref();
     Ok(LiftOutput {
-        lifted_at: lifted.ok_or_else(unrecorded)?.lifted_at,
+        lifted_at: lifted.ok_or_else(missing_event_error)?.lifted_at,
         scope: input.scope,
         position: Some(done.history.position()),
     })
@@ -62,17 +64,17 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
 
 /// Rejects a hold that matches nothing installed, so that a typo during an emergency cannot give a false sense of
 /// safety.
-async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Problem> {
+async fn check_scope_matches(call: &Call<'_>, scope: &HoldScope) -> Result<(), Problem> {
     let workspace = &call.principal.workspace;
     let catalogue = || async {
-        let confirmed = call.intake.host.catalogue.confirmed_since(call.received);
-        confirmed.await.map_err(|error| follow(&error))
+        let confirmed = call.intake.host.catalogue.catalogue_since(call.received);
+        confirmed.await.map_err(|error| catalogue_error(&error))
     };
     match scope {
         HoldScope::All | HoldScope::Actor(_) => Ok(()),
         HoldScope::Skill(key) => {
             let catalogue = catalogue().await?;
-            let mut covered = catalogue.held_from(workspace).into_iter();
+            let mut covered = catalogue.workspaces_covered_from(workspace).into_iter();
             let is_known = covered.any(|it| catalogue.versions(it, key).next().is_some());
             let detail = format!("skill `{key}` is not installed");
             is_known
@@ -81,9 +83,9 @@ async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Prob
         }
         HoldScope::Publisher(id) => {
             let catalogue = catalogue().await?;
-            let covered = catalogue.held_from(workspace).into_iter();
+            let covered = catalogue.workspaces_covered_from(workspace).into_iter();
             let is_known = covered
-                .flat_map(|it| catalogue.usable(it))
+                .flat_map(|it| catalogue.available_skills(it))
                 .any(|it| it.publisher == *id);
             let message = format!(
                 "no installed skill has publisher `{id}`: use `skill.list` to list publishers"
@@ -95,7 +97,7 @@ async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Prob
     }
 }
 
-fn short(reason: Option<&str>) -> Result<(), Problem> {
+fn check_reason_length(reason: Option<&str>) -> Result<(), Problem> {
     if reason.is_some_and(|reason| reason.chars().count() > REASON_CHARS_MAX) {
         let message = format!("must be at most {REASON_CHARS_MAX} characters");
         return Err(one_finding("/reason", INVALID_VALUE, message));

@@ -22,12 +22,12 @@ use contracts::{
 };
 use edge::http::{
     body,
-    door::{Caller, Vouched},
+    door::{Caller, Preauthenticated},
 };
 use journal::{
-    chain,
-    delivery::{ACK_WAIT, Delivery, Message, Purpose, Unanswered},
-    inbox::{Refusal, is_valid_header, sender},
+    delivery::{ACK_WAIT, Delivery, Message, OutstandingCounter, Purpose},
+    format_error_chain,
+    inbox::{InboxRejection, is_valid_header, sender},
     jetstream::{ConnectError, ConnectOptions, Inbox},
     stored::Raw,
 };
@@ -45,18 +45,18 @@ use crate::{
 
 /// The number of messages processed concurrently, in total and per workspace. The same per-workspace limit applies
 /// to messages waiting in this process.
-const AT_ONCE: usize = 64;
-const OF_ONE_AT_ONCE: usize = 32;
+const CONCURRENCY_MAX: usize = 64;
+const WORKSPACE_CONCURRENCY_MAX: usize = 32;
 
 /// The minimum and maximum retry delay after a transient error.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 
 /// The delay before reopening a closed connection.
-const AGAIN_AFTER: Duration = Duration::from_secs(1);
+const RECONNECT_AFTER: Duration = Duration::from_secs(1);
 
 /// The polling interval for new workspaces and inboxes, which are not announced.
-const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Consumes published intents until shutdown. Without `options`, only waits for shutdown.
 pub(crate) async fn run(
@@ -68,17 +68,17 @@ pub(crate) async fn run(
         shutdown.cancelled().await;
         return Ok(());
     };
-    let held = Arc::new(Held::default());
+    let held = Arc::new(HeldMessages::default());
     let unanswered = {
         let held = Arc::clone(&held);
-        Box::new(move || held.unanswered())
+        Box::new(move || held.unacknowledged())
     };
     let consumption = &intake.host.metrics.consumption;
     let shared = Arc::new(Shared {
         options,
-        counted: consumption.consumer(Purpose::Inbox, unanswered),
+        metrics: consumption.consumer(Purpose::Inbox, unanswered),
         held,
-        room: Semaphore::new(AT_ONCE),
+        permits: Semaphore::new(CONCURRENCY_MAX),
         intake,
     });
     // A workspace's inbox is consumed until shutdown, even if all of its principals are removed. Their remaining
@@ -86,14 +86,14 @@ pub(crate) async fn run(
     let mut taken = BTreeSet::new();
     let mut taking = JoinSet::new();
     loop {
-        for workspace in shared.intake.door.workspaces() {
+        for workspace in shared.intake.authenticator.workspaces() {
             if taken.insert(workspace.clone()) {
-                taking.spawn(Arc::clone(&shared).take_all(workspace));
+                taking.spawn(Arc::clone(&shared).consume(workspace));
             }
         }
         tokio::select! {
             () = shutdown.cancelled() => break,
-            () = sleep(LOOK_AGAIN_AFTER) => {}
+            () = sleep(POLL_INTERVAL) => {}
         }
     }
     while let Some(ended) = taking.join_next().await {
@@ -106,33 +106,36 @@ pub(crate) async fn run(
 struct Shared {
     options: ConnectOptions,
     intake: Arc<Intake>,
-    counted: Consumer,
-    held: Arc<Held>,
-    room: Semaphore,
+    metrics: Consumer,
+    held: Arc<HeldMessages>,
+    permits: Semaphore,
 }
 
 /// The messages held for each workspace, which are reported as one total.
 #[derive(Default)]
-struct Held(Mutex<BTreeMap<WorkspaceId, OfOne>>);
+struct HeldMessages(Mutex<BTreeMap<WorkspaceId, WorkspaceMessages>>);
 
-struct OfOne {
-    unanswered: Unanswered,
+struct WorkspaceMessages {
+    unacknowledged: OutstandingCounter,
     /// The pending count that the broker last reported.
     pending: u64,
 }
 
-impl Held {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<WorkspaceId, OfOne>> {
+impl HeldMessages {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<WorkspaceId, WorkspaceMessages>> {
         // A panic cannot leave the map partially updated.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn unanswered(&self) -> usize {
-        self.lock().values().map(|held| (held.unanswered)()).sum()
+    fn unacknowledged(&self) -> usize {
+        self.lock()
+            .values()
+            .map(|held| (held.unacknowledged)())
+            .sum()
     }
 
     /// Returns the delivery with its pending count replaced by the total for all workspaces.
-    fn with_all_pending(&self, workspace: &WorkspaceId, delivery: Delivery) -> Delivery {
+    fn with_total_pending(&self, workspace: &WorkspaceId, delivery: Delivery) -> Delivery {
         let mut held = self.lock();
         if let (Some(own), Some(pending)) = (held.get_mut(workspace), delivery.pending) {
             own.pending = pending;
@@ -147,7 +150,7 @@ impl Held {
 
 impl Shared {
     /// Consumes the published intents of a workspace until shutdown.
-    async fn take_all(self: Arc<Self>, workspace: WorkspaceId) {
+    async fn consume(self: Arc<Self>, workspace: WorkspaceId) {
         let shutdown = &self.intake.host.shutdown;
         let mut is_missing = false;
         loop {
@@ -157,9 +160,9 @@ impl Shared {
                 Ok(()) if shutdown.is_cancelled() => return,
                 Ok(()) => {
                     tracing::error!(%workspace, "the inbox connection was closed");
-                    AGAIN_AFTER
+                    RECONNECT_AFTER
                 }
-                Err(error) if is_of_missing(&error) => {
+                Err(error) if is_missing_error(&error) => {
                     // The workspace needs no inbox if its principals are not broker users.
                     if !is_missing {
                         tracing::warn!(
@@ -168,11 +171,11 @@ impl Shared {
                         );
                     }
                     is_missing = true;
-                    LOOK_AGAIN_AFTER
+                    POLL_INTERVAL
                 }
                 Err(error) => {
                     tracing::error!(%workspace, "cannot consume from the inbox: {error:#}");
-                    AGAIN_AFTER
+                    RECONNECT_AFTER
                 }
             };
             tokio::select! {
@@ -186,14 +189,14 @@ impl Shared {
         let intake = &self.intake;
         let inbox = Arc::new(Inbox::open(&self.options, workspace.clone()).await?);
         anyhow::ensure!(
-            inbox.has_users(),
+            inbox.requires_auth(),
             "the broker does not require authentication, so a subject cannot identify the sender"
         );
-        let mut losses = inbox.losses();
-        take_out_unread(intake, &inbox).await?;
-        let mut letters = inbox.letters(ACK_WAIT, OF_ONE_AT_ONCE).await?;
-        let of_one = OfOne {
-            unanswered: letters.unanswered(),
+        let mut losses = inbox.connection_losses();
+        remove_unparsable(intake, &inbox).await?;
+        let mut letters = inbox.consume(ACK_WAIT, WORKSPACE_CONCURRENCY_MAX).await?;
+        let of_one = WorkspaceMessages {
+            unacknowledged: letters.outstanding_counter(),
             pending: 0,
         };
         self.held.lock().insert(workspace.clone(), of_one);
@@ -201,7 +204,7 @@ impl Shared {
         let mut working = JoinSet::new();
         let shutdown = &intake.host.shutdown;
         loop {
-            let has_room = working.len() < OF_ONE_AT_ONCE;
+            let has_room = working.len() < WORKSPACE_CONCURRENCY_MAX;
             tokio::select! {
                 biased;
                 () = shutdown.cancelled() => break,
@@ -209,17 +212,17 @@ impl Shared {
                     if ended {
                         return Ok(());
                     }
-                    take_out_unread(intake, &inbox).await?;
+                    remove_unparsable(intake, &inbox).await?;
                 }
                 Some(_) = working.join_next() => {}
                 delivery = letters.next(), if has_room => {
-                    let delivery = self.held.with_all_pending(workspace, delivery);
-                    self.counted.delivered(&delivery);
+                    let delivery = self.held.with_total_pending(workspace, delivery);
+                    self.metrics.record_delivery(&delivery);
                     let worker = Worker {
                         shared: Arc::clone(self),
                         inbox: Arc::clone(&inbox),
                     };
-                    working.spawn(async move { worker.take(&delivery).await });
+                    working.spawn(async move { worker.process(&delivery).await });
                 }
             }
         }
@@ -231,14 +234,14 @@ impl Shared {
     }
 }
 
-fn is_of_missing(error: &anyhow::Error) -> bool {
+fn is_missing_error(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(ConnectError::Missing { .. }))
 }
 
 /// Removes messages that no client can parse, because every delivery of one would close the connection.
-async fn take_out_unread(intake: &Intake, inbox: &Inbox) -> anyhow::Result<()> {
-    for unread in inbox.unread().await? {
-        keep(
+async fn remove_unparsable(intake: &Intake, inbox: &Inbox) -> anyhow::Result<()> {
+    for unread in inbox.find_unparsable().await? {
+        store_rejection(
             intake,
             inbox,
             unread.sequence,
@@ -246,7 +249,7 @@ async fn take_out_unread(intake: &Intake, inbox: &Inbox) -> anyhow::Result<()> {
             invalid_headers(),
         )
         .await?;
-        inbox.take_out(unread.sequence).await?;
+        inbox.delete(unread.sequence).await?;
     }
     Ok(())
 }
@@ -258,7 +261,7 @@ fn invalid_headers() -> Problem {
     )
 }
 
-async fn keep(
+async fn store_rejection(
     intake: &Intake,
     inbox: &Inbox,
     sequence: u64,
@@ -272,24 +275,24 @@ async fn keep(
         code = %problem.code,
         "inbox message rejected"
     );
-    let refusal = Refusal::of(sequence, raw, problem, intake.host.now());
-    inbox.keep(&refusal).await
+    let refusal = InboxRejection::new(sequence, raw, problem, intake.host.now());
+    inbox.store_rejection(&refusal).await
 }
 
 /// The maximum number of delivery attempts for a message from an unknown sender, because the broker may learn of a
 /// principal shortly before intake does. The second limit is for internal errors, which may or may not be
 /// transient.
-const TRIED_UNKNOWN: u64 = 7;
-const TRIED_INTERNAL: u64 = 30;
+const UNKNOWN_SENDER_ATTEMPTS_MAX: u64 = 7;
+const INTERNAL_ERROR_ATTEMPTS_MAX: u64 = 30;
 
-fn may_pass(problem: &Problem, delivered: u64) -> bool {
+fn should_retry(problem: &Problem, delivered: u64) -> bool {
     if problem.code == Code::Unauthenticated {
-        return delivered < TRIED_UNKNOWN;
+        return delivered < UNKNOWN_SENDER_ATTEMPTS_MAX;
     }
     if problem.code == Code::Internal {
-        return delivered < TRIED_INTERNAL;
+        return delivered < INTERNAL_ERROR_ATTEMPTS_MAX;
     }
-    event::is_passing(problem)
+    event::is_transient(problem)
 }
 
 struct Worker {
@@ -298,35 +301,43 @@ struct Worker {
 }
 
 impl Worker {
-    async fn take(&self, delivery: &Delivery) {
-        let Message::Letter { sequence, raw } = delivery.message.as_ref() else {
+    async fn process(&self, delivery: &Delivery) {
+        let Message::Inbox { sequence, raw } = delivery.message.as_ref() else {
             return;
         };
         // The semaphore is never closed.
-        let _place = self.shared.room.acquire().await;
+        let _place = self.shared.permits.acquire().await;
         let intake = &self.shared.intake;
         let handle = &delivery.handle;
         let settled = match self.submit(raw).await {
             Ok(()) => handle.ack().await,
-            Err(problem) if may_pass(&problem, delivery.delivered) => {
-                let times = u32::try_from(delivery.delivered)
+            Err(problem) if should_retry(&problem, delivery.delivery_count) => {
+                let times = u32::try_from(delivery.delivery_count)
                     .unwrap_or(u32::MAX)
                     .min(10);
                 let wait = RETRY_AFTER.saturating_mul(1 << times.saturating_sub(1));
                 tracing::debug!(code = %problem.code, times, "inbox message will be retried");
                 handle.retry_later(wait.min(RETRY_AFTER_MAX)).await
             }
-            Err(problem) => match keep(intake, &self.inbox, *sequence, raw, problem).await {
-                Ok(()) => handle.ack().await,
-                Err(error) => {
-                    tracing::warn!(reason = chain(&error), "cannot store the rejection yet");
-                    handle.retry_later(RETRY_AFTER).await
+            Err(problem) => {
+                match store_rejection(intake, &self.inbox, *sequence, raw, problem).await {
+                    Ok(()) => handle.ack().await,
+                    Err(error) => {
+                        tracing::warn!(
+                            reason = format_error_chain(&error),
+                            "cannot store the rejection yet"
+                        );
+                        handle.retry_later(RETRY_AFTER).await
+                    }
                 }
-            },
+            }
         };
         if let Err(error) = settled {
             // The message will be redelivered, which is harmless.
-            tracing::debug!(reason = chain(&error), "failed to send an acknowledgment");
+            tracing::debug!(
+                reason = format_error_chain(&error),
+                "failed to send an acknowledgment"
+            );
         }
     }
 
@@ -335,23 +346,23 @@ impl Worker {
             Problem::new(Code::NotFound, "the subject does not identify a principal")
         })?;
         let intake = &self.shared.intake;
-        let door = &intake.door;
-        let vouched = door.named(&workspace, &principal).ok_or_else(|| {
+        let door = &intake.authenticator;
+        let vouched = door.find_by_identity(&workspace, &principal).ok_or_else(|| {
             let detail = format!(
                 "`{principal}` in workspace `{workspace}` has no valid credential: contact your administrator"
             );
             Problem::new(Code::Unauthenticated, detail)
         })?;
         let admitted = door
-            .admit(&Caller::vouched(Vouched(vouched)))
+            .admit(&Caller::preauthenticated(Preauthenticated(vouched)))
             .await
             .map_err(|refused| refused.problem().clone())?;
-        let event = read(raw)?;
+        let event = parse_event(raw)?;
         let traceparent = header(raw, "traceparent").filter(|text| is_well_formed(text));
         let asked = RequestTrace {
             traceparent: traceparent.map(str::to_owned),
             tracestate: traceparent.and_then(|_| tracestate(header(raw, "tracestate"))),
-            is_seen: false,
+            has_own_span: false,
         };
         event::submit(intake, &admitted.principal, &asked, event).await?;
         Ok(())
@@ -359,7 +370,7 @@ impl Worker {
 }
 
 /// Parses a message as an event. A message without headers is in structured mode.
-fn read(raw: &Raw) -> Result<cloudevents::Event, Problem> {
+fn parse_event(raw: &Raw) -> Result<cloudevents::Event, Problem> {
     // The client library accepts some invalid headers. They must produce the same result as in `take_out_unread`.
     if !(raw.headers.iter()).all(|(name, value)| is_valid_header(name, value)) {
         return Err(invalid_headers());
@@ -371,20 +382,20 @@ fn read(raw: &Raw) -> Result<cloudevents::Event, Problem> {
     if raw.payload.len() > body::BYTES_MAX {
         return Err(Problem::of(Code::BodyTooLarge));
     }
-    let data = || body::sent(&raw.payload);
+    let data = || body::parse_object(&raw.payload);
     let is_binary = cloud_event::is_binary(raw.headers.iter().map(|(name, _)| name.as_str()));
     match kind.as_deref() {
         Some(BATCH) => Err(Problem::new(
             Code::UnsupportedMediaType,
             "a message can contain only one event: send batches over HTTP",
         )),
-        Some(STRUCTURED) => event::one(Value::Object(data()?)),
+        Some(STRUCTURED) => event::parse_event(Value::Object(data()?)),
         Some("application/json") | None if is_binary => {
             let pairs = raw.headers.iter();
             let pairs = pairs.map(|(name, value)| (name.as_str(), value.as_bytes()));
-            cloud_event::binary(pairs, Value::Object(data()?)).map_err(invalid)
+            cloud_event::parse_binary(pairs, Value::Object(data()?)).map_err(invalid)
         }
-        Some("application/json") | None => event::one(Value::Object(data()?)),
+        Some("application/json") | None => event::parse_event(Value::Object(data()?)),
         Some(_) => Err(Problem::new(
             Code::UnsupportedMediaType,
             format!("send `Content-Type: {STRUCTURED}` or `application/json`"),

@@ -7,25 +7,25 @@ use contracts::{
 };
 use domain::incident::{self, Incidents};
 
-use crate::{call::Call, execution::unrecorded, refusal::Rejected};
+use crate::{call::Call, execution::missing_event_error, refusal::IntoProblem};
 
 pub(crate) async fn resolve(
     call: &Call<'_>,
     input: ResolveInput,
 ) -> Result<ResolveOutput, Problem> {
-    let by = call.acting(input.resolved_by.as_ref())?;
+    let by = call.resolve_actor(input.resolved_by.as_ref())?;
     let id = &input.incident_id;
     let aggregate = AggregateId::incident(call.principal.workspace.clone(), &id.subject);
     let reason = input.reason.as_deref();
     let done = call
-        .carry_out::<Incidents, _>(&aggregate, |history, now| {
-            incident::resolve(history.state(), id, &by, reason, now).map_err(Rejected::problem)
+        .commit::<Incidents, _>(&aggregate, |history, now| {
+            incident::resolve(history.state(), id, &by, reason, now).map_err(IntoProblem::problem)
         })
         .await?;
     let incident = done.history.state().raised.get(&id.version);
     let resolved = incident.and_then(|it| it.resolved.as_ref());
     Ok(ResolveOutput {
-        resolved_at: resolved.ok_or_else(unrecorded)?.resolved_at,
+        resolved_at: resolved.ok_or_else(missing_event_error)?.resolved_at,
         incident_id: input.incident_id,
         position: Some(done.history.position()),
     })

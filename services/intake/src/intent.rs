@@ -12,7 +12,7 @@ use contracts::{
 };
 use domain::execution::{
     Execution,
-    intake::{self, Door, Submission},
+    intake::{self, Submission, SubmissionEndpoint},
 };
 use edge::http;
 use serde_json::Value;
@@ -21,7 +21,7 @@ use telemetry::{
     trace::{self, span},
 };
 
-use crate::{call::Call, history::History, refusal::Rejected, repeat};
+use crate::{call::Call, history::History, refusal::IntoProblem, repeat};
 
 /// The maximum length of an idempotency key: enough for two UUIDs and a name, but not for a request body.
 const KEY_CHARS_MAX: usize = 255;
@@ -32,22 +32,22 @@ pub(crate) struct Submitted {
     pub is_new: bool,
     /// The trace that this request started because the caller sent none. The request is the parent span of the
     /// first event.
-    pub began: Option<String>,
+    pub started_trace: Option<String>,
 }
 
 /// The idempotency key of a submission, and the scope in which it is unique.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Once<'a> {
-    pub door: Door,
+pub(crate) struct ScopedIdempotencyKey<'a> {
+    pub endpoint: SubmissionEndpoint,
     /// The sender that chose the key.
     pub sender: &'a str,
-    pub key: &'a str,
+    pub value: &'a str,
 }
 
 pub(crate) async fn submit(
     call: &Call<'_>,
     input: SubmitInput,
-    once: Option<Once<'_>>,
+    once: Option<ScopedIdempotencyKey<'_>>,
 ) -> Result<Submitted, Problem> {
     let workspace = &call.principal.workspace;
     if input.workspace_id != *workspace {
@@ -56,7 +56,7 @@ pub(crate) async fn submit(
             format!("the credential belongs to workspace `{workspace}`: specify that workspace"),
         ));
     }
-    let actor = call.acting(input.actor_id.as_ref())?;
+    let actor = call.resolve_actor(input.actor_id.as_ref())?;
     if input.text.len() > TEXT_BYTES_MAX {
         let message = format!("must be at most {TEXT_BYTES_MAX} bytes");
         return Err(one_finding("/text", INVALID_VALUE, message));
@@ -75,7 +75,7 @@ pub(crate) async fn submit(
     let trace_id = input.trace_id.as_deref();
     match (once, input.join) {
         (Some(once), _) => {
-            let id = intake::keyed_id(workspace, once.door, once.sender, once.key);
+            let id = intake::keyed_id(workspace, once.endpoint, once.sender, once.value);
             store(call, id, &submission, trace_id, true).await
         }
         (None, Some(join)) => repeat::submit(call, &submission, trace_id, join).await,
@@ -96,10 +96,10 @@ pub(crate) async fn store(
     is_derived: bool,
 ) -> Result<Submitted, Problem> {
     let workspace = &call.principal.workspace;
-    logging::is_about(&id.to_string());
+    logging::record_execution(&id.to_string());
     let traceparent = traceparent(call, trace_id, id);
     if call.traceparent().is_none() {
-        logging::belongs_to(Some(&traceparent));
+        logging::record_trace(Some(&traceparent));
     }
     call.intake
         .backlog
@@ -110,7 +110,7 @@ pub(crate) async fn store(
     // with a key can match an existing execution. The log's concurrency check may miss that execution, so check
     // for it first.
     let guess: History<Execution> = if is_derived {
-        call.intake.load_if_there(&aggregate).await?
+        call.intake.load_if_exists(&aggregate).await?
     } else {
         History::empty(&call.intake.host)
     };
@@ -120,9 +120,9 @@ pub(crate) async fn store(
     let process = is_derived.then(|| EventId::of(call.intake.host.incarnation.uuid()));
     let by = (Some(traceparent.as_str()), process);
     let done = call
-        .carry_out_on(guess, &aggregate, by, |history, now| {
-            let events =
-                intake::submit(history.state(), id, submission, now).map_err(Rejected::problem)?;
+        .commit_from_guess(guess, &aggregate, by, |history, now| {
+            let events = intake::submit(history.state(), id, submission, now)
+                .map_err(IntoProblem::problem)?;
             match submission.deadline_at {
                 // An intent accepted before its deadline stays accepted if it is resent after the deadline.
                 Some(deadline) if !events.is_empty() && deadline <= now => Err(one_finding(
@@ -137,7 +137,7 @@ pub(crate) async fn store(
     Ok(Submitted {
         output: output(&done.history, id)?,
         is_new: done.appended,
-        began: (done.appended && call.traceparent().is_none()).then_some(traceparent),
+        started_trace: (done.appended && call.traceparent().is_none()).then_some(traceparent),
     })
 }
 
@@ -146,7 +146,7 @@ pub(crate) fn output(
     history: &History<Execution>,
     id: ExecutionId,
 ) -> Result<SubmitOutput, Problem> {
-    let known = intake::existing(history.state(), id).map_err(Rejected::problem)?;
+    let known = intake::require_existing(history.state(), id).map_err(IntoProblem::problem)?;
     Ok(SubmitOutput {
         execution_id: id,
         intent_id: known.intent.intent_id,
@@ -158,20 +158,22 @@ pub(crate) fn output(
 }
 
 /// Returns the idempotency key from the request headers.
-pub(crate) fn once<'a>(call: &Call<'a>) -> Result<Option<Once<'a>>, Problem> {
+pub(crate) fn read_idempotency_key<'a>(
+    call: &Call<'a>,
+) -> Result<Option<ScopedIdempotencyKey<'a>>, Problem> {
     const HEADER: &str = "idempotency-key";
     if !call.headers.contains_key(HEADER) {
         return Ok(None);
     }
-    http::single(call.headers, HEADER)
+    http::single_header(call.headers, HEADER)
         .and_then(|value| value.to_str().ok())
         .filter(|key| (1..=KEY_CHARS_MAX).contains(&key.len()))
         .filter(|key| key.bytes().all(|byte| matches!(byte, b' '..=b'~')))
         .map(|key| {
-            Some(Once {
-                door: Door::Http,
+            Some(ScopedIdempotencyKey {
+                endpoint: SubmissionEndpoint::Http,
                 sender: call.principal.actor.id.as_str(),
-                key,
+                value: key,
             })
         })
         .ok_or_else(|| Problem::of(Code::InvalidIdempotencyKey))

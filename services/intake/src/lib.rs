@@ -57,8 +57,8 @@ use contracts::{event::Service, registry::Kind};
 use edge::{
     config::Config,
     http::{
-        door::{Door, Limits},
-        seen::seen,
+        door::{Authenticator, Limits},
+        seen::instrument_routes,
     },
     micro,
     serve::Work,
@@ -69,7 +69,7 @@ use tokio::sync::Semaphore;
 use crate::{backlog::Backlog, queue::Queue};
 
 /// How long a command waits for another service's outcome before reporting it as pending.
-pub const OUTCOME_WITHIN: Duration = Duration::from_secs(10);
+pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum number of outcomes awaited concurrently, limited because each needs a consumer on the broker.
 /// Additional requests wait for a free slot, up to the outcome timeout.
@@ -79,15 +79,15 @@ const WAITS_MAX: usize = 256;
 #[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let principals = config.principals()?;
-    let door = Door::new(principals, Limits::default(), Arc::clone(&host.ambient));
-    let backlog = Backlog::new(config.waiting_max);
+    let door = Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
+    let backlog = Backlog::new(config.queued_max);
     let intake = Intake::new(
         Arc::clone(&host),
         Arc::clone(&door),
-        OUTCOME_WITHIN,
+        OUTCOME_TIMEOUT,
         backlog,
     );
-    let routes = served(&intake);
+    let routes = instrumented_routes(&intake);
     let options = config.api_options(Service::Intake);
     let requests = micro::run(options.clone(), host, door, routes.clone(), Kind::Command);
     Ok(Work {
@@ -103,7 +103,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
 /// Returns the HTTP routes for commands.
 pub fn routes(
     host: Arc<Host>,
-    door: Arc<Door>,
+    door: Arc<Authenticator>,
     outcome_within: Duration,
     waiting_max: u64,
 ) -> Router {
@@ -113,24 +113,27 @@ pub fn routes(
 /// Returns the HTTP routes for commands, and the task that submits scheduled intents.
 pub fn with_schedules(
     host: Arc<Host>,
-    door: Arc<Door>,
+    door: Arc<Authenticator>,
     outcome_within: Duration,
     waiting_max: u64,
 ) -> (Router, impl Future<Output = anyhow::Result<()>> + Send) {
     let backlog = Backlog::new(waiting_max);
     let intake = Intake::new(host, door, outcome_within, backlog);
-    (served(&intake), schedule::runs::submit_all(intake))
+    (
+        instrumented_routes(&intake),
+        schedule::runs::submit_all(intake),
+    )
 }
 
-fn served(intake: &Arc<Intake>) -> Router {
-    seen(api::routes(Arc::clone(intake)), &intake.host)
+fn instrumented_routes(intake: &Arc<Intake>) -> Router {
+    instrument_routes(api::routes(Arc::clone(intake)), &intake.host)
 }
 
 /// State shared by all commands.
 struct Intake {
     host: Arc<Host>,
-    door: Arc<Door>,
-    outcome_within: Duration,
+    authenticator: Arc<Authenticator>,
+    outcome_timeout: Duration,
     waits: Semaphore,
     backlog: Backlog,
     queue: Queue,
@@ -140,7 +143,7 @@ struct Intake {
 impl Intake {
     fn new(
         host: Arc<Host>,
-        door: Arc<Door>,
+        door: Arc<Authenticator>,
         outcome_within: Duration,
         backlog: Backlog,
     ) -> Arc<Self> {
@@ -149,8 +152,8 @@ impl Intake {
             queue: Queue::default(),
             repetitions: repeat::Repetitions::default(),
             host,
-            door,
-            outcome_within,
+            authenticator: door,
+            outcome_timeout: outcome_within,
             waits: Semaphore::new(WAITS_MAX),
         })
     }

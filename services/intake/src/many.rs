@@ -15,37 +15,37 @@ use contracts::{
     time::Timestamp,
 };
 use domain::execution::{
-    Execution, Known,
+    Execution, ExecutionState,
     intake::{self, Decision},
 };
 use futures::{StreamExt as _, stream};
 
-use crate::{call::Call, execution::status, history::History, intent, refusal::Rejected};
+use crate::{call::Call, execution::status, history::History, intent, refusal::IntoProblem};
 
 /// The number of executions that one request writes to concurrently. A higher value would starve other writers.
-const AT_ONCE: usize = 8;
+const CONCURRENCY_MAX: usize = 8;
 
 pub(crate) async fn cancel(call: &Call<'_>, input: ManyInput) -> Result<ManyOutput, Problem> {
-    let by = call.acting(input.by.as_ref())?;
+    let by = call.resolve_actor(input.by.as_ref())?;
     let reason = input.reason.as_deref();
-    each(call, &input.execution_ids, |known, now| {
+    apply_to_each(call, &input.execution_ids, |known, now| {
         intake::cancel(known, &by, reason, now)
     })
     .await
 }
 
 pub(crate) async fn pause(call: &Call<'_>, input: ManyInput) -> Result<ManyOutput, Problem> {
-    let by = call.acting(input.by.as_ref())?;
+    let by = call.resolve_actor(input.by.as_ref())?;
     let reason = input.reason.as_deref();
-    each(call, &input.execution_ids, |known, now| {
+    apply_to_each(call, &input.execution_ids, |known, now| {
         intake::pause(known, intake::last_run(known)?, &by, reason, now)
     })
     .await
 }
 
 pub(crate) async fn resume(call: &Call<'_>, input: ResumeManyInput) -> Result<ManyOutput, Problem> {
-    let by = call.acting(input.by.as_ref())?;
-    each(call, &input.execution_ids, |known, now| {
+    let by = call.resolve_actor(input.by.as_ref())?;
+    apply_to_each(call, &input.execution_ids, |known, now| {
         intake::resume(known, intake::last_run(known)?, &by, now)
     })
     .await
@@ -53,35 +53,38 @@ pub(crate) async fn resume(call: &Call<'_>, input: ResumeManyInput) -> Result<Ma
 
 /// Retries without confirming any step, because a step with an unknown outcome must be reviewed individually.
 pub(crate) async fn retry(call: &Call<'_>, input: ManyInput) -> Result<ManyOutput, Problem> {
-    let by = call.acting(input.by.as_ref())?;
+    let by = call.resolve_actor(input.by.as_ref())?;
     let reason = input.reason.as_deref();
-    each(call, &input.execution_ids, |known, now| {
+    apply_to_each(call, &input.execution_ids, |known, now| {
         intake::retry_in_bulk(known, &by, reason, now)
     })
     .await
 }
 
-async fn each<D>(
+async fn apply_to_each<D>(
     call: &Call<'_>,
     ids: &Several<ExecutionId>,
     decide: D,
 ) -> Result<ManyOutput, Problem>
 where
-    D: Fn(&Known, Timestamp) -> Decision,
+    D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
-    let id = intent::once(call)?.map(|once| {
+    let id = intent::read_idempotency_key(call)?.map(|once| {
         let (workspace, operation) = (&call.principal.workspace, call.operation.entry().key);
-        intake::request_id(workspace, operation, once.sender, once.key)
+        intake::request_id(workspace, operation, once.sender, once.value)
     });
     let request = Request {
         call,
         id,
         decide,
-        is_silent: AtomicBool::new(false),
+        is_log_unavailable: AtomicBool::new(false),
     };
-    let asked: Vec<_> = ids.iter().map(|id| request.about(*id)).collect();
-    let answers: Vec<_> = stream::iter(asked).buffered(AT_ONCE).collect().await;
-    let mut position = Positions::beginning();
+    let asked: Vec<_> = ids.iter().map(|id| request.outcome_for(*id)).collect();
+    let answers: Vec<_> = stream::iter(asked)
+        .buffered(CONCURRENCY_MAX)
+        .collect()
+        .await;
+    let mut position = Positions::start();
     let reached = answers.iter().filter_map(|(_, reached)| reached.as_ref());
     reached
         .flat_map(Positions::iter)
@@ -99,29 +102,33 @@ struct Request<'a, D> {
     id: Option<EventId>,
     decide: D,
     /// Set once the log is unavailable, so that the caller does not wait for a timeout on every execution.
-    is_silent: AtomicBool,
+    is_log_unavailable: AtomicBool,
 }
 
 impl<D> Request<'_, D>
 where
-    D: Fn(&Known, Timestamp) -> Decision,
+    D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
-    async fn about(&self, id: ExecutionId) -> (Outcome, Option<Positions>) {
-        let is_late = self.call.received.elapsed() > self.call.intake.outcome_within;
-        if is_late || self.is_silent.load(Ordering::Relaxed) {
-            return (refused(id, &Problem::of(Code::LogUnavailable)), None);
+    async fn outcome_for(&self, id: ExecutionId) -> (Outcome, Option<Positions>) {
+        let is_late = self.call.received.elapsed() > self.call.intake.outcome_timeout;
+        if is_late || self.is_log_unavailable.load(Ordering::Relaxed) {
+            return (
+                rejected_outcome(id, &Problem::of(Code::LogUnavailable)),
+                None,
+            );
         }
-        match self.carry_out(id).await {
+        match self.commit(id).await {
             Ok((outcome, position)) => (outcome, Some(position)),
             Err(problem) => {
                 let is_silent = problem.code == Code::LogUnavailable;
-                self.is_silent.fetch_or(is_silent, Ordering::Relaxed);
-                (refused(id, &problem), None)
+                self.is_log_unavailable
+                    .fetch_or(is_silent, Ordering::Relaxed);
+                (rejected_outcome(id, &problem), None)
             }
         }
     }
 
-    async fn carry_out(&self, id: ExecutionId) -> Result<(Outcome, Positions), Problem> {
+    async fn commit(&self, id: ExecutionId) -> Result<(Outcome, Positions), Problem> {
         let aggregate = AggregateId::execution(self.call.principal.workspace.clone(), id);
         let decide = |history: &History<Execution>, now| {
             let mut causes = history.events.iter().map(|it| it.attributes.causation);
@@ -129,16 +136,23 @@ where
             if self.id.is_some() && causes.any(|cause| cause == self.id) {
                 return Ok(Vec::new());
             }
-            let known = intake::existing(history.state(), id);
+            let known = intake::require_existing(history.state(), id);
             let decided = known.and_then(|known| (self.decide)(known, now));
-            decided.map_err(Rejected::problem)
+            decided.map_err(IntoProblem::problem)
         };
-        let done = self.call.carry_out_as(self.id, &aggregate, decide).await?;
+        let done = self
+            .call
+            .commit_with_id(self.id, &aggregate, decide)
+            .await?;
         let outcome = Outcome {
             execution_id: id,
             result: OutcomeResult::Done,
             status: Some(status(&done.history)),
-            run_id: done.history.state().known().and_then(Known::run_id),
+            run_id: done
+                .history
+                .state()
+                .valid_state()
+                .and_then(ExecutionState::run_id),
             code: None,
             detail: None,
         };
@@ -146,7 +160,7 @@ where
     }
 }
 
-fn refused(execution_id: ExecutionId, problem: &Problem) -> Outcome {
+fn rejected_outcome(execution_id: ExecutionId, problem: &Problem) -> Outcome {
     let is_known = problem.status < 500;
     Outcome {
         execution_id,

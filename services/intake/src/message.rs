@@ -11,7 +11,7 @@ use domain::execution::intake;
 
 use crate::{
     call::Call,
-    execution::{decided, status, unrecorded},
+    execution::{commit_on_existing, missing_event_error, status},
 };
 
 /// The maximum size of a signal's data as JSON. An execution keeps all signals in its state.
@@ -33,7 +33,7 @@ pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<Signal
         }
     }
     let by = call.actor();
-    let done = decided(call, input.execution_id, |known, now| {
+    let done = commit_on_existing(call, input.execution_id, |known, now| {
         intake::signal(known, &input.name, input.data.as_ref(), by, now)
     })
     .await?;
@@ -46,7 +46,7 @@ pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<Signal
     Ok(SignalOutput {
         execution_id: input.execution_id,
         status: status(&done.history),
-        signalled_at: signalled_at.ok_or_else(unrecorded)?,
+        signalled_at: signalled_at.ok_or_else(missing_event_error)?,
         position: Some(done.history.position()),
         name: input.name,
     })
@@ -63,7 +63,7 @@ pub(crate) async fn comment(
         return Err(one_finding("/text", INVALID_VALUE, fault));
     }
     let by = call.actor();
-    let done = decided(call, input.execution_id, |known, now| {
+    let done = commit_on_existing(call, input.execution_id, |known, now| {
         intake::comment(known, text, by, now)
     })
     .await?;
@@ -75,7 +75,7 @@ pub(crate) async fn comment(
     });
     Ok(CommentOutput {
         execution_id: input.execution_id,
-        commented_at: commented_at.ok_or_else(unrecorded)?,
+        commented_at: commented_at.ok_or_else(missing_event_error)?,
         position: Some(done.history.position()),
     })
 }

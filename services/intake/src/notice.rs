@@ -5,7 +5,7 @@ use contracts::{
     notice::Destination,
     operations::notice::{SetInput, SetOutput, TestInput, TestOutput},
     problem::{Code, Problem},
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use domain::notices::{self, Notices};
@@ -17,15 +17,15 @@ use crate::{call::Call, history::History};
 pub(crate) async fn set(call: &Call<'_>, input: SetInput) -> Result<SetOutput, Problem> {
     let aggregate = AggregateId::notices(call.principal.workspace.clone());
     let done = call
-        .carry_out::<Notices, _>(&aggregate, |_, now| {
+        .commit::<Notices, _>(&aggregate, |_, now| {
             Ok(vec![notices::set(&input.rules, call.actor(), now)])
         })
         .await?;
     let mut history = done.history;
-    let asked = asked(&history, |event| matches!(event, Event::NoticesSet(_)));
+    let asked = last_request_version(&history, |event| matches!(event, Event::NoticesSet(_)));
     let reported = call
         .outcome(&mut history, &aggregate, |history| {
-            answer(history, asked).map(Ok)
+            find_response(history, asked).map(Ok)
         })
         .await;
     let destinations = match reported {
@@ -43,17 +43,17 @@ pub(crate) async fn set(call: &Call<'_>, input: SetInput) -> Result<SetOutput, P
 pub(crate) async fn test(call: &Call<'_>, input: TestInput) -> Result<TestOutput, Problem> {
     let aggregate = AggregateId::notices(call.principal.workspace.clone());
     let done = call
-        .carry_out::<Notices, _>(&aggregate, |_, now| {
+        .commit::<Notices, _>(&aggregate, |_, now| {
             Ok(vec![notices::test(&input.destination, call.actor(), now)])
         })
         .await?;
     let mut history = done.history;
-    let asked = asked(&history, |event| {
+    let asked = last_request_version(&history, |event| {
         matches!(event, Event::NoticeTestRequested(_))
     });
     let destination = call
         .outcome(&mut history, &aggregate, |history| {
-            answer(history, asked)?.into_iter().next().map(Ok)
+            find_response(history, asked)?.into_iter().next().map(Ok)
         })
         .await?;
     Ok(TestOutput {
@@ -63,14 +63,14 @@ pub(crate) async fn test(call: &Call<'_>, input: TestInput) -> Result<TestOutput
 }
 
 /// Returns the version of the last matching request.
-fn asked(history: &History<Notices>, is_it: impl Fn(&Event) -> bool) -> u64 {
+fn last_request_version(history: &History<Notices>, is_it: impl Fn(&Event) -> bool) -> u64 {
     let mut events = history.events.iter().rev();
     let asked = events.find(|recorded| is_it(&recorded.event));
-    asked.map_or(0, Recorded::version)
+    asked.map_or(0, RecordedEvent::version)
 }
 
 /// Returns the notifier's response to the request with the given version.
-fn answer(history: &History<Notices>, asked: u64) -> Option<Vec<Destination>> {
+fn find_response(history: &History<Notices>, asked: u64) -> Option<Vec<Destination>> {
     history.last(|event| {
         let Event::NoticesReported(report) = event else {
             return None;

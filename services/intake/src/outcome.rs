@@ -4,8 +4,8 @@ use contracts::{
     problem::{Code, Problem},
     subject::AggregateId,
 };
-use host::aggregate::{Aggregate, known};
-use journal::chain;
+use host::aggregate::{Aggregate, check_rules_version};
+use journal::format_error_chain;
 use journal::tail::Scope;
 
 use crate::{call::Call, history::History};
@@ -30,7 +30,7 @@ impl Call<'_> {
         }
         let recorded = history.position();
         let pending = || Problem::of(Code::OutcomePending).with_position(recorded.clone());
-        let until = self.received + self.intake.outcome_within;
+        let until = self.received + self.intake.outcome_timeout;
         let following = follow(self, history, aggregate, outcome);
         let stopped = self.intake.host.shutdown.cancelled();
         let known = tokio::select! {
@@ -55,7 +55,7 @@ async fn follow<A: Aggregate, T>(
     let mut tail = match call.intake.journal().tail(&history.position(), scope).await {
         Ok(tail) => tail,
         Err(error) => {
-            tracing::warn!(reason = chain(&error), %aggregate, "cannot wait for an outcome");
+            tracing::warn!(reason = format_error_chain(&error), %aggregate, "cannot wait for an outcome");
             return None;
         }
     };
@@ -63,12 +63,12 @@ async fn follow<A: Aggregate, T>(
         let entry = tail.next().await;
         match entry.recorded {
             // This binary cannot interpret decisions made under a newer rules version.
-            Ok(recorded) if known(&recorded).is_err() => return None,
+            Ok(recorded) if check_rules_version(&recorded).is_err() => return None,
             Ok(recorded) => history.push(entry.position, recorded),
             Err(error) => {
                 let subject = entry.raw.subject;
                 tracing::warn!(
-                    reason = chain(&error),
+                    reason = format_error_chain(&error),
                     subject,
                     "cannot read an event while waiting for an outcome"
                 );

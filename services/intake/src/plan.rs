@@ -9,19 +9,19 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::execution::{
-    Execution, Known,
+    Execution, ExecutionState,
     intake::{self, Rejection, RequestedPlan},
     verification,
 };
 use host::catalogue::FollowError;
-use journal::history::Read;
+use journal::history::ReadConsistency;
 use serde_json::Value;
 
 use crate::{
     call::Call,
     history::History,
     outcome::Outcome,
-    refusal::{self, Rejected},
+    refusal::{self, IntoProblem},
 };
 
 pub(crate) async fn compile(
@@ -30,12 +30,15 @@ pub(crate) async fn compile(
 ) -> Result<CompileOutput, Problem> {
     let id = input.execution_id;
     let aggregate = AggregateId::execution(call.principal.workspace.clone(), id);
-    let mut history: History<Execution> = call.intake.load(&aggregate, Read::Confirmed).await?;
-    intake::of_intent(history.state(), id, input.intent_id).map_err(Rejected::problem)?;
+    let mut history: History<Execution> = call
+        .intake
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await?;
+    intake::state_for_intent(history.state(), id, input.intent_id).map_err(IntoProblem::problem)?;
     let Some(draft) = input.draft.map(Value::Object) else {
         return call
             .outcome(&mut history, &aggregate, |history| {
-                compiled(history, RequestedPlan::Recorded)
+                compile_outcome(history, RequestedPlan::Recorded)
             })
             .await;
     };
@@ -44,32 +47,34 @@ pub(crate) async fn compile(
     // request.
     let ready = call
         .outcome(&mut history, &aggregate, |history| {
-            (!intake::planner_goes_on(history.state().known()?)).then_some(Ok(()))
+            (!intake::planner_will_continue(history.state().valid_state()?)).then_some(Ok(()))
         })
         .await;
     // The decision below is correct whether or not the planner's request has arrived.
     drop(ready);
     let decided = call
-        .carry_out_on(
+        .commit_from_guess(
             history,
             &aggregate,
             (call.traceparent(), None),
             |history, now| {
                 let model = input.planner_model.as_deref();
-                intake::of_intent(history.state(), id, input.intent_id)
-                    .and_then(|known| intake::offer_draft(known, &draft, model, call.actor(), now))
-                    .map_err(Rejected::problem)
+                intake::state_for_intent(history.state(), id, input.intent_id)
+                    .and_then(|known| intake::submit_draft(known, &draft, model, call.actor(), now))
+                    .map_err(IntoProblem::problem)
             },
         )
         .await?;
     let mut history = decided.history;
-    call.outcome(&mut history, &aggregate, |history| compiled(history, asked))
-        .await
+    call.outcome(&mut history, &aggregate, |history| {
+        compile_outcome(history, asked)
+    })
+    .await
 }
 
-fn compiled(history: &History<Execution>, asked: RequestedPlan) -> Outcome<CompileOutput> {
+fn compile_outcome(history: &History<Execution>, asked: RequestedPlan) -> Outcome<CompileOutput> {
     let known = match history.state() {
-        Execution::Known(known) => known,
+        Execution::Valid(known) => known,
         Execution::Corrupt(_) => return Some(Err(Rejection::Corrupt.problem())),
         Execution::NeverReceived => return None,
     };
@@ -94,8 +99,8 @@ fn output_of(compiled: &PlanCompiled, position: Positions) -> CompileOutput {
     }
 }
 
-fn ended(known: &Known) -> Problem {
-    Rejection::Ended(known.status()).problem()
+fn already_finished_error(known: &ExecutionState) -> Problem {
+    Rejection::Finished(known.status()).problem()
 }
 
 pub(crate) async fn verify(call: &Call<'_>, input: VerifyInput) -> Result<VerifyOutput, Problem> {
@@ -106,22 +111,22 @@ pub(crate) async fn verify(call: &Call<'_>, input: VerifyInput) -> Result<Verify
             .intake
             .host
             .catalogue
-            .confirmed_since(call.received)
+            .catalogue_since(call.received)
             .await;
-        let catalogue = followed.map_err(|error| follow(&error))?;
+        let catalogue = followed.map_err(|error| catalogue_error(&error))?;
         let active = catalogue
             .policy_version(workspace)
             .map(|hash| hash.to_string());
         if active.as_ref() != Some(expected) {
-            return Err(not_active(active.as_deref()));
+            return Err(not_active_error(active.as_deref()));
         }
     }
     let done = call
-        .carry_out::<Execution, _>(&aggregate, |history, now| {
-            let known = intake::existing(history.state(), input.execution_id);
+        .commit::<Execution, _>(&aggregate, |history, now| {
+            let known = intake::require_existing(history.state(), input.execution_id);
             known
                 .and_then(|known| intake::verify(known, input.plan_id, call.actor(), now))
-                .map_err(Rejected::problem)
+                .map_err(IntoProblem::problem)
         })
         .await?;
     let mut history = done.history;
@@ -129,36 +134,36 @@ pub(crate) async fn verify(call: &Call<'_>, input: VerifyInput) -> Result<Verify
     let asked_at = history.state().version();
     let output = call
         .outcome(&mut history, &aggregate, |history| {
-            verdict(history, asked_at)
+            verify_outcome(history, asked_at)
         })
         .await?;
     let judged_by = output.policy_version.map(|hash| hash.to_string());
     if input.policy_version.is_some() && input.policy_version != judged_by {
-        return Err(not_active(judged_by.as_deref()));
+        return Err(not_active_error(judged_by.as_deref()));
     }
     Ok(output)
 }
 
-fn verdict(history: &History<Execution>, asked_at: u64) -> Outcome<VerifyOutput> {
+fn verify_outcome(history: &History<Execution>, asked_at: u64) -> Outcome<VerifyOutput> {
     let newer = history
         .events
         .iter()
         .filter(|recorded| recorded.version() > asked_at);
     for recorded in newer {
         if let Event::PlanVerified(verified) = &recorded.event {
-            return Some(Ok(judged(history, verified)));
+            return Some(Ok(verify_output(history, verified)));
         }
     }
     match history.state() {
-        Execution::Known(known) if known.stop.is_some() || known.is_ended() => {
-            Some(Err(ended(known)))
+        Execution::Valid(known) if known.stop.is_some() || known.is_finished() => {
+            Some(Err(already_finished_error(known)))
         }
         Execution::Corrupt(_) => Some(Err(Rejection::Corrupt.problem())),
-        Execution::Known(_) | Execution::NeverReceived => None,
+        Execution::Valid(_) | Execution::NeverReceived => None,
     }
 }
 
-fn judged(history: &History<Execution>, verified: &PlanVerified) -> VerifyOutput {
+fn verify_output(history: &History<Execution>, verified: &PlanVerified) -> VerifyOutput {
     let reasons = verification::blocked_reasons(verified);
     VerifyOutput {
         verdict: verified.verdict,
@@ -169,14 +174,14 @@ fn judged(history: &History<Execution>, verified: &PlanVerified) -> VerifyOutput
         policy_version: verified.policy_version,
         plan_hash: history
             .state()
-            .known()
+            .valid_state()
             .and_then(|known| known.compiled())
             .map(|plan| plan.deterministic_hash),
         position: Some(history.position()),
     }
 }
 
-fn not_active(active: Option<&str>) -> Problem {
+fn not_active_error(active: Option<&str>) -> Problem {
     let detail = match active {
         Some(active) => format!("the active policy is `{active}`"),
         None => "no policy is active, so every plan is blocked".to_owned(),
@@ -184,11 +189,16 @@ fn not_active(active: Option<&str>) -> Problem {
     Problem::new(Code::PolicyNotActive, detail)
 }
 
-pub(crate) fn follow(error: &FollowError) -> Problem {
+pub(crate) fn catalogue_error(error: &FollowError) -> Problem {
     match error {
         FollowError::Unavailable(error) => refusal::unavailable(error),
-        FollowError::Newer(_) | FollowError::Unreadable { .. } | FollowError::CutBack { .. } => {
-            tracing::error!(reason = journal::chain(error), "the catalog is unusable");
+        FollowError::Newer(_)
+        | FollowError::Unreadable { .. }
+        | FollowError::LogTruncated { .. } => {
+            tracing::error!(
+                reason = journal::format_error_chain(error),
+                "the catalog is unusable"
+            );
             Problem::new(Code::LogUnavailable, error.to_string())
         }
     }

@@ -16,7 +16,7 @@ pub(crate) async fn activate(
     call: &Call<'_>,
     input: ActivateInput,
 ) -> Result<ActivateOutput, Problem> {
-    let by = call.acting(input.activated_by.as_ref())?;
+    let by = call.resolve_actor(input.activated_by.as_ref())?;
     let hash = input.bundle.hash().map_err(|error| {
         let path = format!("/bundle{}", error.path);
         one_finding(&path, INVALID_VALUE, error.to_string())
@@ -25,11 +25,11 @@ pub(crate) async fn activate(
     if !too_much.is_empty() {
         // Never store a bundle that exceeds the limits. The verifier reads every stored bundle, so one that
         // crashes it would cause a crash loop.
-        return Err(refused(too_much));
+        return Err(invalid_bundle_error(too_much));
     }
     let aggregate = AggregateId::policy(call.principal.workspace.clone());
     let done = call
-        .carry_out::<Policy, _>(&aggregate, |history, now| {
+        .commit::<Policy, _>(&aggregate, |history, now| {
             let asked = policy::request_activation(history.state(), &input.bundle, &by, now);
             asked
                 .map(|(events, _)| events)
@@ -37,13 +37,15 @@ pub(crate) async fn activate(
         })
         .await?;
     let mut history = done.history;
-    call.outcome(&mut history, &aggregate, |history| answered(history, hash))
-        .await
+    call.outcome(&mut history, &aggregate, |history| {
+        activation_outcome(history, hash)
+    })
+    .await
 }
 
-fn answered(history: &History<Policy>, hash: Digest) -> Outcome<ActivateOutput> {
+fn activation_outcome(history: &History<Policy>, hash: Digest) -> Outcome<ActivateOutput> {
     let request = history.state().requests.get(&hash)?;
-    match request.answer.as_ref()? {
+    match request.outcome.as_ref()? {
         ActivationOutcome::Activated(activated) => Some(Ok(ActivateOutput {
             hash,
             status: BundleStatus::Activated,
@@ -51,13 +53,13 @@ fn answered(history: &History<Policy>, hash: Digest) -> Outcome<ActivateOutput> 
             activated_at: activated.activated_at,
             position: Some(history.position()),
         })),
-        ActivationOutcome::Refused(it) => Some(Err(
-            refused(it.findings.clone()).with_position(history.position())
+        ActivationOutcome::Rejected(it) => Some(Err(
+            invalid_bundle_error(it.findings.clone()).with_position(history.position())
         )),
     }
 }
 
-fn refused(findings: Vec<BundleFinding>) -> Problem {
+fn invalid_bundle_error(findings: Vec<BundleFinding>) -> Problem {
     let findings = findings.into_iter().map(Into::into);
     Problem::of(Code::PolicyRefused).with_findings(findings.collect())
 }

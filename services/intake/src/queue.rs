@@ -14,71 +14,71 @@ use contracts::subject::AggregateId;
 use tokio::sync::OwnedMutexGuard;
 
 /// The state that the previous request passed to the next.
-type Left = Option<Box<dyn Any + Send>>;
+type Handoff = Option<Box<dyn Any + Send>>;
 
-type Gate = Arc<tokio::sync::Mutex<Left>>;
+type AggregateLock = Arc<tokio::sync::Mutex<Handoff>>;
 
 /// The aggregates that are currently being written to, each with the lock that serializes its writers.
 #[derive(Default)]
-pub(crate) struct Queue(Mutex<BTreeMap<AggregateId, Gate>>);
+pub(crate) struct Queue(Mutex<BTreeMap<AggregateId, AggregateLock>>);
 
 /// A position in the queue of one aggregate, released on drop.
-pub(crate) struct Place<'a> {
+pub(crate) struct QueueSlot<'a> {
     queue: &'a Queue,
     aggregate: &'a AggregateId,
-    gate: Option<Gate>,
-    turn: Option<OwnedMutexGuard<Left>>,
+    lock: Option<AggregateLock>,
+    guard: Option<OwnedMutexGuard<Handoff>>,
     /// Whether another request was ahead of this one and may therefore have written events.
     pub has_waited: bool,
 }
 
 impl Queue {
     /// Waits until no other request in this process is writing to the aggregate.
-    pub async fn enter<'a>(&'a self, aggregate: &'a AggregateId) -> Place<'a> {
-        let gate = Arc::clone(self.gates().entry(aggregate.clone()).or_default());
+    pub async fn enter<'a>(&'a self, aggregate: &'a AggregateId) -> QueueSlot<'a> {
+        let gate = Arc::clone(self.locks().entry(aggregate.clone()).or_default());
         let turn = Arc::clone(&gate).try_lock_owned().ok();
-        // Create the `Place` before waiting, so that a cancelled request also leaves the queue.
-        let mut place = Place {
+        // Create the `QueueSlot` before waiting, so that a cancelled request also leaves the queue.
+        let mut place = QueueSlot {
             queue: self,
             aggregate,
-            gate: Some(Arc::clone(&gate)),
+            lock: Some(Arc::clone(&gate)),
             has_waited: turn.is_none(),
-            turn,
+            guard: turn,
         };
         if place.has_waited {
-            place.turn = Some(gate.lock_owned().await);
+            place.guard = Some(gate.lock_owned().await);
         }
         place
     }
 
-    fn gates(&self) -> MutexGuard<'_, BTreeMap<AggregateId, Gate>> {
+    fn locks(&self) -> MutexGuard<'_, BTreeMap<AggregateId, AggregateLock>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Place<'_> {
+impl QueueSlot<'_> {
     /// Takes the state that the previous request passed on.
     pub fn take<T: 'static>(&mut self) -> Option<T> {
-        let left = self.turn.as_mut()?.take()?;
+        let left = self.guard.as_mut()?.take()?;
         left.downcast().ok().map(|left| *left)
     }
 
     /// Passes a state to the next request, if one is waiting.
-    pub fn leave<T: Clone + Send + 'static>(&mut self, known: &T) {
-        /// The gate's reference count when no other request is waiting: one in the queue and two in this `Place`.
+    pub fn hand_off<T: Clone + Send + 'static>(&mut self, known: &T) {
+        /// The gate's reference count when no other request is waiting: one in the queue and two in this `QueueSlot`.
         const OWN: usize = 3;
-        let others = self.gate.as_ref().map_or(0, Arc::strong_count);
-        if let Some(left) = self.turn.as_mut().filter(|_| others > OWN) {
+        let others = self.lock.as_ref().map_or(0, Arc::strong_count);
+        if let Some(left) = self.guard.as_mut().filter(|_| others > OWN) {
             **left = Some(Box::new(known.clone()));
         }
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for QueueSlot<'_> {
     fn drop(&mut self) {
-        self.turn = None;
-        let mut gates = self.queue.gates();
-        self.gate = None;
+        self.guard = None;
+        let mut gates = self.queue.locks();
+        self.lock = None;
         let is_last = gates
             .get(self.aggregate)
             .is_some_and(|gate| Arc::strong_count(gate) == 1);

@@ -7,39 +7,39 @@ use contracts::{
 };
 use domain::{execution, hold, incident, schedule, skill};
 use host::write::WriteError;
-use journal::chain;
+use journal::format_error_chain;
 use journal::{Unavailable, append::AppendError, history::LoadError};
 
 /// A rejection by a decider.
-pub(crate) trait Rejected {
+pub(crate) trait IntoProblem {
     fn problem(self) -> Problem;
 }
 
-impl Rejected for execution::intake::Rejection {
+impl IntoProblem for execution::intake::Rejection {
     fn problem(self) -> Problem {
-        coded(self.code(), self.to_string()).with_findings(self.findings().to_vec())
+        problem_with_code(self.code(), self.to_string()).with_findings(self.findings().to_vec())
     }
 }
 
-impl Rejected for skill::Rejection {
+impl IntoProblem for skill::Rejection {
     fn problem(self) -> Problem {
-        coded(self.code(), self.to_string())
+        problem_with_code(self.code(), self.to_string())
     }
 }
 
-impl Rejected for incident::NotFound {
+impl IntoProblem for incident::NotFound {
     fn problem(self) -> Problem {
         Problem::new(Code::IncidentNotFound, self.to_string())
     }
 }
 
-impl Rejected for hold::NotPlaced {
+impl IntoProblem for hold::NotPlaced {
     fn problem(self) -> Problem {
         Problem::new(Code::HoldNotFound, self.to_string())
     }
 }
 
-impl Rejected for schedule::Rejection {
+impl IntoProblem for schedule::Rejection {
     fn problem(self) -> Problem {
         let code = match &self {
             Self::Exists { .. } => Code::ScheduleExists,
@@ -49,7 +49,7 @@ impl Rejected for schedule::Rejection {
     }
 }
 
-fn coded(code: &str, detail: String) -> Problem {
+fn problem_with_code(code: &str, detail: String) -> Problem {
     match code.parse::<Code>() {
         Ok(code) => Problem::new(code, detail),
         Err(error) => {
@@ -59,12 +59,12 @@ fn coded(code: &str, detail: String) -> Problem {
     }
 }
 
-pub(crate) fn load(error: &LoadError) -> Problem {
+pub(crate) fn load_error(error: &LoadError) -> Problem {
     match error {
         LoadError::Unavailable(error) => unavailable(error),
         LoadError::Newer { .. } => {
             tracing::error!(
-                reason = chain(error),
+                reason = format_error_chain(error),
                 "found an event from a newer version: upgrade intake"
             );
             Problem::new(
@@ -74,7 +74,7 @@ pub(crate) fn load(error: &LoadError) -> Problem {
         }
         LoadError::Corrupt { .. } | LoadError::Unreadable { .. } => {
             tracing::error!(
-                reason = chain(error),
+                reason = format_error_chain(error),
                 "the event history is corrupt or unreadable"
             );
             Problem::new(Code::ExecutionCorrupt, error.to_string())
@@ -82,15 +82,21 @@ pub(crate) fn load(error: &LoadError) -> Problem {
     }
 }
 
-pub(crate) fn write(error: &WriteError) -> Problem {
+pub(crate) fn write_error(error: &WriteError) -> Problem {
     match error {
         WriteError::Append(AppendError::Unavailable { .. }) => {
-            tracing::warn!(reason = chain(error), "an append was not confirmed");
+            tracing::warn!(
+                reason = format_error_chain(error),
+                "an append was not confirmed"
+            );
             // The event may or may not be stored, so the response must not claim either.
             Problem::of(Code::LogUnavailable)
         }
-        WriteError::Append(AppendError::Refused { .. }) => {
-            tracing::error!(reason = chain(error), "the broker rejected an event");
+        WriteError::Append(AppendError::Rejected { .. }) => {
+            tracing::error!(
+                reason = format_error_chain(error),
+                "the broker rejected an event"
+            );
             Problem::new(
                 Code::LogUnavailable,
                 "the event log is not accepting events, for example because its disk is full: ask an \
@@ -98,7 +104,10 @@ pub(crate) fn write(error: &WriteError) -> Problem {
             )
         }
         WriteError::Append(_) | WriteError::Encode(_) | WriteError::Conflict { .. } => {
-            tracing::error!(reason = chain(error), "failed to store an event");
+            tracing::error!(
+                reason = format_error_chain(error),
+                "failed to store an event"
+            );
             Problem::new(
                 Code::Internal,
                 "failed to store the event: see intake's log",
@@ -108,7 +117,7 @@ pub(crate) fn write(error: &WriteError) -> Problem {
 }
 
 /// Returns the error for events that the broker has stored but cannot read.
-pub(crate) fn unread(aggregate: &AggregateId) -> Problem {
+pub(crate) fn unreadable_error(aggregate: &AggregateId) -> Problem {
     tracing::error!(%aggregate, "the broker cannot read the stored events of the aggregate");
     Problem::new(
         Code::LogUnavailable,
@@ -117,7 +126,10 @@ pub(crate) fn unread(aggregate: &AggregateId) -> Problem {
 }
 
 pub(crate) fn unavailable(error: &Unavailable) -> Problem {
-    tracing::warn!(reason = chain(error), "the event log is unreachable");
+    tracing::warn!(
+        reason = format_error_chain(error),
+        "the event log is unreachable"
+    );
     Problem::of(Code::LogUnavailable)
 }
 

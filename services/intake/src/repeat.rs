@@ -24,7 +24,7 @@ use domain::execution::{
 
 use crate::{
     call::Call,
-    execution::{decided, status},
+    execution::{commit_on_existing, status},
     history::History,
     intent::{self, Submitted},
 };
@@ -77,9 +77,10 @@ pub(crate) async fn submit(
         };
         let latest = last_existing(repetitions.latest(id(1)), exists).await?;
         if latest > 0 {
-            let history: History<Execution> = call.intake.load_if_there(&aggregate(latest)).await?;
+            let history: History<Execution> =
+                call.intake.load_if_exists(&aggregate(latest)).await?;
             // The outcome of a corrupt execution is unknown, so report it rather than repeat it.
-            let known = intake::existing(history.state(), id(latest));
+            let known = intake::require_existing(history.state(), id(latest));
             let now = call.intake.host.now();
             if known.is_err() || known.is_ok_and(|known| intake::is_joinable(known, join, now)) {
                 let mut output = intent::output(&history, id(latest))?;
@@ -87,7 +88,7 @@ pub(crate) async fn submit(
                 return Ok(Submitted {
                     output,
                     is_new: false,
-                    began: None,
+                    started_trace: None,
                 });
             }
         }
@@ -140,7 +141,7 @@ pub(crate) async fn report(
     call: &Call<'_>,
     input: CallerReportInput,
 ) -> Result<CallerReportOutput, Problem> {
-    let done = decided(call, input.execution_id, |known, now| {
+    let done = commit_on_existing(call, input.execution_id, |known, now| {
         intake::report_caller(known, input.state, call.actor(), now)
     })
     .await?;

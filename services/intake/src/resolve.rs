@@ -18,16 +18,16 @@ use domain::{
     catalogue::Catalogue,
     execution::{
         Execution,
-        intake::{self, Answer},
+        intake::{self, ResolutionRequest},
     },
 };
 use serde_json::json;
 
 use crate::{
     call::Call,
-    execution::{decided, status, unrecorded},
+    execution::{commit_on_existing, missing_event_error, status},
     history::History,
-    plan::follow,
+    plan::catalogue_error,
 };
 
 pub(crate) async fn resolve(
@@ -35,11 +35,11 @@ pub(crate) async fn resolve(
     input: ResolveInput,
 ) -> Result<ResolveOutput, Problem> {
     check(&input)?;
-    let by = call.acting(input.resolved_by.as_ref())?;
+    let by = call.resolve_actor(input.resolved_by.as_ref())?;
     let catalogue = catalogue(call, input.resolution).await?;
     let (execution_id, step_id) = (input.execution_id, input.step_id);
     let resumes = input.resume != Some(false);
-    let answer = Answer {
+    let answer = ResolutionRequest {
         step: step_id.clone(),
         run: input.run_id,
         resolution: input.resolution,
@@ -51,27 +51,28 @@ pub(crate) async fn resolve(
         by,
         reason: input.reason,
     };
-    let done = decided(call, execution_id, |known, now| {
+    let done = commit_on_existing(call, execution_id, |known, now| {
         if !resumes {
             intake::check_stays_stopped(known)?;
         }
         intake::resolve(known, &answer, &catalogue, now)
     })
     .await?;
-    let said = said(&done.history, &step_id, input.run_id).ok_or_else(unrecorded)?;
+    let said = recorded_resolution(&done.history, &step_id, input.run_id)
+        .ok_or_else(missing_event_error)?;
     // The resolution is now stored. If the request is interrupted before the next decision, the caller resends it.
-    let done = decided(call, execution_id, |known, now| {
+    let done = commit_on_existing(call, execution_id, |known, now| {
         if !resumes {
             return Ok(Vec::new());
         }
-        intake::go_on(known, said.run_id, &answer.by, &answer.reason, now)
+        intake::resume_after_resolution(known, said.run_id, &answer.by, &answer.reason, now)
     })
     .await?;
-    let unresolved = unresolved(&done.history, said.run_id);
+    let unresolved = unresolved_steps(&done.history, said.run_id);
     let is_left = done
         .history
         .state()
-        .known()
+        .valid_state()
         .is_some_and(|known| known.run_id() == Some(said.run_id));
     let next = RunId {
         number: said.run_id.number + 1,
@@ -123,12 +124,12 @@ async fn catalogue(call: &Call<'_>, resolution: Resolution) -> Result<Arc<Catalo
         return Ok(Arc::new(Catalogue::empty()));
     }
     let catalogue = &call.intake.host.catalogue;
-    let followed = catalogue.confirmed_since(call.received).await;
-    followed.map_err(|error| follow(&error))
+    let followed = catalogue.catalogue_since(call.received).await;
+    followed.map_err(|error| catalogue_error(&error))
 }
 
 /// Returns the recorded resolution of the step, from this request or an earlier one.
-fn said(
+fn recorded_resolution(
     history: &History<Execution>,
     step: &StepId,
     run: Option<RunId>,
@@ -143,7 +144,7 @@ fn said(
 }
 
 /// Returns the steps that prevent the execution from resuming after this run.
-fn unresolved(history: &History<Execution>, run: RunId) -> Vec<StepId> {
-    let known = history.state().known();
-    known.map_or_else(Vec::new, |known| intake::unresolved(known, run))
+fn unresolved_steps(history: &History<Execution>, run: RunId) -> Vec<StepId> {
+    let known = history.state().valid_state();
+    known.map_or_else(Vec::new, |known| intake::unresolved_steps(known, run))
 }

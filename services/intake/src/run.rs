@@ -21,24 +21,24 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     execution::{
-        Execution, Known,
-        intake::{self, Changes, Decision, Retry},
+        Execution, ExecutionState,
+        intake::{self, Decision, Retry, RetryChanges},
     },
 };
 use serde_json::Value;
 
 use crate::{
     call::Call,
-    commit::Done,
-    execution::{decided_on, status, unrecorded},
+    commit::Committed,
+    execution::{commit_on_state, missing_event_error, status},
     history::History,
-    plan::follow,
+    plan::catalogue_error,
 };
 
 pub(crate) async fn pause(call: &Call<'_>, input: PauseInput) -> Result<PauseOutput, Problem> {
-    let by = call.acting(Some(&input.paused_by))?;
+    let by = call.resolve_actor(Some(&input.paused_by))?;
     let (run, reason) = (input.run_id, input.reason.as_deref());
-    let done = of_run(call, run, |known, now| {
+    let done = commit_on_run(call, run, |known, now| {
         intake::pause(known, run, &by, reason, now)
     })
     .await?;
@@ -48,50 +48,50 @@ pub(crate) async fn pause(call: &Call<'_>, input: PauseInput) -> Result<PauseOut
         };
         (paused.run_id == run).then_some(paused.paused_at)
     });
-    let told = RunStanding::of(&done.history);
+    let told = RunSummary::of(&done.history);
     Ok(PauseOutput {
         run_id: run,
         status: told.status,
-        paused_at: paused_at.ok_or_else(unrecorded)?,
+        paused_at: paused_at.ok_or_else(missing_event_error)?,
         execution_id: told.execution_id,
         position: told.position,
     })
 }
 
 pub(crate) async fn resume(call: &Call<'_>, input: ResumeInput) -> Result<ResumeOutput, Problem> {
-    let by = call.acting(Some(&input.resumed_by))?;
+    let by = call.resolve_actor(Some(&input.resumed_by))?;
     let run = input.run_id;
-    let done = of_run(call, run, |known, now| intake::resume(known, run, &by, now)).await?;
+    let done = commit_on_run(call, run, |known, now| intake::resume(known, run, &by, now)).await?;
     let resumed_at = done.history.last(|event| {
         let Event::Resumed(resumed) = event else {
             return None;
         };
         (resumed.run_id == run).then_some(resumed.resumed_at)
     });
-    let told = RunStanding::of(&done.history);
+    let told = RunSummary::of(&done.history);
     Ok(ResumeOutput {
         run_id: run,
         status: told.status,
-        resumed_at: resumed_at.ok_or_else(unrecorded)?,
+        resumed_at: resumed_at.ok_or_else(missing_event_error)?,
         execution_id: told.execution_id,
         position: told.position,
     })
 }
 
 pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOutput, Problem> {
-    let by = call.acting(Some(&input.retried_by))?;
+    let by = call.resolve_actor(Some(&input.retried_by))?;
     let (run, reason) = (input.run_id, input.reason.as_deref());
     let confirm = input.confirm.unwrap_or_default();
     let inputs = input.inputs.unwrap_or_default().into_iter();
-    let changes = Changes {
+    let changes = RetryChanges {
         from: input.from,
         inputs: inputs.map(|(id, it)| (id, Value::Object(it))).collect(),
     };
     let catalogue = if changes.inputs.is_empty() {
         Arc::new(Catalogue::empty())
     } else {
-        let catalogue = call.intake.host.catalogue.confirmed_since(call.received);
-        catalogue.await.map_err(|error| follow(&error))?
+        let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
+        catalogue.await.map_err(|error| catalogue_error(&error))?
     };
     let asked = Retry {
         run,
@@ -99,8 +99,8 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
         by: &by,
         reason,
     };
-    let done = of_run(call, run, |known, now| {
-        intake::retry_changed(known, &asked, &changes, &catalogue, now)
+    let done = commit_on_run(call, run, |known, now| {
+        intake::retry_with_changes(known, &asked, &changes, &catalogue, now)
     })
     .await?;
     let retried_at = done.history.last(|event| {
@@ -109,7 +109,7 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
         };
         (retried.run_id == run).then_some(retried.requested_at)
     });
-    let told = RunStanding::of(&done.history);
+    let told = RunSummary::of(&done.history);
     Ok(RetryOutput {
         run_id: RunId {
             number: run.number + 1,
@@ -117,7 +117,7 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
         },
         status: told.status,
         phase: Stage::Execution,
-        retried_at: retried_at.ok_or_else(unrecorded)?,
+        retried_at: retried_at.ok_or_else(missing_event_error)?,
         execution_id: told.execution_id,
         position: told.position,
     })
@@ -125,7 +125,8 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
 
 pub(crate) async fn abort(call: &Call<'_>, input: AbortInput) -> Result<AbortOutput, Problem> {
     let reason = input.reason.as_deref();
-    let (aborted_at, told) = called_off(call, input.run_id, &input.aborted_by, reason).await?;
+    let (aborted_at, told) =
+        commit_cancellation(call, input.run_id, &input.aborted_by, reason).await?;
     Ok(AbortOutput {
         run_id: input.run_id,
         status: told.status,
@@ -140,7 +141,8 @@ pub(crate) async fn shutdown(
     input: ShutdownInput,
 ) -> Result<ShutdownOutput, Problem> {
     let reason = input.reason.as_deref();
-    let (shutdown_at, told) = called_off(call, input.run_id, &input.shutdown_by, reason).await?;
+    let (shutdown_at, told) =
+        commit_cancellation(call, input.run_id, &input.shutdown_by, reason).await?;
     Ok(ShutdownOutput {
         run_id: input.run_id,
         status: told.status,
@@ -150,14 +152,14 @@ pub(crate) async fn shutdown(
     })
 }
 
-async fn called_off(
+async fn commit_cancellation(
     call: &Call<'_>,
     run: RunId,
     by: &PrincipalId,
     reason: Option<&str>,
-) -> Result<(Timestamp, RunStanding), Problem> {
-    let by = call.acting(Some(by))?;
-    let done = of_run(call, run, |known, now| {
+) -> Result<(Timestamp, RunSummary), Problem> {
+    let by = call.resolve_actor(Some(by))?;
+    let done = commit_on_run(call, run, |known, now| {
         intake::cancel_run(known, run, &by, reason, now)
     })
     .await?;
@@ -168,33 +170,37 @@ async fn called_off(
         Some(request.requested_at)
     });
     Ok((
-        requested.ok_or_else(unrecorded)?,
-        RunStanding::of(&done.history),
+        requested.ok_or_else(missing_event_error)?,
+        RunSummary::of(&done.history),
     ))
 }
 
-async fn of_run<D>(call: &Call<'_>, run: RunId, decide: D) -> Result<Done<Execution>, Problem>
+async fn commit_on_run<D>(
+    call: &Call<'_>,
+    run: RunId,
+    decide: D,
+) -> Result<Committed<Execution>, Problem>
 where
-    D: Fn(&Known, Timestamp) -> Decision,
+    D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
-    decided_on(call, run.execution, |state, now| {
-        intake::of_run(state, run).and_then(|known| decide(known, now))
+    commit_on_state(call, run.execution, |state, now| {
+        intake::state_for_run(state, run).and_then(|known| decide(known, now))
     })
     .await
 }
 
 /// The fields that all of these responses share.
-struct RunStanding {
+struct RunSummary {
     status: Status,
     execution_id: Option<ExecutionId>,
     position: Option<Positions>,
 }
 
-impl RunStanding {
+impl RunSummary {
     fn of(history: &History<Execution>) -> Self {
         Self {
             status: status(history),
-            execution_id: history.state().known().map(|known| known.id),
+            execution_id: history.state().valid_state().map(|known| known.id),
             position: Some(history.position()),
         }
     }

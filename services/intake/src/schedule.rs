@@ -9,7 +9,7 @@ use compiler::{
     schema::findings::{INVALID_VALUE, finding},
 };
 use contracts::{
-    events::{RULES, intake::ScheduleCreated},
+    events::{RULES_VERSION, intake::ScheduleCreated},
     ids::ScheduleId,
     operations::{
         bounds::TEXT_BYTES_MAX,
@@ -19,8 +19,8 @@ use contracts::{
     problem::{Code, Problem},
     registry::Grant,
     schedule::{
-        CATCH_UP_MS, CATCH_UP_MS_MAX, CATCH_UP_MS_MIN, DEADLINE_AFTER_MS_MAX, DEFINITION_BYTES_MAX,
-        REASON_CHARS_MAX, SCHEDULES_MAX,
+        CATCH_UP_MS_DEFAULT, CATCH_UP_MS_MAX, CATCH_UP_MS_MIN, DEADLINE_AFTER_MS_MAX,
+        DEFINITION_BYTES_MAX, REASON_CHARS_MAX, SCHEDULES_MAX,
     },
     subject::AggregateId,
     wording::edit_distance,
@@ -32,31 +32,37 @@ use domain::schedule::{
 };
 use serde_json::{Map, Value};
 
-use crate::{call::Call, execution::unrecorded, plan::follow, refusal::Rejected};
+use crate::{
+    call::Call, execution::missing_event_error, plan::catalogue_error, refusal::IntoProblem,
+};
 
 /// The maximum edit distance between two IDs that is treated as a typo.
-const SLIPS_MAX: usize = 2;
+const TYPO_DISTANCE_MAX: usize = 2;
 
 pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<CreateOutput, Problem> {
     let replaces = input.replace == Some(true);
-    let wanted = read(call, input)?;
-    may_run(call)?;
+    let wanted = parse_definition(call, input)?;
+    check_owner(call)?;
     if replaces {
         call.principal.require(Grant::ScheduleDisable)?;
     }
-    fits(call, &wanted).await?;
+    validate_schedule(call, &wanted).await?;
     let workspace = call.principal.workspace.clone();
     let aggregate = AggregateId::schedule(workspace, &wanted.schedule_id);
     let done = call
-        .carry_out::<Schedule, _>(&aggregate, |history, now| {
+        .commit::<Schedule, _>(&aggregate, |history, now| {
             let wanted = ScheduleCreated {
                 created_at: now,
                 ..wanted.clone()
             };
-            schedule::create(history.state(), wanted, replaces).map_err(Rejected::problem)
+            schedule::create(history.state(), wanted, replaces).map_err(IntoProblem::problem)
         })
         .await?;
-    let active = done.history.state().active().ok_or_else(unrecorded)?;
+    let active = done
+        .history
+        .state()
+        .active()
+        .ok_or_else(missing_event_error)?;
     Ok(CreateOutput {
         schedule: summary(&active.created, None, call.intake.host.now()),
         created: done.appended,
@@ -74,37 +80,40 @@ pub(crate) async fn disable(
         return Err(one_finding("/reason", INVALID_VALUE, message));
     }
     let aggregate = AggregateId::schedule(call.principal.workspace.clone(), id);
-    let done = call.carry_out::<Schedule, _>(&aggregate, |history, now| {
-        schedule::disable(history.state(), id, call.actor(), reason, now).map_err(Rejected::problem)
+    let done = call.commit::<Schedule, _>(&aggregate, |history, now| {
+        schedule::disable(history.state(), id, call.actor(), reason, now)
+            .map_err(IntoProblem::problem)
     });
     let done = match done.await {
         Err(problem) if problem.code == Code::ScheduleNotFound => {
-            return Err(misspelt(call, id).await.unwrap_or(problem));
+            return Err(suggest_similar_id(call, id).await.unwrap_or(problem));
         }
         done => done?,
     };
     let last = done.history.state().last.as_ref();
     let disabled = last.and_then(|last| last.disabled.as_ref());
     Ok(DisableOutput {
-        disabled_at: disabled.ok_or_else(unrecorded)?.disabled_at,
+        disabled_at: disabled.ok_or_else(missing_event_error)?.disabled_at,
         schedule_id: input.schedule_id,
         position: Some(done.history.position()),
     })
 }
 
 /// Returns an error with a suggestion if the ID looks like a typo of an existing schedule's ID.
-async fn misspelt(call: &Call<'_>, id: &ScheduleId) -> Option<Problem> {
-    let catalogue = call.intake.host.catalogue.confirmed_since(call.received);
+async fn suggest_similar_id(call: &Call<'_>, id: &ScheduleId) -> Option<Problem> {
+    let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
     let catalogue = catalogue.await.ok()?;
     let schedules = catalogue.schedules(&call.principal.workspace);
     let near = schedules.map(|other| (edit_distance(id.as_str(), other.as_str()), other));
-    let (_, nearest) = near.min().filter(|(distance, _)| *distance <= SLIPS_MAX)?;
+    let (_, nearest) = near
+        .min()
+        .filter(|(distance, _)| *distance <= TYPO_DISTANCE_MAX)?;
     let detail = format!("schedule `{id}` not found: did you mean `{nearest}`?");
     Some(Problem::new(Code::ScheduleNotFound, detail))
 }
 
 /// Parses a schedule definition, or returns all of its errors.
-fn read(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreated, Problem> {
+fn parse_definition(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreated, Problem> {
     let mut findings = Vec::new();
     let mut wrong = |path: &str, message: String| {
         findings.push(finding(path.to_owned(), INVALID_VALUE, message));
@@ -126,7 +135,7 @@ fn read(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreated, Problem>
         );
         wrong("/draft", message);
     }
-    let catch_up_ms = input.catch_up_ms.unwrap_or(CATCH_UP_MS);
+    let catch_up_ms = input.catch_up_ms.unwrap_or(CATCH_UP_MS_DEFAULT);
     if !(CATCH_UP_MS_MIN..=CATCH_UP_MS_MAX).contains(&catch_up_ms) {
         let message = format!(
             "must be between {CATCH_UP_MS_MIN} (one minute) and {CATCH_UP_MS_MAX} (one week)"
@@ -158,7 +167,7 @@ fn read(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreated, Problem>
             catch_up_ms,
             by: call.actor().clone(),
             created_at: call.intake.host.now(),
-            rules: RULES,
+            rules: RULES_VERSION,
         }),
         Ok(_) | Err(()) => Err(invalid(findings)),
     }
@@ -170,10 +179,15 @@ fn bytes(document: Option<&Map<String, Value>>) -> usize {
 }
 
 /// Rejects an owner on whose behalf intents could not be submitted.
-fn may_run(call: &Call<'_>) -> Result<(), Problem> {
+fn check_owner(call: &Call<'_>) -> Result<(), Problem> {
     call.principal.require(Grant::IntentSubmit)?;
     let (workspace, owner) = (&call.principal.workspace, &call.actor().id);
-    if call.intake.door.named(workspace, owner).is_some() {
+    if call
+        .intake
+        .authenticator
+        .find_by_identity(workspace, owner)
+        .is_some()
+    {
         return Ok(());
     }
     let detail = format!(
@@ -185,16 +199,16 @@ fn may_run(call: &Call<'_>) -> Result<(), Problem> {
 
 /// Rejects a schedule that exceeds the workspace's limit, or whose runs the planner would reject. Otherwise the
 /// error would go unnoticed until the first run.
-async fn fits(call: &Call<'_>, wanted: &ScheduleCreated) -> Result<(), Problem> {
+async fn validate_schedule(call: &Call<'_>, wanted: &ScheduleCreated) -> Result<(), Problem> {
     let workspace = &call.principal.workspace;
-    let catalogue = call.intake.host.catalogue.confirmed_since(call.received);
-    let catalogue = catalogue.await.map_err(|error| follow(&error))?;
+    let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
+    let catalogue = catalogue.await.map_err(|error| catalogue_error(&error))?;
     let others = catalogue.schedules(workspace);
     if others.filter(|id| **id != wanted.schedule_id).count() >= SCHEDULES_MAX {
         let detail = format!("a workspace can have at most {SCHEDULES_MAX} enabled schedules");
         return Err(Problem::new(Code::TooManySchedules, detail));
     }
-    let faults: Vec<Finding> = run::faults(workspace, wanted, &catalogue);
+    let faults: Vec<Finding> = run::validate(workspace, wanted, &catalogue);
     if faults.is_empty() {
         return Ok(());
     }

@@ -1,7 +1,7 @@
 //! Size limits for large requests. Only manifests and step inputs and outputs may exceed the standard request
 //! limits, so the cost of compiling and evaluating a plan stays bounded.
 
-use compiler::{binding::size, input::one_finding, schema::join};
+use compiler::{binding::json_size, input::one_finding, schema::join};
 use contracts::{
     canonical::{decimal, reading::Reader},
     problem::{Code, Problem},
@@ -29,9 +29,9 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
         let message = "this field does not accept a number with so many digits".to_owned();
         return Err(one_finding(&join("", name), "NUMBER_NOT_EXACT", message));
     }
-    let mut measure = Measure {
+    let mut measure = RequestSize {
         has_bindings: operation == OperationName::IntentSubmit,
-        ..Measure::default()
+        ..RequestSize::default()
     };
     measure.object(request, operation.entry().large_values);
     let detail = if measure.largest > INPUT_BYTES_MAX && operation == OperationName::SkillInstall {
@@ -63,7 +63,7 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
 }
 
 #[derive(Default)]
-struct Measure {
+struct RequestSize {
     /// True if step values may contain bindings, which count as structure.
     has_bindings: bool,
     /// The size of the structure as compact JSON. Each number counts as one byte.
@@ -74,11 +74,11 @@ struct Measure {
     largest: usize,
 }
 
-impl Measure {
+impl RequestSize {
     /// Measures a value. `path` leads from it to its step values, if it contains any.
     fn value(&mut self, value: &Value, path: Option<&[&str]>) {
         if path.is_some_and(<[_]>::is_empty) {
-            self.largest = self.largest.max(size(value));
+            self.largest = self.largest.max(json_size(value));
             if self.has_bindings {
                 self.bindings(value);
             }
@@ -89,7 +89,7 @@ impl Measure {
             Value::Array(items) => {
                 self.add(items.len() + 1);
                 for item in items {
-                    self.value(item, below(path, "*"));
+                    self.value(item, descend_path(path, "*"));
                 }
             }
             Value::String(text) => self.add(text.len() + 2),
@@ -101,7 +101,7 @@ impl Measure {
         self.add(1);
         for (name, field) in fields {
             self.bytes += name.len() + 4;
-            self.value(field, below(path, name));
+            self.value(field, descend_path(path, name));
         }
     }
 
@@ -123,7 +123,7 @@ impl Measure {
     }
 }
 
-fn below<'a>(path: Option<&'a [&'a str]>, name: &str) -> Option<&'a [&'a str]> {
+fn descend_path<'a>(path: Option<&'a [&'a str]>, name: &str) -> Option<&'a [&'a str]> {
     let (first, rest) = path?.split_first()?;
     (*first == name).then_some(rest)
 }

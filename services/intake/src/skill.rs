@@ -14,14 +14,16 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use domain::skill::{self, Install, InstallOutcome, Installation, Skill, Standing};
+use domain::skill::{
+    self, CurrentInstallation, InstallOutcome, InstallRequest, Installation, Skill,
+};
 use edge::http::input::review;
 
 use crate::{
     call::Call,
     history::History,
     outcome::Outcome,
-    refusal::{Rejected, finding},
+    refusal::{IntoProblem, finding},
 };
 
 const REASON_CHARS_MAX: usize = 2000;
@@ -37,7 +39,7 @@ pub(crate) async fn install(
         let message = format!("must be 1 to {REASON_CHARS_MAX} characters");
         return Err(one_finding("/loweringReason", INVALID_VALUE, message));
     }
-    let install = Install {
+    let install = InstallRequest {
         key: input.skill_key,
         version: input.version,
         artifact_digest: input.artifact_digest,
@@ -45,11 +47,11 @@ pub(crate) async fn install(
         lowering_reason: input.lowering_reason,
         by: call.actor().clone(),
     };
-    let faulty = faulty(&install.manifest).await?;
+    let faulty = validate_manifest(&install.manifest).await?;
     let done = call
-        .carry_out::<Skill, _>(&aggregate, |history, now| {
+        .commit::<Skill, _>(&aggregate, |history, now| {
             let (events, _) = skill::request_install(history.state(), &install, now)
-                .map_err(Rejected::problem)?;
+                .map_err(IntoProblem::problem)?;
             // A skill installed before this check existed may be reinstalled, because its content is unchanged.
             let is_new = !history
                 .state()
@@ -62,18 +64,20 @@ pub(crate) async fn install(
         })
         .await?;
     let mut history = done.history;
-    let id = asked(history.state(), &install).ok_or_else(|| {
+    let id = find_installation(history.state(), &install).ok_or_else(|| {
         Problem::new(
             Code::Internal,
             "the request was stored but is missing from the folded state",
         )
     })?;
     let outcome = call
-        .outcome(&mut history, &aggregate, |history| checked(history, id))
+        .outcome(&mut history, &aggregate, |history| {
+            install_outcome(history, id)
+        })
         .await;
     match outcome {
         Err(problem) if !problem.findings.is_empty() => {
-            Err(placed(install.manifest, problem).await?)
+            Err(add_manifest_paths(install.manifest, problem).await?)
         }
         outcome => outcome,
     }
@@ -81,12 +85,12 @@ pub(crate) async fn install(
 
 /// Returns the error for a manifest that must be rejected before anything is stored. The error lists all problems
 /// in the manifest, not only those that cause the rejection.
-async fn faulty(manifest: &SkillManifest) -> Result<Option<Problem>, Problem> {
-    if review::review(manifest).faults.is_empty() {
+async fn validate_manifest(manifest: &SkillManifest) -> Result<Option<Problem>, Problem> {
+    if review::review(manifest).errors.is_empty() {
         return Ok(None);
     }
     let manifest = manifest.clone();
-    let faults = compiling(move || review::complete(&manifest).faults).await?;
+    let faults = run_blocking(move || review::full_review(&manifest).errors).await?;
     let findings = within_manifest(faults);
     let detail = invalid(findings.clone()).detail;
     Ok(Some(
@@ -95,9 +99,12 @@ async fn faulty(manifest: &SkillManifest) -> Result<Option<Problem>, Problem> {
 }
 
 /// Adds the manifest path to each of the problem's findings that refers to the manifest.
-async fn placed(manifest: SkillManifest, mut problem: Problem) -> Result<Problem, Problem> {
+async fn add_manifest_paths(
+    manifest: SkillManifest,
+    mut problem: Problem,
+) -> Result<Problem, Problem> {
     let findings = std::mem::take(&mut problem.findings);
-    let findings = compiling(move || review::placed(&manifest, findings)).await?;
+    let findings = run_blocking(move || review::with_paths(&manifest, findings)).await?;
     Ok(problem.with_findings(within_manifest(findings)))
 }
 
@@ -113,7 +120,7 @@ fn within_manifest(findings: Vec<Finding>) -> Vec<Finding> {
 }
 
 /// Runs `work` on a blocking thread, because compiling a manifest's schemas can be slow.
-async fn compiling<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
     let done = tokio::task::spawn_blocking(work).await;
@@ -125,14 +132,16 @@ async fn compiling<T: Send + 'static>(
 
 /// Finds the installation that a request created. Repeating the decision on the stored events produces no new
 /// events and returns the installation ID.
-fn asked(skill: &Skill, install: &Install) -> Option<InstallationId> {
+fn find_installation(skill: &Skill, install: &InstallRequest) -> Option<InstallationId> {
     let (events, id) = skill::request_install(skill, install, Timestamp::from_millis(0)).ok()?;
     events.is_empty().then_some(id)
 }
 
-fn checked(history: &History<Skill>, id: InstallationId) -> Outcome<InstallOutput> {
+fn install_outcome(history: &History<Skill>, id: InstallationId) -> Outcome<InstallOutput> {
     let Installation {
-        request, answer, ..
+        request,
+        outcome: answer,
+        ..
     } = history.state().installations.get(&id)?;
     match answer.as_ref()? {
         InstallOutcome::Installed(installed) => Some(Ok(InstallOutput {
@@ -151,7 +160,7 @@ fn checked(history: &History<Skill>, id: InstallationId) -> Outcome<InstallOutpu
             position: Some(history.position()),
         })),
         InstallOutcome::Rejected(rejected) => {
-            let problem = refused(&rejected.report, &rejected.trust_digest);
+            let problem = rejected_install_error(&rejected.report, &rejected.trust_digest);
             Some(Err(problem.with_position(history.position())))
         }
     }
@@ -159,7 +168,7 @@ fn checked(history: &History<Skill>, id: InstallationId) -> Outcome<InstallOutpu
 
 /// Returns the error for a rejected installation. It has the code of the first issue, and its findings list all
 /// issues.
-fn refused(report: &VerificationReport, trust: &Digest) -> Problem {
+fn rejected_install_error(report: &VerificationReport, trust: &Digest) -> Problem {
     let first = report.issues.first();
     let code = first
         .and_then(|issue| issue.code.parse::<Code>().ok())
@@ -183,12 +192,12 @@ pub(crate) async fn disable(
     input: DisableInput,
 ) -> Result<DisableOutput, Problem> {
     let aggregate = AggregateId::skill(call.principal.workspace.clone(), &input.skill_key);
-    let by = call.acting(Some(&input.disabled_by))?;
+    let by = call.resolve_actor(Some(&input.disabled_by))?;
     let (version, reason) = (input.version.as_ref(), input.reason.as_deref());
     let done = call
-        .carry_out::<Skill, _>(&aggregate, |history, now| {
+        .commit::<Skill, _>(&aggregate, |history, now| {
             skill::disable(history.state(), &input.skill_key, version, &by, reason, now)
-                .map_err(Rejected::problem)
+                .map_err(IntoProblem::problem)
         })
         .await?;
     let installed = done.history.state().installed.iter();
@@ -210,7 +219,7 @@ pub(crate) async fn disable(
     })
 }
 
-fn disabled_at(standing: &Standing) -> Option<Timestamp> {
+fn disabled_at(standing: &CurrentInstallation) -> Option<Timestamp> {
     standing
         .disabled
         .as_ref()

@@ -14,13 +14,13 @@ use contracts::{
 };
 use domain::execution::{
     ending::{CODE_CHARS_MAX, MESSAGE_CHARS_MAX},
-    intake::{self, Failed, Report},
+    intake::{self, Report, ReportedFailure},
 };
 use serde_json::Value;
 
 use crate::{
     call::Call,
-    execution::{decided, status, unrecorded},
+    execution::{commit_on_existing, missing_event_error, status},
 };
 
 pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<ReportOutput, Problem> {
@@ -29,9 +29,9 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         step: step_id.clone(),
         token_hash: Digest::of(input.token.as_bytes()),
         by: call.actor().clone(),
-        result: result(input)?,
+        result: parse_result(input)?,
     };
-    let done = decided(call, execution_id, |known, now| {
+    let done = commit_on_existing(call, execution_id, |known, now| {
         intake::report(known, &report, now)
     })
     .await?;
@@ -45,13 +45,13 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         execution_id,
         step_id,
         status: status(&done.history),
-        reported_at: reported_at.ok_or_else(unrecorded)?,
+        reported_at: reported_at.ok_or_else(missing_event_error)?,
         position: Some(done.history.position()),
     })
 }
 
 /// Parses the reported result. A success must not contain failure fields, and vice versa.
-fn result(input: ReportInput) -> Result<Result<Value, Failed>, Problem> {
+fn parse_result(input: ReportInput) -> Result<Result<Value, ReportedFailure>, Problem> {
     let mut findings: Vec<Finding> = Vec::new();
     let mut odd = |is_there: bool, path: &str, why: &str| {
         if is_there {
@@ -76,9 +76,9 @@ fn result(input: ReportInput) -> Result<Result<Value, Failed>, Problem> {
         ReportedOutcome::Failed => {
             let why = "not allowed for a failed step";
             odd(input.output.is_some(), "/output", why);
-            Err(Failed {
-                code: input.error_code.map(|code| clipped(&code, CODE_CHARS_MAX)),
-                message: input.error.map(|error| clipped(&error, MESSAGE_CHARS_MAX)),
+            Err(ReportedFailure {
+                code: input.error_code.map(|code| truncate(&code, CODE_CHARS_MAX)),
+                message: input.error.map(|error| truncate(&error, MESSAGE_CHARS_MAX)),
                 retryable: input.retryable.unwrap_or(false),
             })
         }
@@ -90,6 +90,6 @@ fn result(input: ReportInput) -> Result<Result<Value, Failed>, Problem> {
     }
 }
 
-fn clipped(text: &str, chars_max: usize) -> String {
+fn truncate(text: &str, chars_max: usize) -> String {
     text.chars().take(chars_max).collect()
 }

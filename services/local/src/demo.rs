@@ -16,9 +16,9 @@ use std::{
 };
 
 use anyhow::Context as _;
-use audit::verification::again;
+use audit::verification::replay_silently;
 use client::{
-    api::{Api, Over},
+    api::{Api, ApiTransport},
     calls,
     context::{Context, NatsTls},
     failure::Failure,
@@ -33,15 +33,15 @@ use replay::{Selection, Source};
 use serde_json::json;
 use skills::signature::Validity;
 use terminal::{
-    listener::Encryption,
+    listener::TlsArgs,
     screen::{Screen, count},
-    session::Global,
+    session::GlobalArgs,
     stop::Stop,
 };
 
 use self::{
     script::Script,
-    story::{Cast, Ending},
+    story::{DemoClients, IntentOutcome},
 };
 use crate::up::{self, child::Children, directory::Directory};
 
@@ -73,7 +73,7 @@ pub struct Args {
     notices: Option<up::Notices>,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     let named = args.demo_dir.as_deref().map(Script::read).transpose()?;
     let stop = Stop::on_signals()?;
@@ -97,49 +97,54 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         script
     } else {
         let files = directory.demo();
-        carried::lay_out(&files).with_context(|| format!("cannot write `{}`", files.display()))?;
+        carried::extract(&files).with_context(|| format!("cannot write `{}`", files.display()))?;
         let mut script = Script::read(&files)?;
         if !args.all && !screen.is_json() {
-            let first = script.intents.into_iter().find(script::Scene::is_approved);
+            let first = script
+                .intents
+                .into_iter()
+                .find(script::DemoCase::is_approved);
             script.intents = first.into_iter().collect();
         }
         script
     };
     let up_args = up_args(&args, &script, &data);
-    let mut children = Children::new(screen, stop.hurry());
+    let mut children = Children::new(screen, stop.force_token());
     let ended = stop
-        .unless(Box::pin(async {
-            let stage = Stage::set(&script, &directory, &up_args, screen, &mut children).await?;
-            let missed = stage.play().await?;
-            let judged = verdict(screen, &script, &missed);
+        .run_until_stopped(Box::pin(async {
+            let stage =
+                DemoEnvironment::start(&script, &directory, &up_args, screen, &mut children)
+                    .await?;
+            let missed = stage.run_all().await?;
+            let judged = report_result(screen, &script, &missed);
             if args.once {
                 return judged;
             }
-            let waiting = stage.one_more().await?;
-            what_next(screen, &stage, global, waiting);
+            let waiting = stage.submit_pending_intent().await?;
+            print_next_steps(screen, &stage, global, waiting);
             Ok(())
         }))
         .await;
     if ended.is_ok() && !args.once {
         stop.wait().await;
     }
-    up::finish(&directory, screen, children).await;
+    up::shut_down(&directory, screen, children).await;
     ended
 }
 
 /// The running control plane that the demo intents are submitted to.
-struct Stage<'a> {
+struct DemoEnvironment<'a> {
     script: &'a Script,
     directory: &'a Directory,
     context: Context,
     sign_in: Option<String>,
-    cast: Cast,
+    clients: DemoClients,
     screen: Screen,
 }
 
-impl<'a> Stage<'a> {
+impl<'a> DemoEnvironment<'a> {
     /// Starts a control plane and the worker, and installs the worker's skills.
-    async fn set(
+    async fn start(
         script: &'a Script,
         directory: &'a Directory,
         up_args: &up::Args,
@@ -151,7 +156,7 @@ impl<'a> Stage<'a> {
         let stage = Self {
             script,
             directory,
-            cast: Cast::of(&plane.context)?,
+            clients: DemoClients::new(&plane.context)?,
             context: plane.context,
             sign_in: plane.sign_in,
             screen,
@@ -161,15 +166,15 @@ impl<'a> Stage<'a> {
     }
 
     async fn install_skills(&self) -> Result<(), Failure> {
-        let admin = Api::new(&self.context, "admin", Over::Http)?;
+        let admin = Api::new(&self.context, "admin", ApiTransport::Http)?;
         let publisher = &self.script.publisher;
         let key = self.directory.keys().join(format!("{publisher}.pem"));
         let artifact = manifest::digest_of(&self.script.worker_program())?;
         for manifest in &self.script.manifests {
-            let signed = keys::signed(manifest, &key, Validity::default())?;
+            let signed = keys::sign_manifest(manifest, &key, Validity::default())?;
             let output = calls::install_skill(&admin, signed, artifact.clone())
                 .await
-                .map_err(|failure| self.of_another_build(failure))?;
+                .map_err(|failure| self.explain_version_conflict(failure))?;
             let text = format!(
                 "{}@{}, signed by {publisher}: {}",
                 output.skill_key,
@@ -183,27 +188,27 @@ impl<'a> Stage<'a> {
 
     /// Explains a version conflict. Installed skill versions are immutable, but the demo's skills can differ
     /// between builds.
-    fn of_another_build(&self, failure: Failure) -> Failure {
+    fn explain_version_conflict(&self, failure: Failure) -> Failure {
         match &failure {
-            Failure::Refused(refusal) if refusal.code == Code::SkillVersionConflict.as_str() => {
+            Failure::Rejected(refusal) if refusal.code == Code::SkillVersionConflict.as_str() => {
                 Failure::Unsuccessful(format!(
                     "`{}` was created by a different build with different skills: remove it, or specify \
                      another directory with `--data`",
                     self.directory.root().display()
                 ))
             }
-            Failure::Refused(_)
+            Failure::Rejected(_)
             | Failure::Unsuccessful(_)
             | Failure::Usage(_)
             | Failure::Unreachable { .. }
-            | Failure::Undecided(_)
+            | Failure::Inconclusive(_)
             | Failure::Interrupted
             | Failure::Other(_) => failure,
         }
     }
 
     /// Runs each intent in turn and then replays the log. Returns the unexpected outcomes.
-    async fn play(&self) -> Result<Vec<String>, Failure> {
+    async fn run_all(&self) -> Result<Vec<String>, Failure> {
         let mut missed = Vec::new();
         let number = self.script.intents.len();
         for (index, scene) in self.script.intents.iter().enumerate() {
@@ -213,7 +218,7 @@ impl<'a> Stage<'a> {
             };
             self.screen
                 .line(&format!("\n{}", self.screen.bold(&heading)));
-            let told = story::tell(self.script, scene, &self.cast, self.screen).await?;
+            let told = story::run_intent(self.script, scene, &self.clients, self.screen).await?;
             missed.extend(differences(scene, &told));
         }
         missed.extend(self.replay().await?);
@@ -225,10 +230,10 @@ impl<'a> Stage<'a> {
         self.screen
             .line(&format!("\n{}", self.screen.bold(heading)));
         let journal = ops::log::open(&self.context).await?;
-        let report = again(Source::Journal(Arc::clone(&journal)), &Selection::All).await;
+        let report = replay_silently(Source::Journal(Arc::clone(&journal)), &Selection::All).await;
         journal.close().await;
         let report = report?;
-        self.screen.answer(&report, || {
+        self.screen.print_result(&report, || {
             format!("  {}", report.to_string().trim_end().replace('\n', "\n  "))
         });
         Ok(match report.exit_code() {
@@ -238,11 +243,11 @@ impl<'a> Stage<'a> {
     }
 
     /// Submits an intent that requires approval, for the user to decide on.
-    async fn one_more(&self) -> Result<Option<ExecutionId>, Failure> {
+    async fn submit_pending_intent(&self) -> Result<Option<ExecutionId>, Failure> {
         let waits = self.script.intents.iter().find(|scene| scene.is_approved());
         let Some(scene) = waits else { return Ok(None) };
-        let execution = story::submit(self.script, scene, &self.cast).await?;
-        let waits = story::is_blocked(&self.cast, execution).await?;
+        let execution = story::submit(self.script, scene, &self.clients).await?;
+        let waits = story::wait_until_blocked(&self.clients, execution).await?;
         Ok(waits.then_some(execution))
     }
 }
@@ -258,7 +263,7 @@ fn up_args(args: &Args, script: &Script, data: &Path) -> up::Args {
         streams: None,
         durability: None,
         listen: args.once.then_some(up::ANY_ADDRESS),
-        encryption: Encryption::default(),
+        encryption: TlsArgs::default(),
         tls_ca: None,
         workspace: Some(script.workspace_id.clone()),
         bridges: Vec::new(),
@@ -270,7 +275,7 @@ fn up_args(args: &Args, script: &Script, data: &Path) -> up::Args {
     }
 }
 
-fn differences(scene: &script::Scene, told: &Ending) -> Vec<String> {
+fn differences(scene: &script::DemoCase, told: &IntentOutcome) -> Vec<String> {
     let expect = &scene.expect;
     let mut differences = Vec::new();
     let mut compare = |what: &str, wanted: String, found: String| {
@@ -330,7 +335,7 @@ fn differences(scene: &script::Scene, told: &Ending) -> Vec<String> {
     differences
 }
 
-fn verdict(screen: Screen, script: &Script, missed: &[String]) -> Result<(), Failure> {
+fn report_result(screen: Screen, script: &Script, missed: &[String]) -> Result<(), Failure> {
     for difference in missed {
         screen.note("differs", difference);
     }
@@ -349,21 +354,26 @@ fn verdict(screen: Screen, script: &Script, missed: &[String]) -> Result<(), Fai
     }
 }
 
-fn what_next(screen: Screen, stage: &Stage<'_>, global: &Global, waiting: Option<ExecutionId>) {
-    let typed = global.typed_for(&stage.directory.context());
+fn print_next_steps(
+    screen: Screen,
+    stage: &DemoEnvironment<'_>,
+    global: &GlobalArgs,
+    waiting: Option<ExecutionId>,
+) {
+    let typed = global.command_prefix_for(&stage.directory.context());
     let report = json!({
         "topic": "up",
         "context": stage.directory.context(),
         "signIn": stage.sign_in,
         "waiting": waiting,
     });
-    screen.answer(&report, || {
+    screen.print_result(&report, || {
         let mut lines = vec![
             String::new(),
             screen
-                .good("The demo keeps running until Ctrl-C. Sign in as the approver with this one-time link:"),
+                .success("The demo keeps running until Ctrl-C. Sign in as the approver with this one-time link:"),
             format!("  {}", stage.sign_in.as_deref().unwrap_or_default()),
-            screen.good("In another terminal:"),
+            screen.success("In another terminal:"),
         ];
         let mut say = |what: &str, command: String| {
             lines.push(format!("  {}\n    {typed} {command}", screen.faint(what)));

@@ -4,7 +4,7 @@
 //! * [`args`]: the options
 //! * [`directory`]: the data directory, used by one process at a time
 //! * [`ground`]: the setup that is resolved before any process starts
-//! * [`people`]: the principals of a new control plane
+//! * [`identities`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses stable across restarts
 //! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
 //! * [`child`]: process supervision; [`sign`]: readiness checks; [`services`]: starts the services
@@ -35,7 +35,7 @@ use anyhow::Context as _;
 use client::{
     context::{BrokerUser, Context, Identity, absolute},
     failure::Failure,
-    secrets::{random_text, write_private},
+    secrets::{random_secret, write_private},
 };
 use contracts::{event::Service, ids::WorkspaceId, registry::Role};
 use edge::session::codes::Codes;
@@ -52,9 +52,10 @@ use ops::{
 use terminal::screen::Screen;
 
 use self::{
-    broker::Broker, child::Children, directory::Directory, ground::Ground, services::Found,
+    broker::Broker, child::Children, directory::Directory, ground::LocalSetup,
+    services::ServiceAddresses,
 };
-pub use terminal::listener::Encryption;
+pub use terminal::listener::TlsArgs;
 
 pub use self::{
     addresses::ANY_ADDRESS,
@@ -62,7 +63,7 @@ pub use self::{
 };
 
 /// A running control plane.
-pub struct Plane {
+pub struct LocalControlPlane {
     pub context: Context,
     /// A one-time link that signs a browser in as the approver.
     pub sign_in: Option<String>,
@@ -78,14 +79,14 @@ pub async fn start(
     args: &Args,
     screen: Screen,
     children: &mut Children,
-) -> Result<Plane, Failure> {
-    let ground = Ground::settle(directory, args, screen).await?;
+) -> Result<LocalControlPlane, Failure> {
+    let ground = LocalSetup::resolve(directory, args, screen).await?;
     let broker = match &args.nats_url {
         Some(url) => Broker {
             url: url.clone(),
             passwords: args.nats_passwords.clone().map(Passwords),
             replicas: None,
-            is_ours: false,
+            is_managed: false,
             staging: None,
         },
         None => broker::start(&ground, children).await?,
@@ -95,26 +96,26 @@ pub async fn start(
 
 /// Like [`start`], on a broker that is already running.
 pub async fn start_on(
-    ground: Ground<'_>,
+    ground: LocalSetup<'_>,
     broker: Broker,
     children: &mut Children,
-) -> Result<Plane, Failure> {
-    let Ground {
+) -> Result<LocalControlPlane, Failure> {
+    let LocalSetup {
         directory,
         args,
         screen,
         settings,
         nats_tls,
-        encryption,
+        tls: encryption,
         listener,
-        mut people,
+        identities: mut people,
         principals,
     } = ground;
     let Broker {
         url: nats_url,
         passwords,
         replicas,
-        is_ours,
+        is_managed: is_ours,
         staging,
     } = broker;
     let (streams, tls) = (settings.stream_count()?, nats_tls.options()?);
@@ -128,30 +129,37 @@ pub async fn start_on(
         ..InstallOptions::new(streams)
     };
     let log = ops::install::install(&installer, asked).await?;
-    note_log(screen, &ops::install::done(&log), settings.republish);
+    note_log(
+        screen,
+        &ops::install::describe_changes(&log),
+        settings.republish,
+    );
     if let Some(staging) = staging {
         staging.keep_in_memory(children);
     }
 
     if let Some(passwords) = &passwords {
-        known_to_broker(&mut people, &settings.workspace, passwords);
+        assign_broker_users(&mut people, &settings.workspace, passwords);
     }
     let address = listener
         .local_addr()
         .context("cannot determine the listen address")?;
     let scheme = encryption.as_ref().map_or("http", |_| "https");
-    let url = format!("{scheme}://{}", reached(address));
-    let checkpoint_key = keys::own_key(&directory.checkpoint_key())?;
+    let url = format!("{scheme}://{}", connect_address(address));
+    let checkpoint_key = keys::checkpoint_verifier(&directory.checkpoint_key())?;
     ensure_session_key(directory)?;
-    let Found { behind, all } = services::start(
-        &services::Wanted {
+    let ServiceAddresses {
+        upstreams: behind,
+        all,
+    } = services::start(
+        &services::ServiceSettings {
             directory,
             nats_url: &nats_url,
             nats_tls: &nats_tls,
             streams,
             durability: settings.durability,
             passwords: passwords.as_ref(),
-            knows_callers: is_ours,
+            has_principal_users: is_ours,
             notices: settings.notices.as_deref(),
             console_url: args.console_url.as_deref().unwrap_or(&url),
         },
@@ -160,7 +168,7 @@ pub async fn start_on(
     .await?;
     note_ready(screen, settings.notices.is_some());
 
-    let place = bridges::Place {
+    let place = bridges::ConnectionSettings {
         nats_url: &nats_url,
         nats_tls: &nats_tls,
         passwords: passwords.as_ref(),
@@ -169,7 +177,7 @@ pub async fn start_on(
     bridges::start(&args.bridges, directory, &place, children, screen).await?;
 
     let codes = Codes::default();
-    let (known, agents) = (codes.clone(), behind.door(&url)?);
+    let (known, agents) = (codes.clone(), behind.mcp_endpoint(&url)?);
     children.start_task(|stop| gateway::serve(known, listener, encryption, behind, agents, stop));
 
     let context = Context {
@@ -193,9 +201,9 @@ pub async fn start_on(
     context
         .write(&directory.context())
         .context("cannot write the context")?;
-    children.keep_up()?;
+    children.enable_restarts()?;
     let approver = context.identities.get(Role::Approver.as_str());
-    Ok(Plane {
+    Ok(LocalControlPlane {
         sign_in: approver.map(|it| gateway::sign_in_link(&codes, &context.url, &it.token)),
         context,
         passwords,
@@ -208,7 +216,7 @@ pub async fn start_on(
 
 fn ensure_session_key(directory: &Directory) -> anyhow::Result<()> {
     if !directory.session_key().exists() {
-        write_private(&directory.session_key(), random_text().as_bytes())
+        write_private(&directory.session_key(), random_secret().as_bytes())
             .context("cannot write the session key")?;
     }
     Ok(())
@@ -233,7 +241,7 @@ fn note_ready(screen: Screen, has_notifier: bool) {
 }
 
 /// Assigns broker users to the identities. An external broker (`--nats-url`) may have users only for the services.
-fn known_to_broker(
+fn assign_broker_users(
     people: &mut BTreeMap<String, Identity>,
     workspace: &WorkspaceId,
     passwords: &Passwords,
@@ -257,7 +265,7 @@ fn worker_user(passwords: &Passwords) -> Option<BrokerUser> {
 }
 
 /// Stops everything, starting with the services so that they can release what they hold.
-pub async fn finish(directory: &Directory, screen: Screen, children: Children) {
+pub async fn shut_down(directory: &Directory, screen: Screen, children: Children) {
     // Remove the context, because other processes may reuse its addresses before it is read again.
     let _ = std::fs::remove_file(directory.context());
     if !children.is_empty() {
@@ -278,13 +286,13 @@ pub fn options(
 ) -> Result<ConnectOptions, Failure> {
     let options = ConnectOptions::new(url, user).streams(streams);
     Ok(match passwords {
-        Some(passwords) => options.credentials(user, passwords.of(user)?),
+        Some(passwords) => options.credentials(user, passwords.read_or_generate(user)?),
         None => options,
     })
 }
 
 /// Returns the address at which this machine can connect to a listener.
-fn reached(address: SocketAddr) -> SocketAddr {
+fn connect_address(address: SocketAddr) -> SocketAddr {
     let here: IpAddr = match address.ip() {
         ip if !ip.is_unspecified() => ip,
         IpAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),

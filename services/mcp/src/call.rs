@@ -28,7 +28,7 @@ use contracts::{
     progress::StepProgress,
     registry::OperationName,
 };
-use domain::execution::intake::{Door, keyed_id};
+use domain::execution::intake::{SubmissionEndpoint, keyed_id};
 use futures::{Stream, StreamExt as _, stream};
 use rmcp::{
     ErrorData, RoleServer,
@@ -82,22 +82,22 @@ pub struct Intent {
     pub text: String,
     pub draft: Value,
     pub mode: Option<Mode>,
-    pub repetition: Repetition,
-    pub patience: Patience,
+    pub deduplication: Deduplication,
+    pub wait_policy: WaitPolicy,
 }
 
 /// How a repeated, identical request is treated.
-pub enum Repetition {
+pub enum Deduplication {
     /// As a new request.
-    New,
-    Joins(Join),
+    Disabled,
+    Join(Join),
     /// As the same request, permanently, identified by this idempotency key.
     Keyed(String),
 }
 
 /// How long a request waits while the execution is running.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Patience {
+pub enum WaitPolicy {
     /// As long as the tool runs, like a direct call.
     Tool,
     /// Up to [`WORK_WAIT`].
@@ -132,21 +132,21 @@ impl Request {
         // The draft omits the version, so that a call stays identical across skill upgrades.
         let mut draft = json!({ "steps": [{ "id": STEP, "uses": action.uses, "with": inputs }] });
         let repetition = match call_id {
-            _ if action.effect == Effect::Read => Repetition::Joins(Join::IfApprovalRequired),
+            _ if action.effect == Effect::Read => Deduplication::Join(Join::IfApprovalRequired),
             Some(id) => {
                 if let Some(pinned) = self.pinned_draft(action, &draft, &id).await? {
                     draft = pinned;
                 }
-                Repetition::Keyed(call_key(&draft, &id)?)
+                Deduplication::Keyed(call_key(&draft, &id)?)
             }
-            None => Repetition::Joins(Join::Always),
+            None => Deduplication::Join(Join::Always),
         };
         self.submit(Intent {
-            text: text_of(action),
+            text: intent_text(action),
             draft,
             mode: None,
-            repetition,
-            patience: Patience::Tool,
+            deduplication: repetition,
+            wait_policy: WaitPolicy::Tool,
         })
         .await
     }
@@ -168,26 +168,31 @@ impl Request {
         }
         let (api, key) = (&self.api, call_key(&pinned, call_id)?);
         let input = GetInput {
-            execution_id: keyed_id(&api.workspace, Door::Http, api.principal.as_str(), &key),
+            execution_id: keyed_id(
+                &api.workspace,
+                SubmissionEndpoint::Http,
+                api.principal.as_str(),
+                &key,
+            ),
             include_payloads: None,
             at_least: None,
         };
         match api
-            .ask::<GetOutput>(OperationName::ExecutionGet, &input)
+            .call::<GetOutput>(OperationName::ExecutionGet, &input)
             .await
         {
             Ok(_) => Ok(Some(pinned)),
-            Err(Failure::Refused(refusal)) if refusal.status == 404 => Ok(None),
+            Err(Failure::Rejected(refusal)) if refusal.status == 404 => Ok(None),
             Err(failure) => Err(protocol_error(&failure)),
         }
     }
 
     /// Submits an intent and waits for its outcome.
     pub async fn submit(&self, intent: Intent) -> Result<Outcome, ErrorData> {
-        let (join, key) = match &intent.repetition {
-            Repetition::New => (None, None),
-            Repetition::Joins(join) => (Some(*join), None),
-            Repetition::Keyed(key) => (None, Some(key.as_str())),
+        let (join, key) = match &intent.deduplication {
+            Deduplication::Disabled => (None, None),
+            Deduplication::Join(join) => (Some(*join), None),
+            Deduplication::Keyed(key) => (None, Some(key.as_str())),
         };
         let mut body = json!({
             "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
@@ -197,16 +202,18 @@ impl Request {
             fields.retain(|_, value| !value.is_null());
             fields.insert("draft".to_owned(), intent.draft);
         }
-        let submitted = self.api.ask_once(OperationName::IntentSubmit, &body, key);
+        let submitted = self
+            .api
+            .call_with_key(OperationName::IntentSubmit, &body, key);
         let submitted: SubmitOutput = match submitted.await {
             Ok(submitted) => submitted,
-            Err(Failure::Refused(refusal)) => return Ok(Outcome::Rejected(refusal.explained())),
+            Err(Failure::Rejected(refusal)) => return Ok(Outcome::Rejected(refusal.describe())),
             Err(failure) => return Err(protocol_error(&failure)),
         };
         drop(body);
         let is_joined = submitted.joined == Some(true);
         let id = submitted.execution_id;
-        let output = self.wait_for(id, intent.patience, !is_joined).await?;
+        let output = self.wait_for(id, intent.wait_policy, !is_joined).await?;
         let is_repeated = is_joined || (key.is_some() && output.execution.collected_at.is_some());
         let may_be_stale = is_joined && join == Some(Join::Always);
         let replay = if may_be_stale && staleness::is_stale(&self.api, &output.execution).await {
@@ -217,15 +224,15 @@ impl Request {
             Replay::No
         };
         // Record the collection only if a later request could join this execution.
-        let is_joinable = match intent.repetition {
-            Repetition::New => false,
-            Repetition::Joins(Join::IfApprovalRequired) => {
+        let is_joinable = match intent.deduplication {
+            Deduplication::Disabled => false,
+            Deduplication::Join(Join::IfApprovalRequired) => {
                 output.execution.requires_approval == Some(true)
             }
-            Repetition::Joins(Join::Always) | Repetition::Keyed(_) => true,
+            Deduplication::Join(Join::Always) | Deduplication::Keyed(_) => true,
         };
         if is_joinable {
-            self.collect(&output).await;
+            self.record_collection(&output).await;
         }
         Ok(Outcome::Execution {
             output: Box::new(output),
@@ -237,7 +244,7 @@ impl Request {
     pub async fn wait_for(
         &self,
         id: ExecutionId,
-        patience: Patience,
+        patience: WaitPolicy,
         is_started: bool,
     ) -> Result<GetOutput, ErrorData> {
         if let Some(session) = &self.session {
@@ -275,11 +282,11 @@ impl Request {
 
     /// Records that the caller received this result. An unknown outcome is never marked as collected, so that an
     /// identical call cannot accidentally repeat the effect.
-    pub async fn collect(&self, output: &GetOutput) {
+    pub async fn record_collection(&self, output: &GetOutput) {
         let record = &output.execution;
         if record.status.is_terminal()
             && record.collected_at.is_none()
-            && !result::is_unknown(output)
+            && !result::is_outcome_unknown(output)
             && self.is_requester(output)
             && !self.is_abandoned()
         {
@@ -306,16 +313,16 @@ impl Request {
             include_payloads: Some(with_payloads),
             at_least,
         };
-        let output = self.api.ask(OperationName::ExecutionGet, &input).await;
+        let output = self.api.call(OperationName::ExecutionGet, &input).await;
         output.map_err(|failure| match &failure {
-            Failure::Refused(refusal) if matches!(refusal.status, 403 | 404) => {
+            Failure::Rejected(refusal) if matches!(refusal.status, 403 | 404) => {
                 ErrorData::invalid_params(failure.to_string(), None)
             }
-            Failure::Refused(_)
+            Failure::Rejected(_)
             | Failure::Unreachable { .. }
             | Failure::Unsuccessful(_)
             | Failure::Usage(_)
-            | Failure::Undecided(_)
+            | Failure::Inconclusive(_)
             | Failure::Interrupted
             | Failure::Other(_) => {
                 let message = format!(
@@ -341,19 +348,19 @@ impl Request {
 
     pub fn is_requester(&self, output: &GetOutput) -> bool {
         let actor = output.execution.actor.as_ref();
-        actor.is_some_and(|actor| *actor.person() == self.api.principal)
+        actor.is_some_and(|actor| *actor.acting_principal() == self.api.principal)
     }
 
     async fn follow(
         &self,
         id: ExecutionId,
-        patience: Patience,
+        patience: WaitPolicy,
         is_started: bool,
     ) -> Result<GetOutput, ErrorData> {
         let wait_until = self.received + self.wait;
         let work_until = wait_until.max(self.received + WORK_WAIT);
         let mut check_at = wait_until;
-        let mut items = pin!(items(&self.api, id));
+        let mut items = pin!(feed_items(&self.api, id));
         let (mut position, mut events) = (None, 0_u32);
         let mut reported = f64::NEG_INFINITY;
         loop {
@@ -361,26 +368,27 @@ impl Request {
                 item = items.next() => item,
                 () = sleep_until(check_at) => None,
             };
-            let is_end = matches!(&item, Some((Item::Event(event), _)) if event.is_end());
+            let is_end = matches!(&item, Some((Item::Event(event), _)) if event.is_terminal());
             match item {
                 Some((Item::Progress(progress), _)) => {
                     // A retried step restarts its progress, but the reported value must only increase.
                     let done = progress.progress.as_f64().unwrap_or_default();
-                    if patience != Patience::Plan && done > reported {
+                    if patience != WaitPolicy::Plan && done > reported {
                         reported = done;
-                        self.forward(done, progress).await;
+                        self.forward_progress(done, progress).await;
                     }
                     continue;
                 }
                 Some((Item::Event(event), reached)) => {
                     position = reached;
-                    if patience == Patience::Plan {
+                    if patience == WaitPolicy::Plan {
                         events += 1;
                         let name = event.name().to_owned();
-                        self.notify(f64::from(events), None, Some(name)).await;
+                        self.notify_progress(f64::from(events), None, Some(name))
+                            .await;
                     }
                     let is_task = is_started
-                        && event.known() == Some(EventName::StepBlocked)
+                        && event.event_name() == Some(EventName::StepBlocked)
                         && self.supports_tasks();
                     if is_task {
                         return self.get(id, position).await;
@@ -395,16 +403,16 @@ impl Request {
             let output = self.query(id, position.clone(), is_end).await?;
             let now = Instant::now();
             check_at = match activity(&output) {
-                Activity::Ended if is_end => return Ok(output),
-                Activity::Ended => return self.get(id, position).await,
+                Activity::Finished if is_end => return Ok(output),
+                Activity::Finished => return self.get(id, position).await,
                 _ if now < wait_until => wait_until,
-                Activity::ToolRuns if patience == Patience::Tool => now + WORK_WAIT,
-                Activity::ToolRuns | Activity::ServicesWork
-                    if patience != Patience::Brief && now < work_until =>
+                Activity::ToolRunning if patience == WaitPolicy::Tool => now + WORK_WAIT,
+                Activity::ToolRunning | Activity::Processing
+                    if patience != WaitPolicy::Brief && now < work_until =>
                 {
                     work_until
                 }
-                Activity::ToolRuns | Activity::ServicesWork | Activity::Delayed => {
+                Activity::ToolRunning | Activity::Processing | Activity::Delayed => {
                     return Ok(output);
                 }
             };
@@ -429,12 +437,12 @@ impl Request {
         }
     }
 
-    async fn forward(&self, done: f64, progress: StepProgress) {
+    async fn forward_progress(&self, done: f64, progress: StepProgress) {
         let total = progress.total.and_then(|total| total.as_f64());
-        self.notify(done, total, progress.message).await;
+        self.notify_progress(done, total, progress.message).await;
     }
 
-    async fn notify(&self, done: f64, total: Option<f64>, message: Option<String>) {
+    async fn notify_progress(&self, done: f64, total: Option<f64>, message: Option<String>) {
         if let Some(token) = self.context.meta.get_progress_token() {
             let mut progress = ProgressNotificationParam::new(token, done);
             (progress.total, progress.message) = (total, message);
@@ -445,24 +453,24 @@ impl Request {
 }
 
 /// Returns the intent text for a call to this action.
-fn text_of(action: &ActionSummary) -> String {
+fn intent_text(action: &ActionSummary) -> String {
     format!("{TEXT_PREFIX}{}`.", action.uses)
 }
 
 /// Extracts the action, such as `shop/refund`, from the text of a single-action intent.
-pub fn action_in(text: &str) -> Option<&str> {
+pub fn extract_action(text: &str) -> Option<&str> {
     text.strip_prefix(TEXT_PREFIX)?.strip_suffix("`.")
 }
 
 /// Returns the idempotency key of a request with a [`CALL_ID`]. The control plane scopes keys per caller.
-pub fn key(prefix: &str, request: &Value) -> Result<String, ErrorData> {
+pub fn idempotency_key(prefix: &str, request: &Value) -> Result<String, ErrorData> {
     let digest = Digest::of_json(request);
     let invalid = |error| ErrorData::invalid_params(format!("invalid arguments: {error}"), None);
     Ok(format!("{prefix}-{}", digest.map_err(invalid)?))
 }
 
 fn call_key(draft: &Value, call_id: &Value) -> Result<String, ErrorData> {
-    key("mcp", &json!({ "draft": draft, "callId": call_id }))
+    idempotency_key("mcp", &json!({ "draft": draft, "callId": call_id }))
 }
 
 /// Removes and returns the [`CALL_ID`]. Ignores `null` and the empty string, which models send for fields that they
@@ -485,7 +493,7 @@ fn has_plan_syntax(value: &Value) -> bool {
 
 /// Streams the messages of an execution's feed, each with its log position. Retries if the feed cannot be opened,
 /// for example because the caller has too many open feeds.
-fn items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Positions>)> {
+fn feed_items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Positions>)> {
     stream::unfold(Feed::with_progress(api, id), move |mut feed| async move {
         loop {
             if let Ok(Some(item)) = feed.next_item().await {
@@ -500,9 +508,9 @@ fn items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Positio
 
 /// The execution's current activity, which determines how long a request waits.
 enum Activity {
-    Ended,
-    ToolRuns,
-    ServicesWork,
+    Finished,
+    ToolRunning,
+    Processing,
     /// Waiting for approvers, a hold, a worker, its tool or an external message.
     Delayed,
 }
@@ -510,7 +518,7 @@ enum Activity {
 fn activity(output: &GetOutput) -> Activity {
     let record = &output.execution;
     if record.status.is_terminal() {
-        return Activity::Ended;
+        return Activity::Finished;
     }
     let is_delay = |kind| {
         use Standing::{Approval, Completion, Draft, Held, Paused, Start, Worker};
@@ -528,8 +536,8 @@ fn activity(output: &GetOutput) -> Activity {
     if result::reasons(output).any(is_delayed) {
         Activity::Delayed
     } else if steps.any(|step| step.status == StepStatus::Started) {
-        Activity::ToolRuns
+        Activity::ToolRunning
     } else {
-        Activity::ServicesWork
+        Activity::Processing
     }
 }

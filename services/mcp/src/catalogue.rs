@@ -12,7 +12,7 @@ use contracts::{
 use rmcp::ErrorData;
 
 /// The maximum number of actions per page.
-const PAGE: u32 = 200;
+const PAGE_SIZE: u32 = 200;
 
 /// The label of actions that were imported from an MCP server.
 const MCP: &str = "mcp";
@@ -21,10 +21,10 @@ const MCP: &str = "mcp";
 const NAME_BYTES_MAX: usize = 64;
 
 /// The number of digest digits appended to disambiguate names.
-const DIGITS: usize = 8;
+const DIGEST_DIGITS: usize = 8;
 
 /// The separator between the skill and the action in a tool name.
-const BETWEEN: &str = "__";
+const SEPARATOR: &str = "__";
 
 /// Fetches one page of actions, for one skill or for all skills.
 pub async fn page(
@@ -44,22 +44,22 @@ async fn query(
     let input = ListInput {
         text: text.map(str::to_owned),
         skill_key,
-        limit: Some(PAGE),
+        limit: Some(PAGE_SIZE),
         cursor,
         at_least: None,
     };
-    let page = api.ask(OperationName::ActionList, &input).await;
+    let page = api.call(OperationName::ActionList, &input).await;
     page.map_err(|failure| protocol_error(&failure))
 }
 
 /// Finds the action with this tool name.
 pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorData> {
-    let skill = skill_of(name);
+    let skill = extract_skill(name);
     let mut cursor = None;
     loop {
         let page = page(api, skill.clone(), cursor).await?;
         let mut items = page.items.into_iter();
-        let found = items.find(|item| name_of(item) == name);
+        let found = items.find(|item| action_tool_name(item) == name);
         if found.is_some() || page.next_cursor.is_none() {
             return Ok(found);
         }
@@ -69,14 +69,14 @@ pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorD
 
 /// The actions and instructions imported from MCP servers.
 #[derive(Default)]
-pub struct Attached {
+pub struct McpImports {
     pub actions: Vec<ActionSummary>,
     /// The servers' instructions, by skill. Servers without instructions are omitted.
     pub instructions: BTreeMap<SkillKey, String>,
 }
 
-pub async fn attached(api: &Api) -> Result<Attached, ErrorData> {
-    let mut attached = Attached::default();
+pub async fn fetch_mcp_imports(api: &Api) -> Result<McpImports, ErrorData> {
+    let mut attached = McpImports::default();
     let mut cursor = None;
     loop {
         let page = query(api, Some(MCP), None, cursor).await?;
@@ -99,12 +99,12 @@ pub fn protocol_error(failure: &Failure) -> ErrorData {
 }
 
 /// Returns the tool name of an action, such as `support_refunds__refund`.
-pub fn name_of(action: &ActionSummary) -> String {
-    qualified(&action.skill_key, action.action.as_str())
+pub fn action_tool_name(action: &ActionSummary) -> String {
+    qualify_name(&action.skill_key, action.action.as_str())
 }
 
 /// Prefixes a name with its skill. Appends digest digits if the result could be ambiguous.
-pub fn qualified(skill_key: &SkillKey, name: &str) -> String {
+pub fn qualify_name(skill_key: &SkillKey, name: &str) -> String {
     let skill = skill_key.as_str();
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
     let is_plain = skill
@@ -113,27 +113,27 @@ pub fn qualified(skill_key: &SkillKey, name: &str) -> String {
         && !name.starts_with('_')
         && name.chars().all(|c| plain(c) || c == '_');
     let skill = skill.replace('.', "_");
-    let full = format!("{skill}{BETWEEN}{name}");
+    let full = format!("{skill}{SEPARATOR}{name}");
     if is_plain && full.len() <= NAME_BYTES_MAX {
         return full;
     }
     let kept = full
         .chars()
         .map(|c| if plain(c) || c == '_' { c } else { '_' });
-    let kept: String = kept.take(NAME_BYTES_MAX - DIGITS - 1).collect();
+    let kept: String = kept.take(NAME_BYTES_MAX - DIGEST_DIGITS - 1).collect();
     let digits: String = Digest::of(format!("{skill_key}/{name}").as_bytes())
         .to_string()
         .chars()
-        .take(DIGITS)
+        .take(DIGEST_DIGITS)
         .collect();
     format!("{kept}_{digits}")
 }
 
 /// Extracts the skill from a tool name. Returns `None` if the name does not identify the skill.
-pub fn skill_of(name: &str) -> Option<SkillKey> {
-    let (skill, action) = name.split_once(BETWEEN)?;
+pub fn extract_skill(name: &str) -> Option<SkillKey> {
+    let (skill, action) = name.split_once(SEPARATOR)?;
     let has_digits = action.rsplit_once('_').is_some_and(|(_, end)| {
-        end.len() == DIGITS && end.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
+        end.len() == DIGEST_DIGITS && end.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
     });
     if has_digits {
         return None;

@@ -39,7 +39,7 @@ const INSTRUCTIONS: &str = "Policy evaluates every tool call before it has an ef
 const SKILL_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled";
 
 #[derive(Clone)]
-pub struct Agents {
+pub struct AgentServer {
     pub transport: Transport,
     /// The base URL of approval links.
     pub console_url: String,
@@ -64,7 +64,7 @@ pub struct HttpCaller {
     pub wait: Option<Duration>,
 }
 
-impl Agents {
+impl AgentServer {
     fn request(&self, context: RequestContext<RoleServer>) -> Result<Request, ErrorData> {
         let (api, session, wait, server_stop) = match &self.transport {
             Transport::Stdio(api) => (Api::clone(api), Some(SessionKey::new(api, "")), None, None),
@@ -92,10 +92,10 @@ impl Agents {
     /// Returns this server's instructions, followed by those of the attached servers. A client that connects while
     /// the control plane is unavailable gets only the former.
     async fn instructions(&self, context: RequestContext<RoleServer>) -> Result<String, ErrorData> {
-        let attached = catalogue::attached(&self.request(context)?.api).await;
+        let attached = catalogue::fetch_mcp_imports(&self.request(context)?.api).await;
         let mut all = INSTRUCTIONS.to_owned();
         for (skill, instructions) in attached.unwrap_or_default().instructions {
-            let prefix = catalogue::qualified(&skill, "x");
+            let prefix = catalogue::qualify_name(&skill, "x");
             let prefix = prefix.split_inclusive("__").next().unwrap_or_default();
             let _ = write!(
                 all,
@@ -118,7 +118,7 @@ fn capabilities(announces_changes: bool) -> ServerCapabilities {
     }
 }
 
-impl ServerHandler for Agents {
+impl ServerHandler for AgentServer {
     fn get_info(&self) -> ServerConfig {
         let name = Implementation::new("control-plane", env!("CARGO_PKG_VERSION"));
         ServerConfig::new(capabilities(true)).with_server_info(name)
@@ -292,7 +292,7 @@ impl ServerHandler for Agents {
         let request = self.request(context)?;
         let id = plans::parse_execution_id(&params.task_id)?;
         let output = request.get(id, None).await?;
-        request.collect(&output).await;
+        request.record_collection(&output).await;
         let response = Response::by_id(&output, &request.console_url);
         let failure = output.execution.failure.as_ref();
         let payload = if !output.execution.status.is_terminal() {

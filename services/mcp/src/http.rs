@@ -17,16 +17,16 @@ use axum::{
     routing::get,
 };
 use client::{
-    api::{Api, Bare},
+    api::{Api, TokenClient},
     failure::Failure,
-    secrets::random_text,
+    secrets::random_secret,
 };
 use edge::{
     http::{
-        server::{self, Bounds},
+        server::{self, ConnectionLimits},
         tls::Tls,
     },
-    serve::tell_address,
+    serve::write_address_file,
 };
 use rmcp::{
     model::CancelledNotificationParam,
@@ -42,7 +42,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
-    handler::{Agents, HttpCaller, Transport},
+    handler::{AgentServer, HttpCaller, Transport},
     requests::{Requests, SessionKey},
 };
 
@@ -50,7 +50,7 @@ use crate::{
 pub const PATH: &str = "/mcp";
 
 /// The path of the metadata that tells clients which identity provider issues tokens for this server (RFC 9728).
-pub const ABOUT: &str = "/.well-known/oauth-protected-resource";
+pub const METADATA_PATH: &str = "/.well-known/oauth-protected-resource";
 
 const SESSION_ID: &str = "mcp-session-id";
 
@@ -61,13 +61,13 @@ pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 const CONTROL_BYTES_MAX: usize = 16 * 1024;
 
 /// The shutdown grace period in which waiting calls report their execution IDs before all streams are closed.
-const CLOSE_AFTER: Duration = Duration::from_millis(500);
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 
 /// The HTTP endpoint, which turns each request's token into an API client.
 #[derive(Clone)]
-pub struct Door {
+pub struct McpEndpoint {
     /// A client without a token. Each request supplies its own.
-    bare: Bare,
+    client: TokenClient,
     /// The public URL that agents use.
     url: String,
     identity_providers: Arc<[String]>,
@@ -75,9 +75,9 @@ pub struct Door {
     requests: Arc<Requests>,
 }
 
-impl Door {
+impl McpEndpoint {
     pub fn new(
-        bare: Bare,
+        bare: TokenClient,
         public_url: &str,
         identity_providers: Vec<String>,
     ) -> Result<Self, Failure> {
@@ -88,7 +88,7 @@ impl Door {
             )));
         }
         Ok(Self {
-            bare,
+            client: bare,
             url: public_url.trim_end_matches('/').to_owned(),
             identity_providers: identity_providers.into(),
             wait: Duration::from_secs(WAIT_S_DEFAULT),
@@ -104,7 +104,7 @@ impl Door {
 
     /// Returns the server's routes. The API validates everything that they forward to it.
     pub fn routes(self, stop: CancellationToken) -> Router {
-        let agents = Agents {
+        let agents = AgentServer {
             transport: Transport::Http { stop: stop.clone() },
             console_url: self.url.clone(),
             wait: self.wait,
@@ -114,7 +114,7 @@ impl Door {
         let close = closed.clone();
         tokio::spawn(async move {
             stop.cancelled().await;
-            tokio::time::sleep(CLOSE_AFTER).await;
+            tokio::time::sleep(SHUTDOWN_GRACE).await;
             close.cancel();
         });
         let config = StreamableHttpServerConfig::default()
@@ -132,9 +132,9 @@ impl Door {
         Router::new()
             .route_service(PATH, service)
             .layer(middleware::from_fn(super::numbers::convert))
-            .layer(middleware::from_fn_with_state(self.clone(), identified))
-            .route(ABOUT, get(about))
-            .route(&format!("{ABOUT}{PATH}"), get(about))
+            .layer(middleware::from_fn_with_state(self.clone(), authenticate))
+            .route(METADATA_PATH, get(resource_metadata))
+            .route(&format!("{METADATA_PATH}{PATH}"), get(resource_metadata))
             .with_state(self)
     }
 
@@ -148,11 +148,14 @@ impl Door {
     }
 
     /// Returns an authentication challenge, which points clients to the identity providers if any are configured.
-    fn asks(&self, why: &str) -> Response {
+    fn challenge(&self, why: &str) -> Response {
         let challenge = if self.identity_providers.is_empty() {
             "Bearer".to_owned()
         } else {
-            format!("Bearer resource_metadata=\"{}{ABOUT}{PATH}\"", self.url)
+            format!(
+                "Bearer resource_metadata=\"{}{METADATA_PATH}{PATH}\"",
+                self.url
+            )
         };
         let mut headers = HeaderMap::new();
         if let Ok(challenge) = HeaderValue::from_str(&challenge) {
@@ -163,19 +166,19 @@ impl Door {
 }
 
 /// Authenticates a request by checking its token with the API.
-async fn identified(State(door): State<Door>, request: Request, next: Next) -> Response {
+async fn authenticate(State(door): State<McpEndpoint>, request: Request, next: Next) -> Response {
     let header = request.headers().get(AUTHORIZATION);
     let header = header.and_then(|value| value.to_str().ok());
     let Some((scheme, token)) = header.and_then(|value| value.split_once(' ')) else {
-        return door.asks("send a token in `Authorization: Bearer …`");
+        return door.challenge("send a token in `Authorization: Bearer …`");
     };
     if !scheme.eq_ignore_ascii_case("bearer") {
-        return door.asks("send a token in `Authorization: Bearer …`");
+        return door.challenge("send a token in `Authorization: Bearer …`");
     }
-    match door.bare.with_token(token.trim()).identified().await {
-        Ok(api) => in_session(&door, api, request, next).await,
-        Err(Failure::Refused(refusal)) if refusal.status == 401 => {
-            door.asks("the token is invalid or has expired")
+    match door.client.with_token(token.trim()).identify().await {
+        Ok(api) => handle_session(&door, api, request, next).await,
+        Err(Failure::Rejected(refusal)) if refusal.status == 401 => {
+            door.challenge("the token is invalid or has expired")
         }
         Err(failure) => {
             let status = StatusCode::SERVICE_UNAVAILABLE;
@@ -191,14 +194,14 @@ struct Parameters {
 
 /// The fields of a JSON-RPC message that are needed for session handling.
 #[derive(Deserialize)]
-struct Control {
+struct ControlMessage {
     method: String,
     #[serde(default)]
     params: Value,
 }
 
 /// Issues session IDs, and handles cancellations and session termination.
-async fn in_session(door: &Door, api: Api, request: Request, next: Next) -> Response {
+async fn handle_session(door: &McpEndpoint, api: Api, request: Request, next: Next) -> Response {
     let wait = match Query::<Parameters>::try_from_uri(request.uri()) {
         Ok(Query(Parameters { wait })) if wait.is_none_or(|wait| wait <= WAIT_S_MAX) => wait,
         Ok(_) | Err(_) => {
@@ -219,7 +222,7 @@ async fn in_session(door: &Door, api: Api, request: Request, next: Next) -> Resp
         let Ok(bytes) = to_bytes(body, CONTROL_BYTES_MAX).await else {
             return (StatusCode::BAD_REQUEST, "the request body is incomplete").into_response();
         };
-        control = serde_json::from_slice::<Control>(&bytes).ok();
+        control = serde_json::from_slice::<ControlMessage>(&bytes).ok();
         body = Body::from(bytes);
     }
     parts.extensions.insert(HttpCaller {
@@ -228,12 +231,13 @@ async fn in_session(door: &Door, api: Api, request: Request, next: Next) -> Resp
         wait: wait.map(Duration::from_secs),
     });
     let mut response = next.run(Request::from_parts(parts, body)).await;
-    let Some(Control { method, params }) = control.filter(|_| response.status().is_success())
+    let Some(ControlMessage { method, params }) =
+        control.filter(|_| response.status().is_success())
     else {
         return response;
     };
     if method == "initialize"
-        && let Ok(id) = HeaderValue::from_str(&random_text())
+        && let Ok(id) = HeaderValue::from_str(&random_secret())
     {
         response.headers_mut().insert(SESSION_ID, id);
     } else if method == "notifications/cancelled"
@@ -248,7 +252,7 @@ async fn in_session(door: &Door, api: Api, request: Request, next: Next) -> Resp
     response
 }
 
-async fn about(State(door): State<Door>) -> Json<Value> {
+async fn resource_metadata(State(door): State<McpEndpoint>) -> Json<Value> {
     Json(json!({
         "resource": format!("{}{PATH}", door.url),
         "authorization_servers": *door.identity_providers,
@@ -257,7 +261,7 @@ async fn about(State(door): State<Door>) -> Json<Value> {
 }
 
 /// The listener settings of the endpoint.
-pub struct Place {
+pub struct ListenSettings {
     pub listen: SocketAddr,
     pub tls: Option<Arc<Tls>>,
     /// A file to write the address to once the server is listening.
@@ -266,12 +270,12 @@ pub struct Place {
 
 /// Serves requests until `stop` is cancelled.
 pub async fn serve(
-    door: Door,
-    place: Place,
+    door: McpEndpoint,
+    place: ListenSettings,
     screen: Screen,
     stop: CancellationToken,
 ) -> Result<(), Failure> {
-    let Place {
+    let ListenSettings {
         listen,
         tls,
         address_file,
@@ -281,15 +285,15 @@ pub async fn serve(
         listener.map_err(|error| Failure::Usage(format!("cannot listen on {listen}: {error}")))?;
     let address = listener.local_addr().map_err(anyhow::Error::new)?;
     if let Some(file) = address_file {
-        tell_address(&file, address)
+        write_address_file(&file, address)
             .with_context(|| format!("cannot write `{}`", file.display()))?;
     }
     let scheme = if tls.is_some() { "https" } else { "http" };
     let url = format!("{scheme}://{address}{PATH}");
-    screen.answer(&json!({ "url": url }), || {
+    screen.print_result(&json!({ "url": url }), || {
         format!("serving agents at {url}")
     });
     let routes = door.routes(stop.clone());
-    server::serve(listener, tls, routes, stop, Bounds::default()).await;
+    server::serve(listener, tls, routes, stop, ConnectionLimits::default()).await;
     Ok(())
 }

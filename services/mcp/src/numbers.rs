@@ -27,7 +27,7 @@ pub const UNREADABLE: &str = "control-plane/unreadable";
 
 /// Preprocesses a message from standard input. Without this, `rmcp` would never respond to a request that contains
 /// a lone surrogate.
-fn read(message: Vec<u8>) -> Vec<u8> {
+fn preprocess(message: Vec<u8>) -> Vec<u8> {
     let Cow::Owned(repaired) = without_lone_surrogates(&message) else {
         return tag(message);
     };
@@ -47,7 +47,7 @@ fn read(message: Vec<u8>) -> Vec<u8> {
 pub fn stdio() -> ((DuplexStream, DuplexStream), JoinHandle<io::Result<()>>) {
     let (requests, to_server) = duplex(BUFFER_BYTES);
     let (responses, from_server) = duplex(BUFFER_BYTES);
-    tokio::spawn(relay(stdin(), to_server, read));
+    tokio::spawn(relay(stdin(), to_server, preprocess));
     let writing = tokio::spawn(relay(from_server, stdout(), decimal::untag_bytes));
     ((requests, responses), writing)
 }

@@ -18,7 +18,9 @@ use rmcp::{
 use serde_json::{Map, Value, json};
 
 use crate::{
-    call::{CALL_ID, Intent, Outcome, Patience, Repetition, Request, key, take_call_id},
+    call::{
+        CALL_ID, Deduplication, Intent, Outcome, Request, WaitPolicy, idempotency_key, take_call_id,
+    },
     catalogue, requests,
     result::{self, Response},
 };
@@ -157,29 +159,29 @@ async fn submit(
     mode: Option<Mode>,
 ) -> Result<CallToolResponse, ErrorData> {
     let repetition = match take_call_id(&mut arguments) {
-        _ if mode.is_some() => Repetition::New,
+        _ if mode.is_some() => Deduplication::Disabled,
         Some(id) => {
             let mut keyed = arguments.clone();
             keyed.insert(CALL_ID.to_owned(), id);
-            Repetition::Keyed(key("mcp-plan", &Value::Object(keyed))?)
+            Deduplication::Keyed(idempotency_key("mcp-plan", &Value::Object(keyed))?)
         }
-        None => Repetition::Joins(Join::Always),
+        None => Deduplication::Join(Join::Always),
     };
     let text = string(&arguments, "text")?.to_owned();
     let mut draft = match arguments.remove("plan") {
         Some(Value::String(json)) => contracts::canonical::reading::Reader::LARGE_INPUT
             .value(json.as_bytes())
-            .map_err(|error| invalid(format!("`plan` is not valid JSON: {error}")))?,
+            .map_err(|error| invalid_params(format!("`plan` is not valid JSON: {error}")))?,
         Some(plan) => plan,
-        None => return Err(invalid("`plan` is required".to_owned())),
+        None => return Err(invalid_params("`plan` is required".to_owned())),
     };
     resolve_tool_names(request, &mut draft).await?;
     let intent = Intent {
         text,
         draft,
         mode,
-        repetition,
-        patience: Patience::Plan,
+        deduplication: repetition,
+        wait_policy: WaitPolicy::Plan,
     };
     respond(request, request.submit(intent).await?, false)
 }
@@ -196,7 +198,7 @@ async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), 
             {
                 let action = catalogue::find(&request.api, uses).await?;
                 let unknown = || {
-                    invalid(format!(
+                    invalid_params(format!(
                         "unknown tool `{uses}` in `uses`: list the tools again"
                     ))
                 };
@@ -209,7 +211,7 @@ async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), 
 
 async fn get(request: &Request, arguments: &Arguments) -> Result<CallToolResponse, ErrorData> {
     let output = request.get(execution_id(arguments)?, None).await?;
-    request.collect(&output).await;
+    request.record_collection(&output).await;
     Ok(Response::by_id(&output, &request.console_url)
         .status_result()
         .into())
@@ -219,15 +221,15 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
     let id = execution_id(arguments)?;
     let mut output = request.get(id, None).await?;
     if !request.is_requester(&output) {
-        return Err(invalid(format!(
+        return Err(invalid_params(format!(
             "execution {id} belongs to another identity"
         )));
     }
-    if output.execution.status.is_terminal() && result::is_unknown(&output) {
+    if output.execution.status.is_terminal() && result::is_outcome_unknown(&output) {
         if result::is_partial(&output) {
             let message = "this plan has completed steps, which an identical plan would repeat: submit only the \
                            missing steps";
-            return Err(invalid(message.to_owned()));
+            return Err(invalid_params(message.to_owned()));
         }
         requests::report(&request.api, id, CallerState::Collected).await;
         let text = "The unknown outcome is acknowledged. An identical call is now a new call.";
@@ -236,14 +238,14 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
     if !output.execution.status.is_terminal() {
         let reason = "the agent cancelled its call".to_owned();
         match requests::cancel(&request.api, id, reason).await {
-            Err(failure) if !requests::has_ended(&failure) => {
-                return Err(invalid(failure.to_string()));
+            Err(failure) if !requests::is_already_finished(&failure) => {
+                return Err(invalid_params(failure.to_string()));
             }
-            Ok(()) | Err(_) => output = request.wait_for(id, Patience::Brief, false).await?,
+            Ok(()) | Err(_) => output = request.wait_for(id, WaitPolicy::Brief, false).await?,
         }
     }
     // The tool may have run in the meantime, in which case the caller gets its actual result.
-    request.collect(&output).await;
+    request.record_collection(&output).await;
     Response::by_id(&output, &request.console_url)
         .cancel_result()
         .map(Into::into)
@@ -257,9 +259,9 @@ async fn wait(mut request: Request, arguments: &Arguments) -> Result<CallToolRes
     // Fetch first, so that an unknown ID is reported immediately.
     let mut output = request.get(id, None).await?;
     if !output.execution.status.is_terminal() {
-        output = request.wait_for(id, Patience::Brief, false).await?;
+        output = request.wait_for(id, WaitPolicy::Brief, false).await?;
     }
-    request.collect(&output).await;
+    request.record_collection(&output).await;
     Response::by_id(&output, &request.console_url)
         .tool_result()
         .map(Into::into)
@@ -272,14 +274,14 @@ fn execution_id(arguments: &Arguments) -> Result<ExecutionId, ErrorData> {
 pub fn parse_execution_id(id: &str) -> Result<ExecutionId, ErrorData> {
     let message =
         || format!("invalid execution id `{id}`: use the id that the pending call returned");
-    id.parse().map_err(|_| invalid(message()))
+    id.parse().map_err(|_| invalid_params(message()))
 }
 
 fn string<'a>(arguments: &'a Arguments, name: &str) -> Result<&'a str, ErrorData> {
     let string = arguments.get(name).and_then(Value::as_str);
-    string.ok_or_else(|| invalid(format!("`{name}` is required and must be a string")))
+    string.ok_or_else(|| invalid_params(format!("`{name}` is required and must be a string")))
 }
 
-fn invalid(message: String) -> ErrorData {
+fn invalid_params(message: String) -> ErrorData {
     ErrorData::invalid_params(message, None)
 }

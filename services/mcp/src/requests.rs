@@ -167,7 +167,7 @@ pub async fn cancel(api: &Api, execution_id: ExecutionId, reason: String) -> Res
         cancelled_by: api.principal.clone(),
         reason: Some(reason),
     };
-    let _: CancelOutput = api.ask(OperationName::ExecutionCancel, &input).await?;
+    let _: CancelOutput = api.call(OperationName::ExecutionCancel, &input).await?;
     Ok(())
 }
 
@@ -177,20 +177,20 @@ pub async fn report(api: &Api, execution_id: ExecutionId, state: CallerState) {
         execution_id,
         state,
     };
-    let reported = api.ask::<CallerReportOutput>(OperationName::ExecutionCallerReport, &input);
+    let reported = api.call::<CallerReportOutput>(OperationName::ExecutionCallerReport, &input);
     log_failure(reported.await.map(drop));
 }
 
 /// Returns true if a cancellation failed because the execution had already finished.
-pub fn has_ended(failure: &Failure) -> bool {
-    matches!(failure, Failure::Refused(refusal) if refusal.code == "EXECUTION_ENDED")
+pub fn is_already_finished(failure: &Failure) -> bool {
+    matches!(failure, Failure::Rejected(refusal) if refusal.code == "EXECUTION_ENDED")
 }
 
 /// Logs a failure that cannot be returned in a response.
 pub fn log_failure(result: Result<(), Failure>) {
     match result {
         Ok(()) => {}
-        Err(failure) if has_ended(&failure) => {}
+        Err(failure) if is_already_finished(&failure) => {}
         Err(failure) => eprintln!("cannot record the state of an MCP call: {failure}"),
     }
 }

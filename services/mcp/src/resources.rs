@@ -26,7 +26,7 @@ use crate::{
 const UNAVAILABLE: &str = "control-plane/unavailable";
 
 pub async fn list_prompts(api: &Api) -> Result<ListPromptsResult, ErrorData> {
-    let actions = catalogue::attached(api).await?.actions;
+    let actions = catalogue::fetch_mcp_imports(api).await?.actions;
     let prompts = actions.iter().filter_map(prompt).collect();
     Ok(ListPromptsResult::with_all_items(prompts))
 }
@@ -35,19 +35,19 @@ pub async fn get_prompt(
     request: &Request,
     params: GetPromptRequestParams,
 ) -> Result<GetPromptResult, ErrorData> {
-    let actions = catalogue::attached(&request.api).await?.actions;
+    let actions = catalogue::fetch_mcp_imports(&request.api).await?.actions;
     let is_named =
         |action: &&ActionSummary| prompt(action).is_some_and(|it| it.name == params.name);
     let Some(action) = actions.iter().find(is_named) else {
         let message = format!("unknown prompt `{}`: list the prompts again", params.name);
         return Err(ErrorData::invalid_params(message, None));
     };
-    read(request, action, params.arguments.unwrap_or_default()).await
+    call_read_action(request, action, params.arguments.unwrap_or_default()).await
 }
 
 pub async fn list_templates(api: &Api) -> Result<ListResourceTemplatesResult, ErrorData> {
     let mut all = Vec::new();
-    for action in catalogue::attached(api).await?.actions {
+    for action in catalogue::fetch_mcp_imports(api).await?.actions {
         if let Some(McpListing::ReadResource { templates, .. }) = action.mcp {
             let templates = templates.into_iter().map(Value::Object);
             all.extend(templates.filter_map(|it| serde_json::from_value(it).ok()));
@@ -58,13 +58,13 @@ pub async fn list_templates(api: &Api) -> Result<ListResourceTemplatesResult, Er
 
 /// Lists the resources of all servers. A denied or unavailable server does not prevent listing the others.
 pub async fn list(request: &Request) -> Result<ListResourcesResult, ErrorData> {
-    let mut actions = catalogue::attached(&request.api).await?.actions;
+    let mut actions = catalogue::fetch_mcp_imports(&request.api).await?.actions;
     actions.retain(|action| matches!(action.mcp, Some(McpListing::ListResources {})));
     let lists = actions.iter().map(async |action| {
         if action.is_served == Some(false) {
             return Err(ErrorData::internal_error("no worker is connected", None));
         }
-        read::<ListResourcesResult>(request, action, Map::new()).await
+        call_read_action::<ListResourcesResult>(request, action, Map::new()).await
     });
     let mut all = ListResourcesResult::with_all_items(Vec::new());
     let mut unavailable = Map::new();
@@ -85,7 +85,7 @@ pub async fn list(request: &Request) -> Result<ListResourcesResult, ErrorData> {
 
 /// Reads a resource from the server with the longest matching URI prefix. Ties are tried in skill order.
 pub async fn read_resource(request: &Request, uri: &str) -> Result<ReadResourceResult, ErrorData> {
-    let actions = catalogue::attached(&request.api).await?.actions;
+    let actions = catalogue::fetch_mcp_imports(&request.api).await?.actions;
     let ranked = actions.iter().filter_map(|action| {
         let Some(McpListing::ReadResource { prefixes, .. }) = &action.mcp else {
             return None;
@@ -99,7 +99,7 @@ pub async fn read_resource(request: &Request, uri: &str) -> Result<ReadResourceR
     let mut result = Err(ErrorData::resource_not_found(message, None));
     for (_, action) in ranked.iter().filter(|(rank, _)| Some(rank) == best) {
         let arguments = Map::from_iter([("uri".to_owned(), json!(uri))]);
-        result = read(request, action, arguments).await;
+        result = call_read_action(request, action, arguments).await;
         if result.is_ok() {
             break;
         }
@@ -112,11 +112,11 @@ fn prompt(action: &ActionSummary) -> Option<Prompt> {
         return None;
     };
     let mut prompt: Prompt = serde_json::from_value(Value::Object(listing.clone())).ok()?;
-    prompt.name = catalogue::qualified(&action.skill_key, &prompt.name);
+    prompt.name = catalogue::qualify_name(&action.skill_key, &prompt.name);
     Some(prompt)
 }
 
-async fn read<R: DeserializeOwned>(
+async fn call_read_action<R: DeserializeOwned>(
     request: &Request,
     action: &ActionSummary,
     arguments: Map<String, Value>,

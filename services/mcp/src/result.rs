@@ -71,7 +71,7 @@ impl<'a> Response<'a> {
             Status::Failed | Status::Rejected
         );
         let mut result = if is_failed {
-            failed(self.output)
+            failure_result(self.output)
         } else {
             structured(summary(self.output))
         };
@@ -83,9 +83,10 @@ impl<'a> Response<'a> {
     pub fn tool_result(&self) -> Result<CallToolResult, ErrorData> {
         let is_ended = self.output.execution.status.is_terminal();
         let mut result = if is_ended {
-            ended(self.output)?
+            finished_result(self.output)?
         } else {
-            let mut pending = CallToolResult::success(vec![ContentBlock::text(self.pending())]);
+            let mut pending =
+                CallToolResult::success(vec![ContentBlock::text(self.describe_pending())]);
             pending.is_error = Some(self.has_output_schema);
             pending
         };
@@ -98,7 +99,7 @@ impl<'a> Response<'a> {
                 "Note from the control plane: this is the replayed result of an identical earlier plan. Nothing \
                  was run again.",
             )),
-            Replay::Yes if is_ended && !is_unknown(self.output) => {
+            Replay::Yes if is_ended && !is_outcome_unknown(self.output) => {
                 result.content.push(ContentBlock::text(format!(
                     "Note from the control plane: this is the replayed result of an identical earlier call \
                      (execution {id}, finished at {at}). The tool was NOT called again, so later changes are not \
@@ -161,7 +162,7 @@ impl<'a> Response<'a> {
             .iter()
             .flatten()
             .filter(|_| record.status.is_terminal());
-        let notes = steps.flat_map(|step| [self.correction(step), resolution(step)]);
+        let notes = steps.flat_map(|step| [self.correction(step), resolution_note(step)]);
         notes.flatten().map(ContentBlock::text)
     }
 
@@ -178,14 +179,14 @@ impl<'a> Response<'a> {
         if let Some(output) = values.and_then(|values| values.output.clone()) {
             return Ok(output);
         }
-        if let Some(NativeResult::Error(error)) = native(self.output) {
+        if let Some(NativeResult::Error(error)) = native_result(self.output) {
             return Err(error);
         }
         let message = if self.output.execution.status.is_terminal() {
-            failure(self.output)
+            describe_failure(self.output)
         } else {
             let link = self.link();
-            let state = state(self.output);
+            let state = describe_state(self.output);
             format!("Not available yet. {state}\n{link}\nRepeat this request later.")
         };
         let data = json!({ EXECUTION: self.meta() });
@@ -220,7 +221,7 @@ impl<'a> Response<'a> {
         ))
     }
 
-    fn pending(&self) -> String {
+    fn describe_pending(&self) -> String {
         let id = self.output.execution.execution_id;
         let mut steps = self.output.execution.steps.iter().flatten();
         let has_begun = |step: &StepSummary| {
@@ -238,7 +239,7 @@ impl<'a> Response<'a> {
              one until you have its result. To get its result, call `wait_for_result` with \
              {{\"executionId\": \"{id}\"}}. If it is still pending after a few waits, stop, give the user \
              the link, and call `wait_for_result` again later.",
-            state(self.output),
+            describe_state(self.output),
             self.link()
         )
     }
@@ -281,7 +282,7 @@ impl<'a> Response<'a> {
 
 /// Returns a note about a manual resolution. Without it, the model would mistake an operator's statement for the
 /// tool's response.
-fn resolution(step: &StepSummary) -> Option<String> {
+fn resolution_note(step: &StepSummary) -> Option<String> {
     let resolved = step.resolved.as_ref();
     let Resolved { by, reason, .. } = resolved.filter(|it| it.resolution == Resolution::Done)?;
     Some(format!(
@@ -295,12 +296,12 @@ fn resolution(step: &StepSummary) -> Option<String> {
 fn has_omitted_output(output: &GetOutput) -> bool {
     let mut steps = output.execution.steps.iter().flatten();
     let value = call_values(output).and_then(|values| values.output.as_ref());
-    value == Some(&json!({})) && steps.any(|step| resolution(step).is_some())
+    value == Some(&json!({})) && steps.any(|step| resolution_note(step).is_some())
 }
 
 /// Returns true if an effect may have happened without any response from the tool. An error from the tool counts as
 /// a response, because the caller then knows as much as it would after a direct call.
-pub fn is_unknown(output: &GetOutput) -> bool {
+pub fn is_outcome_unknown(output: &GetOutput) -> bool {
     let mut steps = output.execution.steps.iter().flatten();
     steps.any(|step| {
         let mut values = output.values.iter().flatten();
@@ -388,8 +389,8 @@ pub fn task(output: &GetOutput) -> Task {
 }
 
 /// Returns the result of an execution that did not complete, including the outputs of any completed steps.
-fn failed(output: &GetOutput) -> CallToolResult {
-    let mut result = error(failure(output));
+fn failure_result(output: &GetOutput) -> CallToolResult {
+    let mut result = error(describe_failure(output));
     if output.values.iter().flatten().any(|it| it.output.is_some()) {
         result.content.extend(structured(summary(output)).content);
     }
@@ -397,11 +398,11 @@ fn failed(output: &GetOutput) -> CallToolResult {
 }
 
 /// Explains why an execution did not complete, in terms that a model can act on.
-fn failure(output: &GetOutput) -> String {
+fn describe_failure(output: &GetOutput) -> String {
     let record = &output.execution;
     let findings: Vec<&Finding> = record.findings.iter().flatten().collect();
     let mut lines: Vec<String> = Vec::new();
-    if is_unknown(output) {
+    if is_outcome_unknown(output) {
         lines.push(format!(
             "OUTCOME UNKNOWN: the call may or may not have taken effect. Unless the tool has responded, it MAY STILL BE RUNNING, and its \
              effect can also appear after you have checked. Do not try another way: tell the user. For 24 hours, \
@@ -413,9 +414,9 @@ fn failure(output: &GetOutput) -> String {
                 "call `cancel_execution` with this id, and then repeat the call."
             }
         ));
-        lines.push(state(output));
+        lines.push(describe_state(output));
     } else if findings.is_empty() {
-        lines.push(state(output));
+        lines.push(describe_state(output));
         lines.extend(is_partial(output).then(|| PARTIAL.to_owned()));
     } else {
         lines.push("Nothing was executed because of these errors:".to_owned());
@@ -433,7 +434,7 @@ fn failure(output: &GetOutput) -> String {
     lines.join("\n")
 }
 
-fn state(output: &GetOutput) -> String {
+fn describe_state(output: &GetOutput) -> String {
     // The explanation of a failure already covers unknown outcomes.
     let is_failed = output.execution.status == Status::Failed;
     let reasons = reasons(output).filter(|it| !(is_failed && it.kind == Standing::InDoubt));
@@ -442,16 +443,16 @@ fn state(output: &GetOutput) -> String {
 }
 
 /// Returns the result of a finished execution. A completed step counts even if its run was cancelled.
-fn ended(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
+fn finished_result(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
     let value = call_values(output).and_then(|values| values.output.as_ref());
-    match (native(output), value) {
+    match (native_result(output), value) {
         (Some(NativeResult::Result(result)), _) => Ok(*result),
         (Some(NativeResult::Error(error)), _) => Err(error),
         (None, Some(value)) => Ok(structured(value.clone())),
         (None, None) if output.execution.status == Status::Completed => {
             Ok(structured(summary(output)))
         }
-        (None, None) => Ok(failed(output)),
+        (None, None) => Ok(failure_result(output)),
     }
 }
 
@@ -463,8 +464,8 @@ fn call_values(output: &GetOutput) -> Option<&StepValues> {
 }
 
 /// Returns the attached server's response, unless an earlier attempt has an unknown outcome.
-fn native(output: &GetOutput) -> Option<NativeResult> {
-    let values = call_values(output).filter(|_| !is_unknown(output))?;
+fn native_result(output: &GetOutput) -> Option<NativeResult> {
+    let values = call_values(output).filter(|_| !is_outcome_unknown(output))?;
     NativeResult::decode(values.native.as_ref()?, values.output.as_ref())
 }
 
@@ -475,7 +476,7 @@ fn status(output: &GetOutput) -> &'static str {
     match code {
         _ if !record.status.is_terminal() => "pending",
         _ if has_output || record.status == Status::Completed => "completed",
-        _ if is_unknown(output) => "unknown",
+        _ if is_outcome_unknown(output) => "unknown",
         Some("policy" | "POLICY_BLOCKED" | "APPROVAL_REJECTED" | "APPROVAL_EXPIRED") => "denied",
         Some("CANCELLED") => "cancelled",
         Some(_) | None => "failed",

@@ -34,7 +34,7 @@ pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
 async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let input =
         json!({ "actorId": api.principal, "updatedFrom": record.updated_at, "limit": LATER_MAX });
-    let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;
+    let listed: ListOutput = api.call(OperationName::ExecutionList, &input).await.ok()?;
     let later = listed.items.iter().filter(|it| {
         it.execution_id != record.execution_id
             && it.mode != Some(Mode::Observe)
@@ -43,7 +43,7 @@ async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let mut called = BTreeSet::new();
     for execution in later {
         // A single call has no effect until it finishes, but an unfinished plan may have completed steps.
-        let Some(action) = execution.text.as_deref().and_then(call::action_in) else {
+        let Some(action) = execution.text.as_deref().and_then(call::extract_action) else {
             return Some(true);
         };
         called.extend(execution.status.is_terminal().then_some(action));

@@ -6,7 +6,7 @@ use client::{api::Api, failure::Failure};
 use rmcp::ServiceExt as _;
 
 use crate::{
-    handler::{Agents, Transport},
+    handler::{AgentServer, Transport},
     numbers,
     requests::{Requests, SessionKey},
 };
@@ -14,9 +14,9 @@ use crate::{
 /// Serves until the client disconnects. `wait` is how long a call waits for an approval.
 pub async fn serve(api: Api, wait: Duration) -> Result<(), Failure> {
     let requests = Arc::new(Requests::default());
-    let agents = Agents {
+    let agents = AgentServer {
         transport: Transport::Stdio(Arc::new(api.clone())),
-        console_url: api.page(""),
+        console_url: api.console_url(""),
         wait,
         requests: Arc::clone(&requests),
     };

@@ -46,19 +46,19 @@ pub async fn list(api: &Api, mut cursor: Option<String>) -> Result<ListToolsResu
 /// Converts an action to a tool. Returns `None` if the action represents a prompt or resources.
 pub fn tool(action: &ActionSummary) -> Option<Tool> {
     let mut tool = match &action.mcp {
-        None => derived(action),
+        None => derive_tool(action),
         Some(McpListing::Tool(listing)) => {
             let mut listing = listing.clone();
             listing.insert("name".to_owned(), json!(""));
             listing.insert("inputSchema".to_owned(), json!({}));
             // An edited manifest may have a malformed listing, which must not hide the tool.
-            serde_json::from_value(Value::Object(listing)).unwrap_or_else(|_| derived(action))
+            serde_json::from_value(Value::Object(listing)).unwrap_or_else(|_| derive_tool(action))
         }
         Some(
             McpListing::Prompt(_) | McpListing::ListResources {} | McpListing::ReadResource { .. },
         ) => return None,
     };
-    tool.name = catalogue::name_of(action).into();
+    tool.name = catalogue::action_tool_name(action).into();
     tool.description = action.description.clone().map(Into::into);
     if action.is_served == Some(false) {
         let description = action.description.as_deref().unwrap_or_default();
@@ -75,7 +75,7 @@ pub fn tool(action: &ActionSummary) -> Option<Tool> {
 }
 
 /// Derives a title and hints for an action that has no MCP listing.
-fn derived(action: &ActionSummary) -> Tool {
+fn derive_tool(action: &ActionSummary) -> Tool {
     let is_read = action.effect == Effect::Read;
     let hints = ToolAnnotations::new()
         .read_only(is_read)

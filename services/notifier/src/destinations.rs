@@ -69,7 +69,7 @@ enum Written {
 }
 
 /// A validated destination.
-pub enum Known {
+pub enum ValidatedDestination {
     Webhook(Webhook),
     Slack(Endpoint),
     Mail(Box<Mail>),
@@ -91,11 +91,11 @@ pub struct Endpoint {
 #[error("{0}")]
 struct InvalidEndpoint(String);
 
-type All = BTreeMap<DestinationName, Arc<Known>>;
+type DestinationMap = BTreeMap<DestinationName, Arc<ValidatedDestination>>;
 
 pub struct Destinations {
     file: Option<PathBuf>,
-    all: Watched<All>,
+    all: Watched<DestinationMap>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -109,7 +109,7 @@ pub enum InvalidFile {
         source: serde_json::Error,
     },
     #[error("destination `{name}` in `{path}`: {reason}")]
-    Faulty {
+    InvalidDestination {
         path: String,
         name: DestinationName,
         reason: String,
@@ -124,7 +124,7 @@ impl Destinations {
                 let paths = vec![path.to_owned()];
                 Watched::load("the notification destinations", paths, || read(path))?
             }
-            None => Watched::fixed(All::new()),
+            None => Watched::fixed(DestinationMap::new()),
         };
         Ok(Self {
             file: file.map(Path::to_owned),
@@ -132,14 +132,14 @@ impl Destinations {
         })
     }
 
-    pub fn current(&self) -> Arc<All> {
+    pub fn current(&self) -> Arc<DestinationMap> {
         let file = self.file.as_deref();
         self.all
-            .current(|_| file.map_or_else(|| Ok(All::new()), read))
+            .current(|_| file.map_or_else(|| Ok(DestinationMap::new()), read))
     }
 }
 
-impl Known {
+impl ValidatedDestination {
     pub fn kind(&self) -> DestinationKind {
         match self {
             Self::Webhook(_) => DestinationKind::Webhook,
@@ -158,7 +158,7 @@ impl Endpoint {
             paths.push(secret.file.clone());
         }
         let options = Options {
-            private,
+            allow_private: private,
             tls,
             ..Options::default()
         };
@@ -178,14 +178,14 @@ impl Endpoint {
     }
 
     fn load(url: &Setting, options: &Options) -> Result<(Url, Client), String> {
-        let text = url.resolved().map_err(|error| error.to_string())?;
-        let url = checked(text.trim(), options.private)?;
+        let text = url.read_value().map_err(|error| error.to_string())?;
+        let url = parse_webhook_url(text.trim(), options.allow_private)?;
         let client = options.client(&url).map_err(|error| error.to_string())?;
         Ok((url, client))
     }
 }
 
-fn read(path: &Path) -> Result<All, InvalidFile> {
+fn read(path: &Path) -> Result<DestinationMap, InvalidFile> {
     let shown = || path.display().to_string();
     let file = file::read(path).map_err(|source| InvalidFile::Unreadable {
         path: shown(),
@@ -201,19 +201,21 @@ fn read(path: &Path) -> Result<All, InvalidFile> {
     let folder = path.parent().unwrap_or(Path::new("."));
     let destinations = document.destinations.into_iter();
     destinations
-        .map(|(name, written)| match known(written, folder) {
-            Ok(known) => Ok((name, Arc::new(known))),
-            Err(reason) => Err(InvalidFile::Faulty {
-                path: shown(),
-                name,
-                reason,
-            }),
-        })
+        .map(
+            |(name, written)| match validate_destination(written, folder) {
+                Ok(known) => Ok((name, Arc::new(known))),
+                Err(reason) => Err(InvalidFile::InvalidDestination {
+                    path: shown(),
+                    name,
+                    reason,
+                }),
+            },
+        )
         .collect()
 }
 
 /// Validates a destination and checks that its secrets are readable.
-fn known(written: Written, folder: &Path) -> Result<Known, String> {
+fn validate_destination(written: Written, folder: &Path) -> Result<ValidatedDestination, String> {
     match written {
         Written::Webhook {
             url,
@@ -225,7 +227,7 @@ fn known(written: Written, folder: &Path) -> Result<Known, String> {
             let secret_file = folder.join(secret_file);
             let text = secret::read(&secret_file).map_err(|error| error.to_string())?;
             webhook::keys(&text).map_err(|error| error.to_string())?;
-            Ok(Known::Webhook(Webhook {
+            Ok(ValidatedDestination::Webhook(Webhook {
                 endpoint,
                 secret_file,
             }))
@@ -239,14 +241,16 @@ fn known(written: Written, folder: &Path) -> Result<Known, String> {
                 file: url_file,
                 prefix: String::new(),
             });
-            Endpoint::new(url, tls, private, folder).map(Known::Slack)
+            Endpoint::new(url, tls, private, folder).map(ValidatedDestination::Slack)
         }
-        Written::Mail(settings) => Ok(Known::Mail(Box::new(Mail::new(settings, folder)?))),
+        Written::Mail(settings) => Ok(ValidatedDestination::Mail(Box::new(Mail::new(
+            settings, folder,
+        )?))),
     }
 }
 
 /// Parses a webhook URL. Errors omit the URL, because it may be a secret.
-fn checked(text: &str, private: bool) -> Result<Url, String> {
+fn parse_webhook_url(text: &str, private: bool) -> Result<Url, String> {
     let url = Url::parse(text).map_err(|error| format!("invalid URL: {error}"))?;
     let is_plain =
         url.username().is_empty() && url.password().is_none() && url.fragment().is_none();

@@ -14,16 +14,16 @@ use contracts::ids::DestinationName;
 use tokio::time::Instant;
 
 /// The maximum number of concurrent deliveries to one destination.
-const AT_ONCE_MAX: u32 = 4;
+const CONCURRENCY_MAX: u32 = 4;
 
 /// The retry delay for a message that found no free slot.
-const NO_PLACE: Duration = Duration::from_secs(1);
+const NO_SLOT_RETRY_AFTER: Duration = Duration::from_secs(1);
 
-const REST_MIN: Duration = Duration::from_secs(1);
-const REST_MAX: Duration = Duration::from_mins(15);
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_mins(15);
 
 /// The number of consecutive failures after which a destination is reported as failing.
-const FAILURES: u32 = 3;
+const FAILURE_THRESHOLD: u32 = 3;
 
 #[derive(Default)]
 pub struct Health(Mutex<HashMap<DestinationName, State>>);
@@ -32,34 +32,34 @@ pub struct Health(Mutex<HashMap<DestinationName, State>>);
 struct State {
     sending: u32,
     failures: u32,
-    rests_until: Option<Instant>,
+    backoff_until: Option<Instant>,
     /// The end of the delay that the destination requested. A concurrent success does not shorten it.
     paused_until: Option<Instant>,
 }
 
 /// A delivery slot for one message, released on drop.
-pub struct Place<'a> {
+pub struct DeliverySlot<'a> {
     health: &'a Health,
     name: DestinationName,
 }
 
 impl Health {
     /// Acquires a slot, or returns how long to wait before trying again.
-    pub fn enter(&self, name: &DestinationName) -> Result<Place<'_>, Duration> {
+    pub fn acquire(&self, name: &DestinationName) -> Result<DeliverySlot<'_>, Duration> {
         let mut states = self.states();
         let state = states.entry(name.clone()).or_default();
         let rest = state
-            .rests_until
+            .backoff_until
             .max(state.paused_until)
             .map(|until| until.duration_since(Instant::now()));
         if let Some(rest) = rest.filter(|rest| !rest.is_zero()) {
             return Err(rest);
         }
-        if state.sending >= AT_ONCE_MAX {
-            return Err(NO_PLACE);
+        if state.sending >= CONCURRENCY_MAX {
+            return Err(NO_SLOT_RETRY_AFTER);
         }
         state.sending += 1;
-        Ok(Place {
+        Ok(DeliverySlot {
             health: self,
             name: name.clone(),
         })
@@ -71,50 +71,50 @@ impl Health {
     }
 }
 
-impl Place<'_> {
+impl DeliverySlot<'_> {
     /// Records a successful delivery.
-    pub fn took(&self) {
-        self.change(|state| {
+    pub fn record_success(&self) {
+        self.update(|state| {
             state.failures = 0;
-            state.rests_until = None;
+            state.backoff_until = None;
         });
     }
 
     /// Records a failed delivery. Returns true if the destination has failed several times in a row. Concurrent
     /// deliveries that fail together count as one failure.
-    pub fn failed(&self) -> bool {
-        self.change(|state| {
+    pub fn record_failure(&self) -> bool {
+        self.update(|state| {
             let now = Instant::now();
-            if state.rests_until.is_none_or(|until| until <= now) {
+            if state.backoff_until.is_none_or(|until| until <= now) {
                 state.failures += 1;
-                state.rests_until = Some(now + rest(state.failures));
+                state.backoff_until = Some(now + backoff_delay(state.failures));
             }
-            state.failures >= FAILURES
+            state.failures >= FAILURE_THRESHOLD
         })
     }
 
     /// Postpones all messages for the destination.
     pub fn pause(&self, delay: Duration) {
         let until = Some(Instant::now() + delay);
-        self.change(|state| state.paused_until = state.paused_until.max(until));
+        self.update(|state| state.paused_until = state.paused_until.max(until));
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut states = self.health.states();
         change(states.entry(self.name.clone()).or_default())
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for DeliverySlot<'_> {
     fn drop(&mut self) {
-        self.change(|state| state.sending = state.sending.saturating_sub(1));
+        self.update(|state| state.sending = state.sending.saturating_sub(1));
     }
 }
 
 /// Returns the backoff delay after the given number of failures.
-pub fn rest(failures: u32) -> Duration {
+pub fn backoff_delay(failures: u32) -> Duration {
     let doubled = 1_u32 << failures.saturating_sub(1).min(16);
-    REST_MIN.saturating_mul(doubled).min(REST_MAX)
+    BACKOFF_MIN.saturating_mul(doubled).min(BACKOFF_MAX)
 }
 
 #[cfg(test)]
@@ -124,10 +124,13 @@ mod tests {
     #[test]
     fn a_requested_pause_outlasts_a_concurrent_success() {
         let (health, name) = (Health::default(), "chat".parse().unwrap());
-        let (limited, accepted) = (health.enter(&name).unwrap(), health.enter(&name).unwrap());
+        let (limited, accepted) = (
+            health.acquire(&name).unwrap(),
+            health.acquire(&name).unwrap(),
+        );
         limited.pause(Duration::from_hours(1));
-        accepted.took();
-        assert!(health.enter(&name).is_err_and(|wait| wait > REST_MAX));
-        assert!(health.enter(&"other".parse().unwrap()).is_ok());
+        accepted.record_success();
+        assert!(health.acquire(&name).is_err_and(|wait| wait > BACKOFF_MAX));
+        assert!(health.acquire(&"other".parse().unwrap()).is_ok());
     }
 }

@@ -2,27 +2,27 @@
 
 use contracts::{ids::DestinationName, notice::Happening};
 
-use crate::send::mail::Pending;
+use crate::send::mail::PendingRecipients;
 
 /// A queued message and its number of previous delivery attempts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Letter {
-    pub happening: Happening,
+pub struct QueuedMessage {
+    pub trigger: Happening,
     pub destination: DestinationName,
     /// The version of the event that the message reports.
     pub version: u64,
-    pub tries: u32,
+    pub attempts: u32,
     /// The recipients still to be retried after an email was delivered to the others.
-    pub pending: Option<Pending>,
+    pub pending: Option<PendingRecipients>,
 }
 
-impl Letter {
+impl QueuedMessage {
     pub fn key(&self) -> String {
         let Self {
-            happening,
+            trigger: happening,
             destination,
             version,
-            tries,
+            attempts: tries,
             pending,
         } = self;
         let pending = pending.map(|it| format!(":{it}")).unwrap_or_default();
@@ -36,10 +36,10 @@ impl Letter {
     pub fn parse(key: &str) -> Option<Self> {
         let mut parts = key.split(':');
         let letter = Self {
-            happening: Happening::parse(parts.next()?)?,
+            trigger: Happening::parse(parts.next()?)?,
             destination: parts.next()?.parse().ok()?,
             version: parts.next()?.parse().ok()?,
-            tries: parts.next()?.parse().ok()?,
+            attempts: parts.next()?.parse().ok()?,
             pending: parts.next().map(str::parse).transpose().ok()?,
         };
         parts.next().is_none().then_some(letter)

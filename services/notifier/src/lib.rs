@@ -43,11 +43,15 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
             "no notifications will be sent: set `{file}` to a file with at least one destination"
         );
     }
-    let console = config.console_url.as_deref().map(Console::at).transpose()?;
+    let console = config
+        .console_url
+        .as_deref()
+        .map(Console::parse)
+        .transpose()?;
     let outbox = Outbox::new(destinations, console);
     let specs = vec![
         ConsumerSpec::of(Service::Notifier, Purpose::Drive),
-        ConsumerSpec::of(Service::Notifier, Purpose::Asked),
+        ConsumerSpec::of(Service::Notifier, Purpose::OnDemand),
         ConsumerSpec::timers(Service::Notifier),
     ];
     let task = tokio::spawn(async move {

@@ -17,12 +17,12 @@ use contracts::{
     operations::approval::{EarlierEffect, InputChange},
     plan::RiskTier,
     problem::Code,
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
-    wording::{count, money, plain, without_quoted},
+    wording::{count, format_money, redact_quoted, sanitize_text},
 };
 use domain::{
-    execution::{Execution, Known},
+    execution::{Execution, ExecutionState},
     record::{open_approvals, record, review::Review},
 };
 use reqwest::Url;
@@ -30,7 +30,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 /// The maximum length of the reason in a notification. The console shows the full text.
-const WHY_CHARS_MAX: usize = 500;
+const REASON_CHARS_MAX: usize = 500;
 
 /// The public URL of the console.
 #[derive(Debug, Clone)]
@@ -41,7 +41,7 @@ pub struct Console(String);
 pub struct InvalidConsole(String);
 
 impl Console {
-    pub fn at(url: &str) -> Result<Self, InvalidConsole> {
+    pub fn parse(url: &str) -> Result<Self, InvalidConsole> {
         let refused = || InvalidConsole(url.to_owned());
         let parsed = Url::parse(url).map_err(|_| refused())?;
         let is_plain = matches!(parsed.scheme(), "http" | "https")
@@ -114,7 +114,7 @@ impl Notice {
             at,
             workspace: workspace.clone(),
             title,
-            why: shortened(&without_quoted(why)),
+            why: truncate(&redact_quoted(why)),
             url: None,
             requested_by: None,
             expires_at: None,
@@ -163,7 +163,7 @@ impl Notice {
         );
         let changes = self.changes.iter().map(InputChange::headline);
         let changes = changes.reduce(|all, next| format!("{all}; {next}"));
-        lines.extend(changes.map(|it| ("Changed", shortened(&it))));
+        lines.extend(changes.map(|it| ("Changed", truncate(&it))));
         let last_effect = self.earlier_effects.last();
         lines.extend(last_effect.map(|it| ("Earlier", it.headline())));
         lines.extend(
@@ -171,7 +171,7 @@ impl Notice {
                 .map(|it| ("Comments", format!("{it}: read them before you vote"))),
         );
         if let Some(until) = self.expires_at {
-            lines.push(("Expires", minutes(until)));
+            lines.push(("Expires", format_timestamp(until)));
         }
         if let Some(by) = &self.requested_by {
             lines.push(("Requested by", by.to_string()));
@@ -189,8 +189,8 @@ impl Notice {
 )]
 pub fn compose(
     happening: Happening,
-    event: &Recorded,
-    history: &[Recorded],
+    event: &RecordedEvent,
+    history: &[RecordedEvent],
     console: Option<&Console>,
     now: Timestamp,
 ) -> Option<Notice> {
@@ -200,9 +200,11 @@ pub fn compose(
         events.fold(Execution::NeverReceived, Execution::evolve)
     };
     let told = match &event.event {
-        Event::StepBlocked(blocked) => waits(happening, workspace, blocked, state().known()?, now)?,
-        Event::ExecutionFailed(failed) => failure(workspace, failed, state().known()),
-        Event::PlanRejected(rejected) => rejected_run(workspace, rejected, state().known()?)?,
+        Event::StepBlocked(blocked) => {
+            pending_approval(happening, workspace, blocked, state().valid_state()?, now)?
+        }
+        Event::ExecutionFailed(failed) => failure(workspace, failed, state().valid_state()),
+        Event::PlanRejected(rejected) => rejected_run(workspace, rejected, state().valid_state()?)?,
         Event::IncidentRaised(raised) => incident(workspace, raised),
         _ => return None,
     };
@@ -220,11 +222,11 @@ pub fn compose(
     })
 }
 
-fn waits(
+fn pending_approval(
     happening: Happening,
     workspace: &WorkspaceId,
     blocked: &StepBlocked,
-    known: &Known,
+    known: &ExecutionState,
     now: Timestamp,
 ) -> Option<Notice> {
     let open = open_approvals(known);
@@ -234,11 +236,11 @@ fn waits(
     }
     let review = Review::of(known, block)?;
     let (skill, action) = (&review.step.uses.key, &review.step.action);
-    let amount_text = review.amount.map(money);
+    let amount_text = review.amount.map(format_money);
     let of_amount = amount_text.as_ref().map(|it| format!(" of {it}"));
     let what = format!(
         "`{}/{action}`{}",
-        plain(skill.as_str()),
+        sanitize_text(skill.as_str()),
         of_amount.unwrap_or_default()
     );
     let quorum = u64::from(blocked.approval.quorum);
@@ -275,7 +277,11 @@ fn waits(
     })
 }
 
-fn failure(workspace: &WorkspaceId, failed: &ExecutionFailed, known: Option<&Known>) -> Notice {
+fn failure(
+    workspace: &WorkspaceId,
+    failed: &ExecutionFailed,
+    known: Option<&ExecutionState>,
+) -> Notice {
     let code = failed.error_code.as_str();
     let title = match &failed.step_id {
         Some(step) => format!("Execution failed at step `{step}`: {code}"),
@@ -297,7 +303,11 @@ fn failure(workspace: &WorkspaceId, failed: &ExecutionFailed, known: Option<&Kno
 
 /// Reports the rejected plan of a scheduled run. Returns `None` for other executions, whose requester receives the
 /// error directly.
-fn rejected_run(workspace: &WorkspaceId, rejected: &PlanRejected, known: &Known) -> Option<Notice> {
+fn rejected_run(
+    workspace: &WorkspaceId,
+    rejected: &PlanRejected,
+    known: &ExecutionState,
+) -> Option<Notice> {
     let schedule = &known.intent.schedule.as_ref()?.id;
     let title = format!("A run of schedule `{schedule}` was rejected");
     let why = record(known).failure.and_then(|it| it.message);
@@ -315,7 +325,11 @@ fn rejected_run(workspace: &WorkspaceId, rejected: &PlanRejected, known: &Known)
 }
 
 fn incident(workspace: &WorkspaceId, raised: &IncidentRaised) -> Notice {
-    let title = format!("Incident {}: {}", plain(&raised.code), plain(&raised.about));
+    let title = format!(
+        "Incident {}: {}",
+        sanitize_text(&raised.code),
+        sanitize_text(&raised.about)
+    );
     Notice {
         code: Some(raised.code.clone()),
         ..Notice::new(workspace, raised.raised_at, title, &raised.cause)
@@ -331,23 +345,23 @@ fn without_values(mut change: InputChange) -> InputChange {
 }
 
 /// Returns the ID shared by all messages about an event to a destination.
-pub fn id(event: &Recorded, happening: Happening, destination: &str) -> Uuid {
+pub fn id(event: &RecordedEvent, happening: Happening, destination: &str) -> Uuid {
     /// A randomly chosen namespace for these IDs.
     const NAMESPACE: Uuid = Uuid::from_u128(0x5b7e_2c90_41d3_4f6a_9c18_e2a0_7d4b_6f35);
     let name = format!("{}\n{}\n{destination}", event.subject, happening.as_str());
     uuid_v5(&NAMESPACE, name.as_bytes())
 }
 
-fn shortened(text: &str) -> String {
-    let mut told: String = text.chars().take(WHY_CHARS_MAX).collect();
+fn truncate(text: &str) -> String {
+    let mut told: String = text.chars().take(REASON_CHARS_MAX).collect();
     if told.len() < text.len() {
         told.push('…');
     }
-    plain(&told)
+    sanitize_text(&told)
 }
 
 /// Formats a timestamp for display, such as `2026-03-01 14:05 UTC`.
-fn minutes(at: Timestamp) -> String {
+fn format_timestamp(at: Timestamp) -> String {
     let text = at.to_string();
     let minutes = text.get(..16).unwrap_or(&text);
     format!("{} UTC", minutes.replace('T', " "))

@@ -11,32 +11,33 @@ use contracts::{
     },
     ids::DestinationName,
     notice::{Destination, DestinationState, Happening},
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
     time::Timestamp,
 };
 use domain::notices::Notices;
 use host::{
-    aggregate::known, engine::Handle, failpoint, process::Host, trouble::Trouble, wake::Wake,
+    aggregate::check_rules_version, engine::MessageHandler, failpoint, process::Host,
+    trouble::ProcessingError, wake::Wake,
 };
-use journal::{history::Read, timer::Timer};
-use telemetry::metrics::notices::Fate;
+use journal::{history::ReadConsistency, timer::Timer};
+use telemetry::metrics::notices::NoticeOutcome;
 use tokio::time::Instant;
 
 use crate::{
-    destinations::{Destinations, Known},
+    destinations::{Destinations, ValidatedDestination},
     health::Health,
-    letter::Letter,
+    letter::QueuedMessage,
     notice::{Console, Notice},
     report,
     send::{SendError, send},
 };
 
 /// The time after which the caller has stopped waiting for a response.
-const ANSWER_WITHIN_MS: u64 = 60 * 1000;
+const RESPONSE_TIMEOUT_MS: u64 = 60 * 1000;
 
 /// The first rules version whose rejected runs are reported. Otherwise an upgrade would report all earlier ones.
-const NOTIFIES_REJECTIONS: u32 = 3;
+const REJECTION_NOTICES_SINCE_RULES: u32 = 3;
 
 pub struct Outbox {
     pub(super) destinations: Destinations,
@@ -45,17 +46,23 @@ pub struct Outbox {
 }
 
 #[async_trait]
-impl Handle for Outbox {
-    async fn handle(&self, host: &Host, wake: Wake, received: Instant) -> Result<(), Trouble> {
+impl MessageHandler for Outbox {
+    async fn handle(
+        &self,
+        host: &Host,
+        wake: Wake,
+        received: Instant,
+    ) -> Result<(), ProcessingError> {
         if let Some(event) = &wake.event {
-            return self.take(host, event, received).await;
+            return self.handle_event(host, event, received).await;
         }
-        if let Some(letter) = wake.timer.as_deref().and_then(Letter::parse) {
+        if let Some(letter) = wake.timer.as_deref().and_then(QueuedMessage::parse) {
             return self.deliver(host, &wake.aggregate, &letter, received).await;
         }
         // Any other timer is a retry of an event that could not be handled when it arrived.
         let history = history(host, &wake.aggregate).await?;
-        self.take(host, at(&history, wake.version)?, received).await
+        self.handle_event(host, event_at_version(&history, wake.version)?, received)
+            .await
     }
 }
 
@@ -70,14 +77,14 @@ impl Outbox {
 
     /// Counts a delivery outcome. Names missing from the destinations file are caller-supplied, so they share one
     /// metric series.
-    pub(super) fn count(&self, host: &Host, name: &DestinationName, fate: Fate) {
+    pub(super) fn count(&self, host: &Host, name: &DestinationName, fate: NoticeOutcome) {
         let all = self.destinations.current();
         let name = if all.contains_key(name) {
             name.as_str()
         } else {
             "(unknown)"
         };
-        host.metrics.notices.ended(name, fate);
+        host.metrics.notices.record(name, fate);
     }
 
     /// Sets a timer for each destination that is subscribed to an event, or responds to a request.
@@ -85,8 +92,13 @@ impl Outbox {
         clippy::wildcard_enum_match_arm,
         reason = "the notifier consumes only these events"
     )]
-    async fn take(&self, host: &Host, event: &Recorded, received: Instant) -> Result<(), Trouble> {
-        let catalogue = host.catalogue.confirmed_since(received).await?;
+    async fn handle_event(
+        &self,
+        host: &Host,
+        event: &RecordedEvent,
+        received: Instant,
+    ) -> Result<(), ProcessingError> {
+        let catalogue = host.catalogue.catalogue_since(received).await?;
         let workspace = event.subject.aggregate.workspace();
         let Some(notices) = catalogue.notices(workspace) else {
             return Ok(());
@@ -94,15 +106,15 @@ impl Outbox {
         match &event.event {
             Event::StepBlocked(blocked) => {
                 let now = host.now();
-                for destination in notices.told(Happening::ApprovalWaits, event.time()) {
+                for destination in notices.subscribers(Happening::ApprovalWaits, event.time()) {
                     let happening = Happening::ApprovalWaits;
                     arm_first(host, event, happening, destination, Duration::ZERO).await?;
                 }
-                for destination in notices.told(Happening::ApprovalExpires, event.time()) {
+                for destination in notices.subscribers(Happening::ApprovalExpires, event.time()) {
                     let at =
-                        notices.reminds_at(destination, blocked.blocked_at, blocked.expires_at);
+                        notices.reminder_at(destination, blocked.blocked_at, blocked.expires_at);
                     // Skip the reminder if downtime delayed the first notification until now.
-                    if at > now || !notices.is_told(Happening::ApprovalWaits, destination) {
+                    if at > now || !notices.is_subscribed(Happening::ApprovalWaits, destination) {
                         let happening = Happening::ApprovalExpires;
                         let wait = Duration::from_millis(at.since_ms(now));
                         arm_first(host, event, happening, destination, wait).await?;
@@ -111,30 +123,30 @@ impl Outbox {
                 if let Some(at) = blocked.approval.escalates_at(blocked.blocked_at) {
                     let happening = Happening::ApprovalEscalated;
                     let wait = Duration::from_millis(at.since_ms(now));
-                    for destination in notices.told(happening, event.time()) {
+                    for destination in notices.subscribers(happening, event.time()) {
                         arm_first(host, event, happening, destination, wait).await?;
                     }
                 }
             }
             Event::ExecutionFailed(failed) if failed.error_code != FailureCode::Cancelled => {
-                tell(host, event, Happening::ExecutionFailed, notices).await?;
+                queue_notifications(host, event, Happening::ExecutionFailed, notices).await?;
             }
             Event::PlanRejected(rejected)
-                if rejected.is_final && rejected.rules >= NOTIFIES_REJECTIONS =>
+                if rejected.is_final && rejected.rules >= REJECTION_NOTICES_SINCE_RULES =>
             {
                 let is_wanted = notices
-                    .told(Happening::ExecutionFailed, event.time())
+                    .subscribers(Happening::ExecutionFailed, event.time())
                     .next()
                     .is_some();
                 if is_wanted && is_scheduled(&history(host, &event.subject.aggregate).await?) {
-                    tell(host, event, Happening::ExecutionFailed, notices).await?;
+                    queue_notifications(host, event, Happening::ExecutionFailed, notices).await?;
                 }
             }
             Event::IncidentRaised(_) => {
-                tell(host, event, Happening::IncidentRaised, notices).await?;
+                queue_notifications(host, event, Happening::IncidentRaised, notices).await?;
             }
-            Event::NoticesSet(set) => self.answer_set(host, event, set, notices).await?,
-            Event::NoticeTestRequested(test) => self.answer_test(host, event, test).await?,
+            Event::NoticesSet(set) => self.respond_to_set(host, event, set, notices).await?,
+            Event::NoticeTestRequested(test) => self.respond_to_test(host, event, test).await?,
             _ => {}
         }
         failpoint::reach("notifier.armed");
@@ -142,21 +154,21 @@ impl Outbox {
     }
 
     /// Reports the status of the destinations that new rules refer to.
-    async fn answer_set(
+    async fn respond_to_set(
         &self,
         host: &Host,
-        event: &Recorded,
+        event: &RecordedEvent,
         set: &NoticesSet,
         notices: &Notices,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), ProcessingError> {
         let now = host.now();
         let is_replaced = notices.set.as_deref() != Some(set);
-        if is_replaced && now.since_ms(set.set_at) > ANSWER_WITHIN_MS {
+        if is_replaced && now.since_ms(set.set_at) > RESPONSE_TIMEOUT_MS {
             return Ok(());
         }
         let workspace = event.subject.aggregate.workspace();
         let all = self.destinations.current();
-        let stand = notices.named().into_iter().map(|name| {
+        let stand = notices.referenced_destinations().into_iter().map(|name| {
             let known = all.get(name).map(AsRef::as_ref);
             let before = notices.destinations.get(name);
             match before {
@@ -164,7 +176,7 @@ impl Outbox {
                 Some(before) if before.state == DestinationState::Failing && known.is_some() => {
                     before.clone()
                 }
-                Some(_) | None => stands(name, known, None, now),
+                Some(_) | None => destination_status(name, known, None, now),
             }
         });
         let stand: Vec<_> = stand.collect();
@@ -172,14 +184,14 @@ impl Outbox {
         report::store(host, workspace, version, cause, &stand).await
     }
 
-    async fn answer_test(
+    async fn respond_to_test(
         &self,
         host: &Host,
-        event: &Recorded,
+        event: &RecordedEvent,
         test: &NoticeTestRequested,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), ProcessingError> {
         let now = host.now();
-        if now.since_ms(test.requested_at) > ANSWER_WITHIN_MS {
+        if now.since_ms(test.requested_at) > RESPONSE_TIMEOUT_MS {
             return Ok(());
         }
         let workspace = event.subject.aggregate.workspace();
@@ -193,34 +205,34 @@ impl Outbox {
                     let reason = error.for_log();
                     tracing::warn!(destination = %test.destination, reason, "test notification failed");
                 }
-                self.count(host, &test.destination, fate(&sent));
+                self.count(host, &test.destination, delivery_outcome(&sent));
                 sent.err()
             }
             None => None,
         };
-        let stands = stands(&test.destination, known, failed.as_ref(), now);
+        let stands = destination_status(&test.destination, known, failed.as_ref(), now);
         let (version, cause) = (Some(event.version()), Some(event.id()));
         report::store(host, workspace, version, cause, &[stands]).await
     }
 }
 
-fn is_scheduled(history: &[Recorded]) -> bool {
+fn is_scheduled(history: &[RecordedEvent]) -> bool {
     let first = history.first().map(|it| &it.event);
     matches!(first, Some(Event::IntentReceived(intent)) if intent.schedule.is_some())
 }
 
-fn fate(sent: &Result<(), SendError>) -> Fate {
+fn delivery_outcome(sent: &Result<(), SendError>) -> NoticeOutcome {
     if sent.is_ok() {
-        Fate::Sent
+        NoticeOutcome::Sent
     } else {
-        Fate::Failed
+        NoticeOutcome::Failed
     }
 }
 
 /// Returns the status of a destination, based on the destinations file and the delivery result, if any.
-pub fn stands(
+pub fn destination_status(
     name: &DestinationName,
-    known: Option<&Known>,
+    known: Option<&ValidatedDestination>,
     failed: Option<&SendError>,
     now: Timestamp,
 ) -> Destination {
@@ -235,7 +247,7 @@ pub fn stands(
     };
     Destination {
         name: name.clone(),
-        kind: known.map(Known::kind),
+        kind: known.map(ValidatedDestination::kind),
         state,
         error,
         since: now,
@@ -243,13 +255,13 @@ pub fn stands(
 }
 
 /// Queues an immediate notification for each subscribed destination.
-async fn tell(
+async fn queue_notifications(
     host: &Host,
-    event: &Recorded,
+    event: &RecordedEvent,
     happening: Happening,
     notices: &Notices,
-) -> Result<(), Trouble> {
-    for destination in notices.told(happening, event.time()) {
+) -> Result<(), ProcessingError> {
+    for destination in notices.subscribers(happening, event.time()) {
         arm_first(host, event, happening, destination, Duration::ZERO).await?;
     }
     Ok(())
@@ -257,16 +269,16 @@ async fn tell(
 
 async fn arm_first(
     host: &Host,
-    event: &Recorded,
+    event: &RecordedEvent,
     happening: Happening,
     destination: &DestinationName,
     wait: Duration,
-) -> Result<(), Trouble> {
-    let letter = Letter {
-        happening,
+) -> Result<(), ProcessingError> {
+    let letter = QueuedMessage {
+        trigger: happening,
         destination: destination.clone(),
         version: event.version(),
-        tries: 0,
+        attempts: 0,
         pending: None,
     };
     arm(host, &event.subject.aggregate, &letter, wait).await
@@ -276,9 +288,9 @@ async fn arm_first(
 pub async fn arm(
     host: &Host,
     aggregate: &AggregateId,
-    letter: &Letter,
+    letter: &QueuedMessage,
     wait: Duration,
-) -> Result<(), Trouble> {
+) -> Result<(), ProcessingError> {
     let after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
     let timer = Timer {
         service: Service::Notifier,
@@ -288,27 +300,38 @@ pub async fn arm(
         due: host.now().plus_ms(after_ms),
         after_ms,
         wake: None,
-        stays: false,
+        keep_existing: false,
     };
     host.journal.arm(&timer).await?;
     Ok(())
 }
 
 /// Loads all events of an aggregate from the leader, so that notifications reflect the current state.
-pub async fn history(host: &Host, aggregate: &AggregateId) -> Result<Vec<Recorded>, Trouble> {
-    let events = host.journal.load(aggregate, Read::Confirmed).await?;
+pub async fn history(
+    host: &Host,
+    aggregate: &AggregateId,
+) -> Result<Vec<RecordedEvent>, ProcessingError> {
+    let events = host
+        .journal
+        .load(aggregate, ReadConsistency::Confirmed)
+        .await?;
     events
         .into_iter()
         .map(|(_, recorded)| {
-            known(&recorded)?;
+            check_rules_version(&recorded)?;
             Ok(recorded)
         })
         .collect()
 }
 
 /// Returns the event with the given version.
-pub fn at(history: &[Recorded], version: u64) -> Result<&Recorded, Trouble> {
+pub fn event_at_version(
+    history: &[RecordedEvent],
+    version: u64,
+) -> Result<&RecordedEvent, ProcessingError> {
     let mut events = history.iter();
     let event = events.find(|event| event.version() == version);
-    event.ok_or_else(|| Trouble::Transient(format!("version {version} is not available yet")))
+    event.ok_or_else(|| {
+        ProcessingError::Transient(format!("version {version} is not available yet"))
+    })
 }

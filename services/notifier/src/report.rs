@@ -11,7 +11,7 @@ use domain::notices::{self, Notices};
 use host::{
     process::Host,
     tracked::Tracked,
-    trouble::Trouble,
+    trouble::ProcessingError,
     write::{WriteError, Writer},
 };
 use telemetry::trace::told::Parent;
@@ -23,14 +23,14 @@ pub async fn store(
     answers: Option<u64>,
     cause: Option<EventId>,
     destinations: &[Destination],
-) -> Result<(), Trouble> {
+) -> Result<(), ProcessingError> {
     let aggregate = AggregateId::notices(workspace.clone());
-    let mut known = Tracked::<Notices>::unread(host);
+    let mut known = Tracked::<Notices>::unloaded(host);
     loop {
         known
             .refresh(host, &aggregate, answers.unwrap_or(0))
             .await?;
-        let now = known.instant(host.now(), None);
+        let now = known.decision_timestamp(host.now(), None);
         let event = notices::report(&known.state, answers, destinations.to_vec(), now);
         let Some(event): Option<Event> = event else {
             return Ok(());

@@ -11,12 +11,12 @@ pub mod webhook;
 use std::{error::Error, time::Duration};
 
 use contracts::time::Timestamp;
-use outbound::{address::Private, oauth::TokenError};
+use outbound::{address::PrivateAddressError, oauth::TokenError};
 use reqwest::{StatusCode, header::HeaderMap};
 
-use self::mail::Pending;
+use self::mail::PendingRecipients;
 use crate::{
-    destinations::{Endpoint, Known},
+    destinations::{Endpoint, ValidatedDestination},
     notice::Notice,
 };
 
@@ -27,16 +27,16 @@ const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 
 /// The delivery timeout for one message. It is shorter than the time after which the broker redelivers the message
 /// to another process.
-pub const WITHIN: Duration = Duration::from_secs(10);
+pub const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A delivery error. Its message contains no address or secret, because API callers can read it. The source error
 /// is only logged.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
-    #[error("the destination did not respond within {} seconds", WITHIN.as_secs())]
+    #[error("the destination did not respond within {} seconds", DELIVERY_TIMEOUT.as_secs())]
     TimedOut,
     #[error("the destination returned {status}")]
-    Refused {
+    Rejected {
         status: StatusCode,
         retry_after: Option<Duration>,
     },
@@ -52,7 +52,7 @@ pub enum SendError {
         failed: usize,
         total: usize,
         /// The recipients with a transient error.
-        pending: Option<Pending>,
+        pending: Option<PendingRecipients>,
         source: Source,
     },
     #[error("the mail server rejected the credentials")]
@@ -64,15 +64,15 @@ pub enum SendError {
     #[error("the destination is unreachable: {}", outbound::root_cause(.0.as_ref()))]
     Unreachable(#[source] Source),
     #[error(transparent)]
-    Private(#[from] Private),
+    Private(#[from] PrivateAddressError),
     #[error("the operator's settings for the destination are invalid")]
     Settings(#[source] Source),
 }
 
 impl SendError {
     fn unreachable(error: impl Error + Send + Sync + 'static) -> Self {
-        if Private::caused(&error) {
-            Private.into()
+        if PrivateAddressError::is_cause_of(&error) {
+            PrivateAddressError.into()
         } else {
             Self::Unreachable(error.into())
         }
@@ -91,7 +91,7 @@ impl SendError {
 
     /// Returns the retry delay that the destination requested.
     pub fn retry_after(&self) -> Option<Duration> {
-        let Self::Refused { retry_after, .. } = self else {
+        let Self::Rejected { retry_after, .. } = self else {
             return None;
         };
         retry_after.map(|delay| delay.min(RETRY_AFTER_MAX))
@@ -101,19 +101,21 @@ impl SendError {
 /// Sends a message and returns once the destination has accepted it. `pending` limits an email to some of its
 /// recipients.
 pub async fn send(
-    known: &Known,
+    known: &ValidatedDestination,
     notice: &Notice,
-    pending: Option<Pending>,
+    pending: Option<PendingRecipients>,
     now: Timestamp,
 ) -> Result<(), SendError> {
     let sending = async {
         match known {
-            Known::Webhook(target) => webhook::send(target, notice, now).await,
-            Known::Slack(endpoint) => slack::send(endpoint, notice).await,
-            Known::Mail(target) => Box::pin(mail::send(target, notice, pending)).await,
+            ValidatedDestination::Webhook(target) => webhook::send(target, notice, now).await,
+            ValidatedDestination::Slack(endpoint) => slack::send(endpoint, notice).await,
+            ValidatedDestination::Mail(target) => {
+                Box::pin(mail::send(target, notice, pending)).await
+            }
         }
     };
-    let sent = tokio::time::timeout(WITHIN, sending).await;
+    let sent = tokio::time::timeout(DELIVERY_TIMEOUT, sending).await;
     sent.unwrap_or(Err(SendError::TimedOut))
 }
 
@@ -134,7 +136,7 @@ async fn post(endpoint: &Endpoint, headers: HeaderMap, body: String) -> Result<(
         Err(SendError::Redirected(status))
     } else {
         let retry_after = outbound::retry_after(response.headers());
-        Err(SendError::Refused {
+        Err(SendError::Rejected {
             status,
             retry_after,
         })

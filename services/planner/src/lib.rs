@@ -10,9 +10,9 @@ use contracts::event::Service;
 use domain::execution::{Execution, planning, waits};
 use edge::{config::Config, serve::Work};
 use host::{
-    engine::{self, Handle},
+    engine::{self, MessageHandler},
     process::Host,
-    trouble::Trouble,
+    trouble::ProcessingError,
     wake::Wake,
 };
 use journal::{
@@ -26,7 +26,7 @@ use tokio::time::Instant;
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
     let specs = vec![
         ConsumerSpec::of(Service::Planner, Purpose::Drive),
-        ConsumerSpec::of(Service::Planner, Purpose::Asked),
+        ConsumerSpec::of(Service::Planner, Purpose::OnDemand),
         ConsumerSpec::timers(Service::Planner),
     ];
     let task = tokio::spawn(async move {
@@ -42,8 +42,13 @@ pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
 struct Planner;
 
 #[async_trait]
-impl Handle for Planner {
-    async fn handle(&self, host: &Host, wake: Wake, received: Instant) -> Result<(), Trouble> {
+impl MessageHandler for Planner {
+    async fn handle(
+        &self,
+        host: &Host,
+        wake: Wake,
+        received: Instant,
+    ) -> Result<(), ProcessingError> {
         let timers = |state: &Execution| timers(&wake, state);
         engine::settle::<Execution, _, _>(host, &wake, received, planning::decide, timers).await
     }
@@ -60,9 +65,9 @@ fn timers(wake: &Wake, state: &Execution) -> Vec<Timer> {
         due: wait.due,
         after_ms: 0,
         wake: None,
-        stays: false,
+        keep_existing: false,
     };
-    let own = waits::of_planner(state)
+    let own = waits::planner_timers(state)
         .into_iter()
         .map(|wait| timer(Service::Planner, wait));
     let deadline = waits::deadline(state).map(|wait| timer(Service::Executor, wait));

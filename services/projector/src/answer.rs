@@ -23,7 +23,10 @@ pub struct RequestHead<'a> {
 }
 
 /// Builds the response, or a 304 if the caller's cached copy is current.
-pub fn shown<T: Serialize>(asked: RequestHead<'_>, answer: &T) -> Result<Response, Problem> {
+pub fn respond_with_etag<T: Serialize>(
+    asked: RequestHead<'_>,
+    answer: &T,
+) -> Result<Response, Problem> {
     let body = serde_json::to_vec(answer)
         .map(decimal::untag_bytes)
         .map_err(|error| {
@@ -31,7 +34,7 @@ pub fn shown<T: Serialize>(asked: RequestHead<'_>, answer: &T) -> Result<Respons
             Problem::of(Code::Internal)
         })?;
     let tag = format!("W/\"{}\"", Digest::of(without_position(&body)));
-    let mut response = if *asked.method == Method::GET && has(asked.headers, &tag) {
+    let mut response = if *asked.method == Method::GET && matches_etag(asked.headers, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
         let json = HeaderValue::from_static("application/json");
@@ -58,7 +61,7 @@ fn without_position(body: &[u8]) -> &[u8] {
 }
 
 /// Returns whether `If-None-Match` contains the tag, using the weak comparison that RFC 9110 requires.
-pub fn has(headers: &HeaderMap, tag: &str) -> bool {
+pub fn matches_etag(headers: &HeaderMap, tag: &str) -> bool {
     let opaque = |tag: &'_ str| tag.strip_prefix("W/").unwrap_or(tag).to_owned();
     let tag = opaque(tag);
     let named = headers.get_all(IF_NONE_MATCH).iter();

@@ -28,51 +28,51 @@ use contracts::{
     problem::{Code, Problem},
     registry::{FeedName, Kind, Operation, OperationName, RESOURCES},
 };
-use domain::evidence::checkpoint::Signatory;
+use domain::evidence::checkpoint::CheckpointSigner;
 use edge::http::{
-    PREFIX, Refused,
-    door::{Caller, Door},
+    HttpRejection, PREFIX,
+    door::{Authenticator, Caller},
     fallback, input, operation, published,
-    seen::{About, seen},
+    seen::{ExecutionTrace, instrument_routes},
 };
 use host::process::Host;
-use journal::chain;
+use journal::format_error_chain;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use telemetry::logging;
 use tracing::Instrument as _;
 
 use crate::{
-    answer::{RequestHead, shown},
+    answer::{RequestHead, respond_with_etag},
     database::read::{ReadError, Reader},
     feed::{self, Feeds},
     query::{self, policy::engines::Engines},
-    reached::Reached,
-    turns::{Limits, Turns},
+    reached::ReadPosition,
+    turns::{Limits, QueryLimiter},
     workers::Workers,
 };
 
 /// The state shared by all queries.
 pub struct Api {
     pub host: Arc<Host>,
-    pub door: Arc<Door>,
+    pub authenticator: Arc<Authenticator>,
     pub reader: Reader,
-    pub reached: Reached,
+    pub read_position: ReadPosition,
     pub feeds: Arc<Feeds>,
     pub engines: Engines,
     pub workers: Workers,
     /// The signer of the log's checkpoints, if one is configured.
-    pub signatory: Option<Signatory>,
-    pub turns: Turns,
+    pub signer: Option<CheckpointSigner>,
+    pub limiter: QueryLimiter,
 }
 
 /// The limits on concurrent queries. A history can be several hundred megabytes, and a list may scan every
 /// execution. One principal can use at most half of the database readers, so that the rest remain available to
 /// other callers.
-pub const TURNS: Limits = Limits {
-    of_all: 16,
-    of_one: 2,
-    what: "queries",
+pub const QUERY_LIMITS: Limits = Limits {
+    total: 16,
+    per_principal: 2,
+    description: "queries",
 };
 
 type Input = Map<String, Value>;
@@ -83,35 +83,35 @@ pub fn routes(api: Arc<Api>) -> Router {
         .filter(|resource| resource.operation.entry().kind == Kind::Query);
     let resources = queries.fold(Router::new(), |router, resource| {
         let serve = async |State(api): State<Arc<Api>>, ids: Ids, uri: Uri, caller: Caller| {
-            at_resource(&api, resource.operation, ids, &uri, &caller).await
+            handle_resource_query(&api, resource.operation, ids, &uri, &caller).await
         };
-        router.route(resource.path, get(serve).fallback(only_get))
+        router.route(resource.path, get(serve).fallback(method_not_allowed))
     });
     let with_feeds = FeedName::ALL.into_iter().fold(resources, |router, feed| {
         let serve = async move |State(api): State<Arc<Api>>, ids: Ids, uri: Uri, caller: Caller| {
-            live(&api, feed, ids, &uri, &caller).await
+            handle_feed(&api, feed, ids, &uri, &caller).await
         };
-        router.route(feed.entry().path, get(serve).fallback(only_get))
+        router.route(feed.entry().path, get(serve).fallback(method_not_allowed))
     });
     let host = Arc::clone(&api.host);
     let routes = with_feeds
-        .route("/v1/me", get(me).fallback(only_get))
-        .route("/v1/{operation}", any(named))
+        .route("/v1/me", get(me).fallback(method_not_allowed))
+        .route("/v1/{operation}", any(handle_named_query))
         .merge(published::routes())
         .fallback(fallback)
         .with_state(api);
-    seen(routes, &host)
+    instrument_routes(routes, &host)
 }
 
 type Ids = Result<RawPathParams, RawPathParamsRejection>;
 
-async fn only_get() -> Refused {
-    Refused::method_not_allowed("GET")
+async fn method_not_allowed() -> HttpRejection {
+    HttpRejection::method_not_allowed("GET")
 }
 
 /// Returns the identity of the authenticated caller.
-async fn me(State(api): State<Arc<Api>>, caller: Caller) -> Result<Response, Refused> {
-    let Principal { actor, workspace } = &api.door.admit(&caller).await?.principal;
+async fn me(State(api): State<Arc<Api>>, caller: Caller) -> Result<Response, HttpRejection> {
+    let Principal { actor, workspace } = &api.authenticator.admit(&caller).await?.principal;
     let me = json!({
         "id": actor.id, "type": actor.kind, "workspace": workspace, "grants": actor.grants,
     });
@@ -119,136 +119,141 @@ async fn me(State(api): State<Arc<Api>>, caller: Caller) -> Result<Response, Ref
         method: &Method::GET,
         headers: &caller.headers,
     };
-    Ok(shown(asked, &me)?)
+    Ok(respond_with_etag(asked, &me)?)
 }
 
 /// Handles a query addressed by operation name. The input comes from the body or the query string.
-async fn named(
+async fn handle_named_query(
     State(api): State<Arc<Api>>,
     method: Method,
     uri: Uri,
     caller: Caller,
     body: Body,
-) -> Result<Response, Refused> {
-    let mut admitted = api.door.admit(&caller).await?;
+) -> Result<Response, HttpRejection> {
+    let mut admitted = api.authenticator.admit(&caller).await?;
     let name = operation(&method, uri.path())?;
     if name.entry().kind == Kind::Command && method != Method::POST {
-        return Err(Refused::method_not_allowed("POST"));
+        return Err(HttpRejection::method_not_allowed("POST"));
     }
     let input = match method {
         Method::GET => input::from_query(name.entry(), &uri)?,
         Method::POST if name == OperationName::SkillVerify => {
             admitted
-                .large_object(&caller.headers, body, reading::Reader::DOCUMENT)
+                .read_large_object(&caller.headers, body, reading::Reader::DOCUMENT)
                 .await?
         }
-        Method::POST => admitted.object(&caller.headers, body).await?,
-        _ => return Err(Refused::method_not_allowed("GET, POST")),
+        Method::POST => admitted.read_object(&caller.headers, body).await?,
+        _ => return Err(HttpRejection::method_not_allowed("GET, POST")),
     };
     let asked = RequestHead {
         method: &method,
         headers: &caller.headers,
     };
-    told(&api, &admitted.principal, name, input, asked).await
+    run_query_in_span(&api, &admitted.principal, name, input, asked).await
 }
 
 /// Handles a query at a resource path. Path parameters become input fields.
-async fn at_resource(
+async fn handle_resource_query(
     api: &Api,
     name: OperationName,
     ids: Ids,
     uri: &Uri,
     caller: &Caller,
-) -> Result<Response, Refused> {
-    let admitted = api.door.admit(caller).await?;
+) -> Result<Response, HttpRejection> {
+    let admitted = api.authenticator.admit(caller).await?;
     let mut input = input::from_query(name.entry(), uri)?;
-    for (member, id) in &ids.map_err(|error| unreadable_path(&error))? {
+    for (member, id) in &ids.map_err(|error| invalid_path_error(&error))? {
         input.insert(member.to_owned(), id.into());
     }
     let asked = RequestHead {
         method: &Method::GET,
         headers: &caller.headers,
     };
-    told(api, &admitted.principal, name, input, asked).await
+    run_query_in_span(api, &admitted.principal, name, input, asked).await
 }
 
 /// Runs a query in a logging context that identifies the operation and its execution.
-async fn told(
+async fn run_query_in_span(
     api: &Api,
     principal: &Principal,
     name: OperationName,
     input: Input,
     asked: RequestHead<'_>,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpRejection> {
     let about = input.get("executionId").and_then(Value::as_str);
     let about: Option<ExecutionId> = about.and_then(|id| id.parse().ok());
     let answering = async {
         if let Some(execution) = about {
-            logging::is_about(&execution.to_string());
+            logging::record_execution(&execution.to_string());
         }
-        answer(api, principal, name, input, asked).await
+        dispatch_query(api, principal, name, input, asked).await
     };
-    let answered = answering.instrument(logging::asked(name.entry().key));
-    let mut response = answered.await.map_err(|refused| named_in(refused, about))?;
+    let answered = answering.instrument(logging::operation_span(name.entry().key));
+    let mut response = answered
+        .await
+        .map_err(|refused| attach_execution(refused, about))?;
     if let Some(execution) = about {
         let began = None;
-        response.extensions_mut().insert(About { execution, began });
+        response.extensions_mut().insert(ExecutionTrace {
+            execution,
+            root_span: began,
+        });
     }
     Ok(response)
 }
 
 /// Adds the execution to an error response, if the request specified one.
-fn named_in(refused: Refused, about: Option<ExecutionId>) -> Refused {
+fn attach_execution(refused: HttpRejection, about: Option<ExecutionId>) -> HttpRejection {
     match about {
-        Some(about) => refused.map(|problem| problem.with_instance(path_of(about))),
+        Some(about) => refused.map(|problem| problem.with_instance(execution_path(about))),
         None => refused,
     }
 }
 
-fn path_of(execution: ExecutionId) -> String {
+fn execution_path(execution: ExecutionId) -> String {
     format!("/v1/executions/{execution}")
 }
 
-fn unreadable_path(error: &RawPathParamsRejection) -> Problem {
+fn invalid_path_error(error: &RawPathParamsRejection) -> Problem {
     one_finding("/executionId", INVALID_VALUE, error.to_string())
 }
 
-async fn live(
+async fn handle_feed(
     api: &Api,
     name: FeedName,
     ids: Ids,
     uri: &Uri,
     caller: &Caller,
-) -> Result<Response, Refused> {
-    let admitted = api.door.admit(caller).await?;
+) -> Result<Response, HttpRejection> {
+    let admitted = api.authenticator.admit(caller).await?;
     let (principal, headers) = (&admitted.principal, &caller.headers);
     let feed = name.entry();
     // Check the grant first, so that an unauthorized caller learns nothing about the input.
     principal.require(feed.grant)?;
     let mut asked = feed::parameters::FeedParameters::of(feed, uri)?;
-    let after = asked.after(headers);
+    let after = asked.resume_position(headers);
     match name {
         FeedName::Execution => {
             let progress = asked.flag("progress");
-            asked.end()?;
-            let ids = ids.map_err(|error| unreadable_path(&error))?;
+            asked.finish()?;
+            let ids = ids.map_err(|error| invalid_path_error(&error))?;
             let id = execution_id(&ids)?;
             let watched =
                 feed::execution::watch(api, principal, id, after, progress, headers).await;
-            watched.map_err(|refused| named_in(refused, Some(id)))
+            watched.map_err(|refused| attach_execution(refused, Some(id)))
         }
         FeedName::Workspace => {
-            let (filter, back) = (asked.filter(principal), asked.back());
-            asked.end()?;
+            let (filter, back) = (asked.filter(principal), asked.rewind_count());
+            asked.finish()?;
             let after = match back {
-                Some(events) => Some(api.before(after, events).await?),
+                Some(events) => Some(api.rewind_position(after, events).await?),
                 None => after,
             };
             feed::workspace::watch(api, principal, feed, filter, after, headers).await
         }
         FeedName::Approvals => {
-            asked.end()?;
-            let filter = feed::parameters::of_approvals(principal);
+            asked.finish()?;
+            let filter = feed::parameters::approval_filter(principal);
             feed::workspace::watch(api, principal, feed, filter, after, headers).await
         }
     }
@@ -256,14 +261,18 @@ async fn live(
 
 impl Api {
     /// Returns the position `events` events before `position`, or before the end of the read model.
-    async fn before(&self, position: Option<Positions>, events: u32) -> Result<Positions, Problem> {
+    async fn rewind_position(
+        &self,
+        position: Option<Positions>,
+        events: u32,
+    ) -> Result<Positions, Problem> {
         let position = match position {
             Some(position) => position,
             None => {
                 self.reader
                     .end()
                     .await
-                    .map_err(|error| unreadable(&error))?
+                    .map_err(|error| read_model_error(&error))?
                     .1
             }
         };
@@ -278,18 +287,18 @@ fn execution_id(ids: &RawPathParams) -> Result<ExecutionId, Problem> {
     })
 }
 
-async fn answer(
+async fn dispatch_query(
     api: &Api,
     principal: &Principal,
     name: OperationName,
     input: Input,
     asked: RequestHead<'_>,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpRejection> {
     let entry = name.entry();
     macro_rules! answered {
         ($query:path) => {{
-            let input = permitted(principal, entry, input)?;
-            shown(asked, &$query(api, principal, input).await?)?
+            let input = authorize_and_parse(principal, entry, input)?;
+            respond_with_etag(asked, &$query(api, principal, input).await?)?
         }};
     }
     #[expect(clippy::wildcard_enum_match_arm, reason = "intake serves the commands")]
@@ -312,34 +321,34 @@ async fn answer(
         OperationName::IncidentList => answered!(query::incident::list),
         OperationName::HealthGet => answered!(query::health::get),
         OperationName::ApprovalList => answered!(query::approval::list),
-        _ => return Err(is_command(entry).into()),
+        _ => return Err(not_a_query_error(entry).into()),
     })
 }
 
-fn is_command(operation: &Operation) -> Problem {
+fn not_a_query_error(operation: &Operation) -> Problem {
     let key = operation.key;
     let detail = format!("`{key}` is a command: send it to intake at `{PREFIX}`");
     Problem::new(Code::NotFound, detail)
 }
 
 /// Checks the grant and then parses the input, so that an unauthorized caller learns nothing about the input.
-fn permitted<T: DeserializeOwned>(
+fn authorize_and_parse<T: DeserializeOwned>(
     principal: &Principal,
     operation: &Operation,
     input: Input,
 ) -> Result<T, Problem> {
-    principal.authorise(operation, &input)?;
+    principal.authorize(operation, &input)?;
     input::parse(operation, input)
 }
 
 /// Converts a read model error into an error response.
-pub fn unreadable(error: &ReadError) -> Problem {
+pub fn read_model_error(error: &ReadError) -> Problem {
     if error.is_busy() {
         return Problem::new(
             Code::RateLimited,
             "the read model is overloaded: try again later",
         );
     }
-    tracing::error!(reason = chain(error), "query failed");
+    tracing::error!(reason = format_error_chain(error), "query failed");
     Problem::of(Code::Internal)
 }

@@ -16,10 +16,10 @@ use host::{
     incident::{self, Incident},
     process::Host,
 };
-use journal::chain;
+use journal::format_error_chain;
 use journal::{
-    archive::{ArchiveError, Due, LiveWindow, Purged},
-    jetstream::{Archiver, ConnectOptions, Verified},
+    archive::{ArchiveError, LiveWindow, PurgeOutcome, SealDue},
+    jetstream::{Archiver, ConnectOptions, VerifiedRange},
 };
 use tokio::{
     sync::watch,
@@ -30,37 +30,37 @@ use crate::{history::FORKED, store};
 
 /// The interval for rechecking a consumer that blocks a purge. Its acknowledgments are not events, so they do not
 /// wake the archiver.
-const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The delays before a failed step is retried: the first applies to transient errors, the second to errors that an
 /// operator must fix.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
-const MENDED_AFTER: Duration = Duration::from_mins(10);
+const OPERATOR_RETRY_AFTER: Duration = Duration::from_mins(10);
 
 /// The minimum interval between purges, during which sealed windows accumulate. It is the larger of the first value
 /// and the last purge's duration times the second. During each purge, the broker writes out every live subject and
 /// appends are blocked. This takes 0.3 µs per subject, however few events are purged, plus 1 µs per purged event.
-const PURGE_AGAIN_AFTER: Duration = Duration::from_secs(10);
-const PURGE_AGAIN_AFTER_TIMES: u32 = 100;
+const PURGE_INTERVAL_MIN: Duration = Duration::from_secs(10);
+const PURGE_INTERVAL_FACTOR: u32 = 100;
 
 /// The purge duration above which a warning is logged. At 10 s, appends start to fail.
 const LONG_PURGE: Duration = Duration::from_secs(3);
 
 /// The number of sealed windows that triggers an immediate purge, and the maximum per purge. With a million live
 /// events, purging 260,000 or 730,000 at once takes about 1 s, and purging all of them takes 2 s.
-const PURGED_AT_ONCE: u64 = 64;
+const PURGE_BATCH_WINDOWS: u64 = 64;
 
 /// Events already received for the next window are kept in memory if that window is due within this time.
-const GOES_ON_WITHIN: Duration = Duration::from_secs(15);
+const KEEP_BUFFERED_WITHIN: Duration = Duration::from_secs(15);
 
 /// The archiving progress of a stream.
 struct Progress {
     wait: Wait,
-    /// The earliest time to purge fewer than [`PURGED_AT_ONCE`] windows.
+    /// The earliest time to purge fewer than [`PURGE_BATCH_WINDOWS`] windows.
     purge_at: Instant,
     /// The sealed but unpurged windows that this process has verified. Each is verified right after sealing,
     /// because verifying them all at once would starve the broker's other work.
-    verified: BTreeMap<u64, Verified>,
+    verified: BTreeMap<u64, VerifiedRange>,
 }
 
 /// The conditions that a stream is waiting for. The wait ends when either is met.
@@ -78,7 +78,7 @@ impl Wait {
         at: None,
     };
 
-    const FOR_EVER: Self = Self {
+    const FOREVER: Self = Self {
         sequence: u64::MAX,
         at: None,
     };
@@ -90,7 +90,7 @@ impl Wait {
     fn until(at: Instant) -> Self {
         Self {
             at: Some(at),
-            ..Self::FOR_EVER
+            ..Self::FOREVER
         }
     }
 
@@ -136,8 +136,8 @@ async fn archive(
         match Archiver::connect(options, live).await {
             Ok(archiver) => break archiver,
             Err(error) => {
-                host.metrics.archiving.fails(true);
-                let reason = chain(&error);
+                host.metrics.archiving.set_failing(true);
+                let reason = format_error_chain(&error);
                 tracing::warn!(
                     reason,
                     "archiving is suspended: the archiver failed to connect"
@@ -183,7 +183,7 @@ async fn follow(
                 continue;
             }
             has_worked = true;
-            let work = Work {
+            let work = ArchivePass {
                 host,
                 archiver,
                 stream: *stream,
@@ -192,14 +192,14 @@ async fn follow(
                 Ok(wait) => wait,
                 Err(error) => {
                     failing = true;
-                    archiver.rest();
-                    failed(host, *stream, &error).await
+                    archiver.stop_reading();
+                    handle_failure(host, *stream, &error).await
                 }
             };
         }
         if has_worked {
-            host.metrics.archiving.fails(failing);
-            host.metrics.archiving.store_asked.notify_one();
+            host.metrics.archiving.set_failing(failing);
+            host.metrics.archiving.store_refresh.notify_one();
         }
         let timer = streams.values().filter_map(|it| it.wait.at).min();
         let timer = async {
@@ -219,75 +219,75 @@ async fn follow(
 }
 
 /// One archiving pass over a stream, which runs until no work remains.
-struct Work<'a> {
+struct ArchivePass<'a> {
     host: &'a Host,
     archiver: &'a Archiver,
     stream: StreamId,
 }
 
-impl Work<'_> {
+impl ArchivePass<'_> {
     async fn run(&self, progress: &mut Progress) -> Result<Wait, ArchiveError> {
         let (archiver, stream) = (self.archiver, self.stream);
         // The wait condition of the first sealed window that cannot be purged yet.
-        let mut held = Wait::FOR_EVER;
+        let mut held = Wait::FOREVER;
         loop {
-            let standing = archiver.standing(stream).await?;
+            let standing = archiver.progress(stream).await?;
             let archiving = &self.host.metrics.archiving;
-            archiving.stands(stream, standing.first, standing.last, standing.sealed);
+            archiving.set_progress(stream, standing.first, standing.last, standing.sealed);
             let oldest = archiver.first_live(&standing);
             progress.verified.retain(|index, _| *index >= oldest);
             if held.is_over(standing.last, Instant::now()) {
-                held = Wait::FOR_EVER;
+                held = Wait::FOREVER;
             }
             let mut to_purge = standing.sealed.saturating_sub(oldest);
-            if held != Wait::FOR_EVER {
+            if held != Wait::FOREVER {
                 to_purge = 0;
             }
-            let may_wait = to_purge < PURGED_AT_ONCE && Instant::now() < progress.purge_at;
+            let may_wait = to_purge < PURGE_BATCH_WINDOWS && Instant::now() < progress.purge_at;
             // Purge before sealing, because a full store has no room until something is purged.
             if to_purge > 0 && !may_wait {
-                let at_most = to_purge.min(PURGED_AT_ONCE);
+                let at_most = to_purge.min(PURGE_BATCH_WINDOWS);
                 match self.purge(oldest, at_most, progress).await? {
-                    Purged::UpTo(sequence) => {
+                    PurgeOutcome::UpTo(sequence) => {
                         tracing::info!(stream = stream.name(), sequence, "archived and purged");
                     }
-                    Purged::StillLive(due) => held = wait(due, standing.last),
-                    Purged::Awaited { consumer, floor } => {
+                    PurgeOutcome::StillLive(due) => held = wait_until_due(due, standing.last),
+                    PurgeOutcome::AwaitingConsumer { consumer, floor } => {
                         let stream = stream.name();
                         tracing::debug!(stream, consumer, floor, "purge is blocked by a consumer");
-                        held = Wait::until(Instant::now() + ASK_AGAIN_AFTER);
+                        held = Wait::until(Instant::now() + RECHECK_INTERVAL);
                     }
                 }
                 continue;
             }
             let due = archiver.due(stream, standing.sealed, standing.last).await?;
-            if due == Due::Now {
+            if due == SealDue::Now {
                 match self.seal(standing.sealed).await {
                     Ok(()) => {
                         // The window may have been sealed before, if the archive has since been restored.
                         progress.verified.remove(&standing.sealed);
-                        self.verified(standing.sealed, progress).await?;
+                        self.verify_window(standing.sealed, progress).await?;
                         continue;
                     }
-                    Err(ArchiveError::Overtaken { .. }) => continue,
+                    Err(ArchiveError::ConcurrentlyArchived { .. }) => continue,
                     Err(error) => return Err(error),
                 }
             }
-            if !matches!(due, Due::AfterTime(left) if left < GOES_ON_WITHIN) {
-                archiver.rest();
+            if !matches!(due, SealDue::AfterTime(left) if left < KEEP_BUFFERED_WITHIN) {
+                archiver.stop_reading();
             }
             let more = if to_purge > 0 {
                 Wait::until(progress.purge_at)
             } else {
-                Wait::FOR_EVER
+                Wait::FOREVER
             };
-            let crowded_at = archiver.crowded_at(standing.sealed);
+            let crowded_at = archiver.early_purge_sequence(standing.sealed);
             let crowded = if crowded_at > standing.last {
                 Wait::for_sequence(crowded_at)
             } else {
-                Wait::FOR_EVER
+                Wait::FOREVER
             };
-            let due = wait(due, standing.last);
+            let due = wait_until_due(due, standing.last);
             return Ok(due.or(held).or(more).or(crowded));
         }
     }
@@ -296,7 +296,7 @@ impl Work<'_> {
         let mut sealing = self.archiver.open(self.stream, index).await?;
         let written = || failpoint::reach("archive-part-written");
         while sealing.write_next(written).await? {}
-        for subject in sealing.aside() {
+        for subject in sealing.detached() {
             // The projection raises the incident.
             tracing::warn!(
                 subject,
@@ -309,13 +309,13 @@ impl Work<'_> {
         Ok(())
     }
 
-    async fn verified(
+    async fn verify_window(
         &self,
         index: u64,
         progress: &mut Progress,
-    ) -> Result<Verified, ArchiveError> {
+    ) -> Result<VerifiedRange, ArchiveError> {
         let known = progress.verified.get(&index);
-        if let Some(known) = known.filter(|it| self.archiver.is_of_now(it)) {
+        if let Some(known) = known.filter(|it| self.archiver.is_current(it)) {
             return Ok(known.clone());
         }
         let verified = self.archiver.verify(self.stream, index).await?;
@@ -330,29 +330,31 @@ impl Work<'_> {
         first: u64,
         at_most: u64,
         progress: &mut Progress,
-    ) -> Result<Purged, ArchiveError> {
+    ) -> Result<PurgeOutcome, ArchiveError> {
         let (archiver, stream) = (self.archiver, self.stream);
         let mut last = first + at_most - 1;
         // Check the consumers first, because verification may read all of these windows.
-        while let Some(held) = archiver.holds_up(stream, first, last).await? {
+        while let Some(held) = archiver.purge_blocker(stream, first, last).await? {
             match held {
-                Purged::Awaited {
+                PurgeOutcome::AwaitingConsumer {
                     floor: Some(floor), ..
-                } if archiver.ended_by(floor) > first => {
-                    last = archiver.ended_by(floor) - 1;
+                } if archiver.complete_windows(floor) > first => {
+                    last = archiver.complete_windows(floor) - 1;
                 }
-                Purged::Awaited { .. } | Purged::StillLive(_) | Purged::UpTo(_) => return Ok(held),
+                PurgeOutcome::AwaitingConsumer { .. }
+                | PurgeOutcome::StillLive(_)
+                | PurgeOutcome::UpTo(_) => return Ok(held),
             }
         }
-        let mut verified = self.verified(first, progress).await?;
+        let mut verified = self.verify_window(first, progress).await?;
         for index in first + 1..=last {
-            verified = verified.and(&self.verified(index, progress).await?);
+            verified = verified.extended_by(&self.verify_window(index, progress).await?);
         }
         failpoint::reach("archive-verified");
         let begun = Instant::now();
         let purged = archiver.purge(verified).await?;
         let took = begun.elapsed();
-        progress.purge_at = Instant::now() + PURGE_AGAIN_AFTER.max(took * PURGE_AGAIN_AFTER_TIMES);
+        progress.purge_at = Instant::now() + PURGE_INTERVAL_MIN.max(took * PURGE_INTERVAL_FACTOR);
         if took > LONG_PURGE {
             let (stream, took_ms) = (stream.name(), took.as_millis());
             tracing::warn!(
@@ -363,30 +365,30 @@ impl Work<'_> {
                 edge::config::names::LIVE_AGE
             );
         }
-        if let Purged::UpTo(_) = purged {
+        if let PurgeOutcome::UpTo(_) = purged {
             failpoint::reach("archive-purged");
         }
         Ok(purged)
     }
 }
 
-fn wait(due: Due, last: u64) -> Wait {
+fn wait_until_due(due: SealDue, last: u64) -> Wait {
     match due {
-        Due::Now => Wait::NOTHING,
-        Due::AfterEvents(events) => Wait::for_sequence(last + events),
-        Due::AfterTime(time) => Wait::until(Instant::now() + time),
+        SealDue::Now => Wait::NOTHING,
+        SealDue::AfterEvents(events) => Wait::for_sequence(last + events),
+        SealDue::AfterTime(time) => Wait::until(Instant::now() + time),
     }
 }
 
 /// Logs an error, raises an incident if the log has forked, and returns the wait before the next attempt.
-async fn failed(host: &Host, stream: StreamId, error: &ArchiveError) -> Wait {
-    let (stream, reason) = (stream.name(), chain(error));
+async fn handle_failure(host: &Host, stream: StreamId, error: &ArchiveError) -> Wait {
+    let (stream, reason) = (stream.name(), format_error_chain(error));
     let passes = match error {
-        ArchiveError::Unavailable(error) => !error.is_refused(),
-        ArchiveError::Overtaken { .. } | ArchiveError::OutOfOrder { .. } => true,
+        ArchiveError::Unavailable(error) => !error.is_permanent(),
+        ArchiveError::ConcurrentlyArchived { .. } | ArchiveError::OutOfOrder { .. } => true,
         ArchiveError::Forked { .. }
         | ArchiveError::Missing { .. }
-        | ArchiveError::Differs { .. } => false,
+        | ArchiveError::Mismatch { .. } => false,
     };
     if passes {
         tracing::warn!(stream, reason, "archiving failed, will retry");
@@ -398,17 +400,17 @@ async fn failed(host: &Host, stream: StreamId, error: &ArchiveError) -> Wait {
         "archiving failed: purging is suspended for this stream"
     );
     if let ArchiveError::Forked { subject } = error
-        && let Some(incident) = forked(subject, reason)
+        && let Some(incident) = fork_incident(subject, reason)
         && let Err(error) = incident::raise(host, &incident).await
     {
-        let reason = chain(&error);
+        let reason = format_error_chain(&error);
         tracing::error!(reason, "failed to store an incident");
     }
-    Wait::until(Instant::now() + MENDED_AFTER)
+    Wait::until(Instant::now() + OPERATOR_RETRY_AFTER)
 }
 
 /// Builds an incident for the aggregate that an archived subject belongs to.
-fn forked(subject: &str, cause: String) -> Option<Incident> {
+fn fork_incident(subject: &str, cause: String) -> Option<Incident> {
     let tokens: Vec<&str> = subject.split('.').skip(2).take(4).collect();
     let aggregate = AggregateId::from_prefix(&format!("{ROOT}.{}", tokens.join("."))).ok()?;
     Some(Incident {

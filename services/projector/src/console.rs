@@ -22,20 +22,23 @@ use contracts::{
     problem::{Code, Problem},
     registry::routing::{ASSETS, PAGES},
 };
-use edge::http::{Refused, fallback};
+use edge::http::{HttpRejection, fallback};
 use rust_embed::{Embed, EmbeddedFile};
 
-use crate::answer::has;
+use crate::answer::matches_etag;
 
 const DOCUMENT: &str = "index.html";
 
 /// The content security policy, which forbids external resources, inline scripts and framing.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
+const CONTENT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
     font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
 /// The headers sent with every file.
-static GUARDED: [(HeaderName, HeaderValue); 5] = [
-    (CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY)),
+static SECURITY_HEADERS: [(HeaderName, HeaderValue); 5] = [
+    (
+        CONTENT_SECURITY_POLICY,
+        HeaderValue::from_static(CONTENT_POLICY),
+    ),
     (X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
     (REFERRER_POLICY, HeaderValue::from_static("no-referrer")),
     (
@@ -49,8 +52,8 @@ static GUARDED: [(HeaderName, HeaderValue); 5] = [
 /// Returns the routes for the pages and their assets. They require no credential.
 pub fn routes<Files: Embed + 'static>() -> Router {
     let document = async |headers: HeaderMap| match Files::get(DOCUMENT) {
-        Some(file) => Ok(shown(file, &headers)),
-        None => Err(Refused::from(Problem::new(
+        Some(file) => Ok(serve_file(file, &headers)),
+        None => Err(HttpRejection::from(Problem::new(
             Code::NotFound,
             "this projector was built without the console: build `services/console`, then the projector",
         ))),
@@ -59,26 +62,26 @@ pub fn routes<Files: Embed + 'static>() -> Router {
         let found = name.ok();
         let found = found.and_then(|Path(name)| Files::get(&format!("assets/{name}")));
         match found {
-            Some(file) => Ok(shown(file, &headers)),
+            Some(file) => Ok(serve_file(file, &headers)),
             None => Err(fallback(Method::GET, uri).await),
         }
     };
     PAGES
         .into_iter()
         .fold(Router::new(), |router, page| {
-            router.route(page, get(document).fallback(only_get))
+            router.route(page, get(document).fallback(method_not_allowed))
         })
-        .route(ASSETS, get(asset).fallback(only_get))
+        .route(ASSETS, get(asset).fallback(method_not_allowed))
 }
 
-async fn only_get() -> Refused {
-    Refused::method_not_allowed("GET")
+async fn method_not_allowed() -> HttpRejection {
+    HttpRejection::method_not_allowed("GET")
 }
 
 /// Builds the response: the file, or a 304 if the browser's cached copy is current.
-fn shown(file: EmbeddedFile, asked: &HeaderMap) -> Response {
+fn serve_file(file: EmbeddedFile, asked: &HeaderMap) -> Response {
     let tag = format!("\"{}\"", Digest::from_bytes(file.metadata.sha256_hash()));
-    let mut response = if has(asked, &tag) {
+    let mut response = if matches_etag(asked, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
         let kind = match file.metadata.mimetype() {
@@ -89,7 +92,7 @@ fn shown(file: EmbeddedFile, asked: &HeaderMap) -> Response {
         ([(CONTENT_TYPE, kind)], body).into_response()
     };
     let headers = response.headers_mut();
-    headers.extend(GUARDED.iter().cloned());
+    headers.extend(SECURITY_HEADERS.iter().cloned());
     if let Ok(tag) = HeaderValue::try_from(tag) {
         headers.insert(ETAG, tag);
     }

@@ -41,10 +41,10 @@ const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION: i64 = 13;
+const PROJECTION_VERSION: i64 = 13;
 
-/// The statements that delete every row whose content depends on [`PROJECTION`].
-const EMPTY: [&str; 15] = [
+/// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
+const CLEAR_STATEMENTS: [&str; 15] = [
     "DELETE FROM events",
     "DELETE FROM executions",
     "INSERT INTO texts (texts) VALUES ('delete-all')",
@@ -65,13 +65,13 @@ const EMPTY: [&str; 15] = [
 /// The number of bytes that readers memory-map, which is SQLite's maximum. The page caches of all connections share
 /// one limit. Without the mapping, a reader that connects while the writer has filled the cache could keep no pages
 /// and would reread them for every row.
-const READERS_MAP: &str = "2147418112";
+const READER_MMAP_BYTES: &str = "2147418112";
 
 /// The number of concurrent database readers. Each uses its own thread.
 const READERS: u32 = 4;
 
 /// The time a statement waits for a lock held by another process, such as a backup.
-const BUSY: Duration = Duration::from_secs(10);
+const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
@@ -139,7 +139,7 @@ impl Database {
             // A power loss may roll back the last transactions together with their positions. The log still has
             // the events.
             .synchronous(SqliteSynchronous::Normal)
-            .busy_timeout(BUSY);
+            .busy_timeout(BUSY_TIMEOUT);
         let opened = |source| OpenError::Open {
             path: path.clone(),
             source,
@@ -156,11 +156,15 @@ impl Database {
                 path: path.clone(),
                 source,
             })?;
-        of_this_version(&mut writer).await.map_err(opened)?;
+        clear_if_other_version(&mut writer).await.map_err(opened)?;
         let readers = SqlitePoolOptions::new()
             .max_connections(READERS)
-            .acquire_timeout(BUSY)
-            .connect_with(options.pragma("mmap_size", READERS_MAP).read_only(true))
+            .acquire_timeout(BUSY_TIMEOUT)
+            .connect_with(
+                options
+                    .pragma("mmap_size", READER_MMAP_BYTES)
+                    .read_only(true),
+            )
             .await
             .map_err(opened)?;
         let writer = Writer {
@@ -264,24 +268,24 @@ fn migrations() -> Migrator {
 }
 
 /// Atomically deletes all rows if they were written by a different projection version.
-async fn of_this_version(writer: &mut SqliteConnection) -> Result<(), sqlx::Error> {
+async fn clear_if_other_version(writer: &mut SqliteConnection) -> Result<(), sqlx::Error> {
     let mut transaction = writer.begin_with("BEGIN IMMEDIATE").await?;
     let found: Option<i64> = sqlx::query_scalar("SELECT MAX(version) FROM projection")
         .fetch_one(&mut *transaction)
         .await?;
-    if found == Some(PROJECTION) {
+    if found == Some(PROJECTION_VERSION) {
         return transaction.rollback().await;
     }
     tracing::info!(
         found,
-        wanted = PROJECTION,
+        wanted = PROJECTION_VERSION,
         "rebuilding the read model from the log"
     );
-    for delete in EMPTY {
+    for delete in CLEAR_STATEMENTS {
         sqlx::query(delete).execute(&mut *transaction).await?;
     }
     sqlx::query("INSERT INTO projection (version) VALUES (?)")
-        .bind(PROJECTION)
+        .bind(PROJECTION_VERSION)
         .execute(&mut *transaction)
         .await?;
     transaction.commit().await

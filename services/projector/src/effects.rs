@@ -31,28 +31,28 @@ pub fn step_of(row: &str) -> &str {
 #[derive(Debug, Default)]
 pub struct Effects {
     /// The steps that have side effects.
-    steps: BTreeMap<StepId, Changing>,
+    steps: BTreeMap<StepId, MutatingStep>,
     /// The steps whose current state has not been stored yet.
     changed: BTreeSet<StepId>,
     /// The effects of reopened steps that have not been stored yet, each with its row name.
-    superseded: Vec<(String, Stands)>,
+    superseded: Vec<(String, EffectState)>,
 }
 
 #[derive(Debug)]
-struct Changing {
+struct MutatingStep {
     action: Digest,
-    stands: Option<Stands>,
+    state: Option<EffectState>,
     /// Whether an attempt may have taken effect. A later failure does not clear this.
-    in_doubt: bool,
+    outcome_unknown: bool,
     /// The number of times the step was reopened.
     generation: u32,
 }
 
 /// The state of a step that is pending, in progress or completed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Stands {
+pub struct EffectState {
     /// A digest shared by all steps with the same action and inputs.
-    pub alike: Digest,
+    pub fingerprint: Digest,
     pub status: AlikeStatus,
     pub since: Timestamp,
 }
@@ -63,112 +63,112 @@ impl Effects {
         clippy::wildcard_enum_match_arm,
         reason = "only events that affect a step's effect are relevant here"
     )]
-    pub fn take(&mut self, event: &Event) {
+    pub fn apply(&mut self, event: &Event) {
         match event {
             Event::PlanVerified(it) => {
                 for (step, facts) in &it.facts.steps {
-                    self.judged(step, facts);
+                    self.register_step(step, facts);
                 }
             }
-            Event::StepJudged(it) => self.judged(&it.step_id, &it.facts),
+            Event::StepJudged(it) => self.register_step(&it.step_id, &it.facts),
             Event::StepBlocked(it) => {
                 let status = AlikeStatus::Waiting;
-                self.given(&it.step_id, &it.inputs_digest, status, it.blocked_at);
+                self.set_inputs(&it.step_id, &it.inputs_digest, status, it.blocked_at);
             }
             Event::StepStarted(it) => {
                 let status = AlikeStatus::Started;
-                self.given(&it.step_id, &it.inputs_digest, status, it.started_at);
+                self.set_inputs(&it.step_id, &it.inputs_digest, status, it.started_at);
             }
             Event::StepCompleted(it) => {
                 let done = Some((AlikeStatus::Completed, it.completed_at));
-                self.ended(&it.step_id, done);
+                self.finish_step(&it.step_id, done);
             }
             Event::StepFailed(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
-                    step.in_doubt |= it.outcome == EffectOutcome::Unknown;
+                    step.outcome_unknown |= it.outcome == EffectOutcome::Unknown;
                 }
                 if it.next_attempt_at.is_none() {
-                    self.given_up(&it.step_id, it.failed_at);
+                    self.abandon_step(&it.step_id, it.failed_at);
                 }
             }
-            Event::StepResolved(it) => self.resolved(it),
-            Event::StepReopened(it) => self.reopened(&it.step_id),
-            Event::StepCompensated(it) => self.ended(&it.step_id, None),
-            Event::ExecutionFailed(it) => self.end(it.failed_at),
+            Event::StepResolved(it) => self.apply_resolution(it),
+            Event::StepReopened(it) => self.reopen(&it.step_id),
+            Event::StepCompensated(it) => self.finish_step(&it.step_id, None),
+            Event::ExecutionFailed(it) => self.close_all(it.failed_at),
             _ => {}
         }
     }
 
     /// Applies an operator's resolution. A step that is resolved with `retry` is left unchanged.
-    fn resolved(&mut self, it: &StepResolved) {
+    fn apply_resolution(&mut self, it: &StepResolved) {
         let so = match it.resolution {
             Resolution::Done => Some((AlikeStatus::Completed, it.resolved_at)),
             Resolution::NotDone => None,
             Resolution::Retry => return,
         };
         if let Some(step) = self.steps.get_mut(&it.step_id) {
-            step.in_doubt = false;
+            step.outcome_unknown = false;
         }
-        self.ended(&it.step_id, so);
+        self.finish_step(&it.step_id, so);
     }
 
     /// Moves the step's effect to a separate row, which the next run does not modify.
-    fn reopened(&mut self, id: &StepId) {
+    fn reopen(&mut self, id: &StepId) {
         let Some(step) = self.steps.get_mut(id) else {
             return;
         };
         let row = format!("{id}{GENERATION_MARK}{}", step.generation);
         self.superseded
-            .extend(step.stands.take().map(|it| (row, it)));
+            .extend(step.state.take().map(|it| (row, it)));
         step.generation += 1;
-        step.in_doubt = false;
+        step.outcome_unknown = false;
         self.changed.insert(id.clone());
     }
 
     /// Closes every step that is pending or in progress.
-    pub fn end(&mut self, at: Timestamp) {
+    pub fn close_all(&mut self, at: Timestamp) {
         let open = self.steps.iter().filter(|(_, step)| step.is_open());
         let open: Vec<StepId> = open.map(|(id, _)| id.clone()).collect();
         for step in open {
-            self.given_up(&step, at);
+            self.abandon_step(&step, at);
         }
     }
 
-    pub fn of(&self, step: &StepId) -> Option<Stands> {
-        self.steps.get(step)?.stands
+    pub fn state_of(&self, step: &StepId) -> Option<EffectState> {
+        self.steps.get(step)?.state
     }
 
     /// Returns the rows that changed since the last call, by name. A step that no longer has an effect has `None`.
-    pub fn changes(&mut self) -> Vec<(String, Option<Stands>)> {
+    pub fn take_changes(&mut self) -> Vec<(String, Option<EffectState>)> {
         let superseded = std::mem::take(&mut self.superseded).into_iter();
         let changed = std::mem::take(&mut self.changed).into_iter();
-        let current = changed.map(|id| (id.to_string(), self.of(&id)));
+        let current = changed.map(|id| (id.to_string(), self.state_of(&id)));
         current
             .chain(superseded.map(|(row, it)| (row, Some(it))))
             .collect()
     }
 
-    fn judged(&mut self, id: &StepId, facts: &StepFacts) {
+    fn register_step(&mut self, id: &StepId, facts: &StepFacts) {
         if facts.effect == Effect::Read {
             return;
         }
         let parts = [facts.uses.key.as_str(), facts.action.as_str()];
         let action = Digest::of_parts(parts.map(str::as_bytes));
-        let step = Changing {
+        let step = MutatingStep {
             action,
-            stands: None,
-            in_doubt: false,
+            state: None,
+            outcome_unknown: false,
             generation: 0,
         };
         self.steps.entry(id.clone()).or_insert(step);
     }
 
-    fn given(&mut self, id: &StepId, inputs: &Digest, status: AlikeStatus, since: Timestamp) {
+    fn set_inputs(&mut self, id: &StepId, inputs: &Digest, status: AlikeStatus, since: Timestamp) {
         let Some(step) = self.steps.get_mut(id) else {
             return;
         };
-        step.stands = Some(Stands {
-            alike: Digest::of_parts(
+        step.state = Some(EffectState {
+            fingerprint: Digest::of_parts(
                 [step.action, *inputs]
                     .each_ref()
                     .map(|it| it.bytes().as_slice()),
@@ -179,27 +179,30 @@ impl Effects {
         self.changed.insert(id.clone());
     }
 
-    fn given_up(&mut self, id: &StepId, at: Timestamp) {
-        let in_doubt = self.steps.get(id).is_some_and(|step| step.in_doubt);
-        self.ended(id, in_doubt.then_some((AlikeStatus::MayHaveBeenDone, at)));
+    fn abandon_step(&mut self, id: &StepId, at: Timestamp) {
+        let in_doubt = self.steps.get(id).is_some_and(|step| step.outcome_unknown);
+        self.finish_step(id, in_doubt.then_some((AlikeStatus::MayHaveBeenDone, at)));
     }
 
-    fn ended(&mut self, id: &StepId, so: Option<(AlikeStatus, Timestamp)>) {
+    fn finish_step(&mut self, id: &StepId, so: Option<(AlikeStatus, Timestamp)>) {
         let Some(step) = self.steps.get_mut(id) else {
             return;
         };
-        step.stands = step.stands.zip(so).map(|(before, (status, since))| Stands {
-            status,
-            since,
-            ..before
-        });
+        step.state = step
+            .state
+            .zip(so)
+            .map(|(before, (status, since))| EffectState {
+                status,
+                since,
+                ..before
+            });
         self.changed.insert(id.clone());
     }
 }
 
-impl Changing {
+impl MutatingStep {
     fn is_open(&self) -> bool {
-        let status = self.stands.map(|stands| stands.status);
+        let status = self.state.map(|stands| stands.status);
         matches!(status, Some(AlikeStatus::Waiting | AlikeStatus::Started))
     }
 }

@@ -16,23 +16,23 @@ const ITEMS_MAX: usize = 10;
 /// Returns an excerpt of the value, and whether anything was truncated.
 pub fn of(value: &Value) -> (Value, bool) {
     let mut excerpt = Excerpt {
-        left: BYTES_MAX,
-        is_cut: false,
+        remaining: BYTES_MAX,
+        is_truncated: false,
     };
     let value = excerpt.value(value);
-    (value, excerpt.is_cut)
+    (value, excerpt.is_truncated)
 }
 
 struct Excerpt {
-    left: usize,
-    is_cut: bool,
+    remaining: usize,
+    is_truncated: bool,
 }
 
 impl Excerpt {
     fn value(&mut self, value: &Value) -> Value {
         match value {
             Value::Null | Value::Bool(_) | Value::Number(_) => {
-                self.takes(8);
+                self.consume(8);
                 value.clone()
             }
             Value::String(text) => {
@@ -42,16 +42,16 @@ impl Excerpt {
                 let mut short: String = text.chars().take(CHARS_MAX).collect();
                 if short.len() < text.len() {
                     short.push('…');
-                    self.is_cut = true;
+                    self.is_truncated = true;
                 }
-                self.takes(short.len());
+                self.consume(short.len());
                 Value::String(short)
             }
             Value::Array(items) => {
                 let mut shown = Vec::new();
                 for item in items {
                     if shown.len() == ITEMS_MAX || self.is_full() {
-                        self.is_cut = true;
+                        self.is_truncated = true;
                         break;
                     }
                     shown.push(self.value(item));
@@ -61,9 +61,9 @@ impl Excerpt {
             Value::Object(members) => {
                 let mut shown = Map::new();
                 for (name, member) in members {
-                    self.takes(name.len());
+                    self.consume(name.len());
                     if self.is_full() {
-                        self.is_cut = true;
+                        self.is_truncated = true;
                         break;
                     }
                     shown.insert(name.clone(), self.value(member));
@@ -73,11 +73,11 @@ impl Excerpt {
         }
     }
 
-    fn takes(&mut self, bytes: usize) {
-        self.left = self.left.saturating_sub(bytes);
+    fn consume(&mut self, bytes: usize) {
+        self.remaining = self.remaining.saturating_sub(bytes);
     }
 
     fn is_full(&self) -> bool {
-        self.left == 0
+        self.remaining == 0
     }
 }

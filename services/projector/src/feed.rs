@@ -8,7 +8,7 @@
 //! * [`watch`]: the queues that deliver newly stored events to clients
 //! * [`parameters`]: a feed's parameters and resume position
 //! * [`credential`]: revalidation of a client's credential
-//! * [`places`]: limits on concurrent feeds, and on feeds that are reading stored events
+//! * [`slots`]: limits on concurrent feeds, and on feeds that are reading stored events
 //! * [`progress`]: progress reports from workers, which are not events
 //! * [`page`]: a page of stored events that is being sent to a client
 
@@ -19,18 +19,18 @@ use contracts::{
     canonical::decimal,
     plan::Status,
     position::{Position, Positions},
-    record::Recorded,
+    record::RecordedEvent,
     registry::Feed,
 };
 use domain::trace::{Payloads, cloud_event_json};
-use journal::chain;
+use journal::format_error_chain;
 use journal::stored::Entry;
 
 use self::{
-    places::Places,
+    places::FeedSlots,
     watch::{NewEvent, Watches},
 };
-use crate::database::rows::Standing;
+use crate::database::rows::StateAfterEvent;
 
 pub mod execution;
 pub mod page;
@@ -56,15 +56,15 @@ const STOPPING: &str = "stopping";
 
 /// The maximum number of bytes and events to enqueue before yielding, so that clients can drain their queues. A
 /// batch can be many times larger than one client's queue.
-const HANDED_ON_BYTES: usize = 1024 * 1024;
-const HANDED_ON_EVENTS: usize = 512;
+const YIELD_AFTER_BYTES: usize = 1024 * 1024;
+const YIELD_AFTER_EVENTS: usize = 512;
 
 /// The live feeds of this process.
 #[derive(Default)]
 pub struct Feeds {
     pub watches: Watches,
     pub progress: progress::ProgressReports,
-    places: Arc<Places>,
+    slots: Arc<FeedSlots>,
 }
 
 impl Feeds {
@@ -72,7 +72,7 @@ impl Feeds {
     pub async fn publish(
         &self,
         entries: Vec<Entry>,
-        standings: Vec<Option<Standing>>,
+        standings: Vec<Option<StateAfterEvent>>,
         before: Positions,
     ) {
         if self.watches.is_idle() {
@@ -86,7 +86,7 @@ impl Feeds {
                 continue;
             };
             // Yield before sending, so that clients can drain their queues before a large event arrives.
-            let is_much = handed_on + bytes > HANDED_ON_BYTES || count >= HANDED_ON_EVENTS;
+            let is_much = handed_on + bytes > YIELD_AFTER_BYTES || count >= YIELD_AFTER_EVENTS;
             if handed_on > 0 && is_much {
                 (handed_on, count) = (0, 0);
                 tokio::task::yield_now().await;
@@ -98,7 +98,7 @@ impl Feeds {
                 recorded,
                 standing,
                 before: Arc::clone(&before),
-                weight: self.watches.weight(bytes),
+                reservation: self.watches.reserve(bytes),
             }));
         }
     }
@@ -109,7 +109,7 @@ impl Feeds {
 fn message(
     reached: &Positions,
     position: Position,
-    recorded: &Recorded,
+    recorded: &RecordedEvent,
     payloads: Payloads,
     status: Option<Status>,
 ) -> Event {
@@ -122,7 +122,7 @@ fn message(
             message.data(decimal::untag(&event.to_string()))
         }
         Err(error) => {
-            let (id, reason) = (recorded.id(), chain(&error));
+            let (id, reason) = (recorded.id(), format_error_chain(&error));
             tracing::error!(reason, %id, "failed to encode an event as a CloudEvent");
             message.comment(format!(
                 "failed to encode event {id}: see the projector's logs"

@@ -17,21 +17,21 @@ const FOLDED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The result of folding the events of an execution.
 #[derive(Debug)]
-pub enum Tale {
+pub enum FoldState {
     /// The state after the events so far. It is never `Corrupt`.
-    Sound(Execution),
+    Intact(Execution),
     /// The history is corrupt, and no more events are folded.
-    Broken,
+    Corrupt,
 }
 
 /// A fold, with details about the events it was computed from.
 #[derive(Debug)]
 pub struct Fold {
-    pub tale: Tale,
+    pub state: FoldState,
     /// The total size of all payloads.
     pub bytes: usize,
     /// The size of the payloads that the fold still references.
-    pub held: usize,
+    pub retained_bytes: usize,
     /// The last event's sequence number in its stream.
     pub sequence: u64,
     /// Whether the stored row has a pending approval.
@@ -46,7 +46,7 @@ pub struct Fold {
 
 /// Returns how many bytes of an event's payload a fold retains. The inputs of a proposal do not count, because the
 /// fold drops them once the proposal has a verdict.
-pub fn held(event: &Event, bytes: usize) -> usize {
+pub fn retained_size(event: &Event, bytes: usize) -> usize {
     if matches!(event, Event::StepProposed(_)) {
         0
     } else {
@@ -57,21 +57,21 @@ pub fn held(event: &Event, bytes: usize) -> usize {
 impl Fold {
     /// Returns the head of the history if it spans more than one page of the log. Shorter histories need no stored
     /// record, because reading them from the log is just as fast.
-    pub fn long(&self) -> Option<&Head> {
-        let head = match &self.tale {
-            Tale::Sound(state) => state.head()?,
-            Tale::Broken => return None,
+    pub fn head_if_long(&self) -> Option<&Head> {
+        let head = match &self.state {
+            FoldState::Intact(state) => state.head()?,
+            FoldState::Corrupt => return None,
         };
         let is_long = self.bytes > PAGE_BYTES || head.version > PAGE_EVENTS_MAX as u64;
         is_long.then_some(head)
     }
 
     /// Returns the fold of an execution that has no stored events.
-    pub fn of_nothing() -> Self {
+    pub fn empty() -> Self {
         Self {
-            tale: Tale::Sound(Execution::NeverReceived),
+            state: FoldState::Intact(Execution::NeverReceived),
             bytes: 0,
-            held: 0,
+            retained_bytes: 0,
             sequence: 0,
             waiting: false,
             skills: BTreeSet::new(),
@@ -85,7 +85,7 @@ impl Fold {
 /// An LRU cache of folds.
 #[derive(Debug, Default)]
 pub struct Folds {
-    kept: BTreeMap<AggregateId, (u64, Fold)>,
+    entries: BTreeMap<AggregateId, (u64, Fold)>,
     by_use: BTreeMap<u64, AggregateId>,
     uses: u64,
     bytes: usize,
@@ -93,31 +93,32 @@ pub struct Folds {
 
 impl Folds {
     pub fn has(&self, aggregate: &AggregateId) -> bool {
-        self.kept.contains_key(aggregate)
+        self.entries.contains_key(aggregate)
     }
 
     pub fn take(&mut self, aggregate: &AggregateId) -> Option<Fold> {
-        let (used, fold) = self.kept.remove(aggregate)?;
+        let (used, fold) = self.entries.remove(aggregate)?;
         self.by_use.remove(&used);
-        self.bytes -= fold.held;
+        self.bytes -= fold.retained_bytes;
         Some(fold)
     }
 
     /// Caches a fold and evicts the least recently used ones. The new fold is always kept, regardless of size,
     /// because otherwise its whole history would be reread for its next event.
-    pub fn keep(&mut self, aggregate: AggregateId, fold: Fold) {
+    pub fn insert(&mut self, aggregate: AggregateId, fold: Fold) {
         let _ = self.take(&aggregate);
         self.uses += 1;
-        self.bytes += fold.held;
+        self.bytes += fold.retained_bytes;
         self.by_use.insert(self.uses, aggregate.clone());
-        self.kept.insert(aggregate, (self.uses, fold));
-        while self.kept.len() > 1 && (self.kept.len() > FOLDS_MAX || self.bytes > FOLDED_BYTES_MAX)
+        self.entries.insert(aggregate, (self.uses, fold));
+        while self.entries.len() > 1
+            && (self.entries.len() > FOLDS_MAX || self.bytes > FOLDED_BYTES_MAX)
         {
             let Some((_, oldest)) = self.by_use.pop_first() else {
                 break;
             };
-            if let Some((_, fold)) = self.kept.remove(&oldest) {
-                self.bytes -= fold.held;
+            if let Some((_, fold)) = self.entries.remove(&oldest) {
+                self.bytes -= fold.retained_bytes;
             }
         }
     }

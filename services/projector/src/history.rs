@@ -1,18 +1,18 @@
 //! Checks the integrity of a history, event by event as it is read.
 
 use contracts::{
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     time::Timestamp,
 };
 use domain::execution::Corruption;
 use journal::{
-    history::Fault,
+    history::HistoryError,
     stored::{Raw, Unreadable},
 };
 
 /// The location and cause of a break in a history.
 #[derive(Debug, Clone)]
-pub struct Break {
+pub struct HistoryBreak {
     pub version: u64,
     pub at: Option<Timestamp>,
     pub code: &'static str,
@@ -24,20 +24,20 @@ pub const POISON: &str = "POISON_MESSAGE";
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
 pub const FORKED: &str = "LOG_FORKED";
 
-impl Break {
-    pub fn fault(recorded: &Recorded, fault: &Fault) -> Self {
+impl HistoryBreak {
+    pub fn fault(recorded: &RecordedEvent, fault: &HistoryError) -> Self {
         Self {
             version: recorded.version(),
             at: Some(recorded.time()),
             code: match fault {
-                Fault::Forked { .. } => FORKED,
-                Fault::Hole { .. } | Fault::Chain { .. } => CORRUPT,
+                HistoryError::Forked { .. } => FORKED,
+                HistoryError::VersionGap { .. } | HistoryError::BrokenChain { .. } => CORRUPT,
             },
             cause: fault.to_string(),
         }
     }
 
-    pub fn illegal(recorded: &Recorded, corruption: &Corruption) -> Self {
+    pub fn illegal(recorded: &RecordedEvent, corruption: &Corruption) -> Self {
         Self {
             version: corruption.version,
             at: Some(recorded.time()),
@@ -51,36 +51,36 @@ impl Break {
             version,
             at: None,
             code: POISON,
-            cause: journal::chain(error),
+            cause: journal::format_error_chain(error),
         }
     }
 }
 
 /// Checks that an event directly follows `head`.
-pub fn follows(head: Option<&Head>, recorded: &Recorded) -> Result<(), Fault> {
+pub fn check_follows(head: Option<&Head>, recorded: &RecordedEvent) -> Result<(), HistoryError> {
     let (found, expected) = (recorded.version(), head.map_or(1, |head| head.version + 1));
     if found < expected {
-        Err(Fault::Forked { version: found })
+        Err(HistoryError::Forked { version: found })
     } else if found > expected {
-        Err(Fault::Hole { expected, found })
+        Err(HistoryError::VersionGap { expected, found })
     } else if recorded.attributes.prev_hash != head.map(|head| head.hash) {
-        Err(Fault::Chain { version: found })
+        Err(HistoryError::BrokenChain { version: found })
     } else {
         Ok(())
     }
 }
 
 /// Returns the intact prefix of a history, and the break that ends it, if any.
-pub fn sound(stored: &[Raw]) -> (Vec<Recorded>, Option<Break>) {
-    let mut events: Vec<Recorded> = Vec::with_capacity(stored.len());
+pub fn intact_prefix(stored: &[Raw]) -> (Vec<RecordedEvent>, Option<HistoryBreak>) {
+    let mut events: Vec<RecordedEvent> = Vec::with_capacity(stored.len());
     for raw in stored {
-        let head = events.last().map(Recorded::head);
+        let head = events.last().map(RecordedEvent::head);
         let next = head.map_or(1, |head| head.version + 1);
         let followed = match raw.decode() {
-            Err(error) => Err(Break::unreadable(next, &error)),
-            Ok(recorded) => match follows(head.as_ref(), &recorded) {
+            Err(error) => Err(HistoryBreak::unreadable(next, &error)),
+            Ok(recorded) => match check_follows(head.as_ref(), &recorded) {
                 Ok(()) => Ok(recorded),
-                Err(fault) => Err(Break::fault(&recorded, &fault)),
+                Err(fault) => Err(HistoryBreak::fault(&recorded, &fault)),
             },
         };
         match followed {

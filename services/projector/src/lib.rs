@@ -9,11 +9,11 @@
 //! * [`effects`]: the outcomes of steps that have side effects
 //! * [`database`]: the SQLite read model
 //! * [`excerpt`]: truncated inputs for lists
-//! * [`reached`]: waiting for a log position
+//! * [`read_position`]: waiting for a log position
 //! * [`archiver`]: sealing and purging events that have left the log's live window
 //! * [`store`]: broker storage usage
 //! * [`sight`]: payload visibility
-//! * [`turns`]: concurrency limits
+//! * [`limiter`]: concurrency limits
 //! * [`workers`]: whether a worker is connected for a skill
 //! * [`api`], [`query`], [`log`], [`answer`]: HTTP queries
 //! * [`console`]: the web console's files
@@ -45,8 +45,8 @@ use contracts::{event::Service, registry::Kind};
 use edge::{
     config::{Config, names},
     http::{
-        door::{Door, Limits},
-        seen::seen,
+        door::{Authenticator, Limits},
+        seen::instrument_routes,
     },
     micro,
     serve::Work,
@@ -60,8 +60,8 @@ use crate::{
     feed::Feeds,
     projection::Projection,
     query::policy::engines::Engines,
-    reached::{Reached, Waits},
-    turns::Turns,
+    reached::{ReadPosition, Waiters},
+    turns::QueryLimiter,
     workers::Workers,
 };
 
@@ -69,7 +69,7 @@ use crate::{
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let api_options = config.api_options(Service::Projector);
     let archiver_options = config.archiver_options();
-    let signatory = query::evidence::signatory(&config.checkpoints)?;
+    let signatory = query::evidence::load_signer(&config.checkpoints)?;
     let principals = config.principals()?;
     let encryption = Encryption::of(&config);
     let url = config.database_url.with_context(|| {
@@ -80,7 +80,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     })?;
     let Database { writer, readers } = Database::open(&url).await?;
     let feeds = Arc::new(Feeds::default());
-    let waits = Arc::new(Waits::default());
+    let waits = Arc::new(Waiters::default());
     let (projection, positions) = Projection::start(
         Arc::clone(&host),
         writer,
@@ -90,26 +90,26 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     .await?;
     let archiving = archiver::run(Arc::clone(&host), archiver_options, positions.clone());
     let streams = host.journal.streams();
-    let door = Door::new(principals, Limits::default(), Arc::clone(&host.ambient));
+    let door = Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let progress = {
         let (feeds, host) = (Arc::clone(&feeds), Arc::clone(&host));
         async move { feeds.progress.receive(&host).await }
     };
     let api = Api {
-        door: Arc::clone(&door),
+        authenticator: Arc::clone(&door),
         host: Arc::clone(&host),
         reader: Reader::new(readers, streams.clone()),
-        reached: Reached::new(positions, streams, waits),
+        read_position: ReadPosition::new(positions, streams, waits),
         feeds,
         engines: Engines::default(),
         workers: Workers::default(),
-        signatory,
-        turns: Turns::new(api::TURNS),
+        signer: signatory,
+        limiter: QueryLimiter::new(api::QUERY_LIMITS),
     };
     let routes = api::routes(Arc::new(api));
     let for_browsers =
         console::routes::<::console::Files>().merge(session::routes(Arc::clone(&door), encryption));
-    let for_browsers = seen(for_browsers, &host);
+    let for_browsers = instrument_routes(for_browsers, &host);
     let over_nats = micro::run(api_options, host, door, routes.clone(), Kind::Query);
     Ok(Work {
         routes: routes.merge(for_browsers),

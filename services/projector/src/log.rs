@@ -5,24 +5,24 @@ use contracts::{
     ids::ExecutionId,
     position::{Position, Positions, StreamId},
     problem::{Code, Problem},
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use futures::future::try_join_all;
-use host::{aggregate::known, process::Host};
+use host::{aggregate::check_rules_version, process::Host};
 use journal::{
-    Unavailable, chain,
-    history::{LoadError, Read},
+    Unavailable, format_error_chain,
+    history::{LoadError, ReadConsistency},
 };
 
-use crate::{api::Api, turns::Turn};
+use crate::{api::Api, turns::QueryPermit};
 
 /// All events of an execution, and the log position they reflect.
 pub struct History {
-    pub events: Vec<Recorded>,
+    pub events: Vec<RecordedEvent>,
     pub position: Positions,
     /// Held for as long as the history is in memory.
-    pub turn: Turn,
+    pub permit: QueryPermit,
 }
 
 /// Loads the history of an execution in the caller's workspace. Executions in other workspaces are reported as not
@@ -33,14 +33,14 @@ pub async fn execution(
     id: ExecutionId,
     at_least: Option<&Positions>,
 ) -> Result<History, Problem> {
-    let mut position = wanted(api, at_least).await?;
+    let mut position = required_position(api, at_least).await?;
     // The leader has every position that a caller could have seen.
     let read = match at_least {
-        None => Read::Nearest,
-        Some(_) => Read::Confirmed,
+        None => ReadConsistency::Nearest,
+        Some(_) => ReadConsistency::Confirmed,
     };
     let aggregate = AggregateId::execution(principal.workspace.clone(), id);
-    let turn = api.turns.take(principal).await?;
+    let turn = api.limiter.acquire(principal).await?;
     let events = history(&api.host, &aggregate, read).await?;
     if let Some((last, _)) = events.last() {
         position.advance(*last);
@@ -48,24 +48,27 @@ pub async fn execution(
     Ok(History {
         events: events.into_iter().map(|(_, recorded)| recorded).collect(),
         position,
-        turn,
+        permit: turn,
     })
 }
 
 /// Returns the position that the caller requires, after checking that the log has reached it.
-pub async fn wanted(api: &Api, at_least: Option<&Positions>) -> Result<Positions, Problem> {
+pub async fn required_position(
+    api: &Api,
+    at_least: Option<&Positions>,
+) -> Result<Positions, Problem> {
     let Some(wanted) = at_least else {
-        return Ok(Positions::beginning());
+        return Ok(Positions::start());
     };
-    api.reached.check(wanted)?;
-    is_reached(&api.host, wanted).await?;
+    api.read_position.check(wanted)?;
+    ensure_reached(&api.host, wanted).await?;
     Ok(wanted.clone())
 }
 
 /// Checks that the log itself has reached a position. This fails if the log has since been restored from a backup,
 /// or if the position is fabricated.
-pub async fn is_reached(host: &Host, wanted: &Positions) -> Result<(), Problem> {
-    let end = end(host, wanted.iter().map(|it| it.stream)).await?;
+pub async fn ensure_reached(host: &Host, wanted: &Positions) -> Result<(), Problem> {
+    let end = end_positions(host, wanted.iter().map(|it| it.stream)).await?;
     if end.covers(wanted) {
         Ok(())
     } else {
@@ -74,7 +77,7 @@ pub async fn is_reached(host: &Host, wanted: &Positions) -> Result<(), Problem> 
 }
 
 /// Returns the current end positions of these streams, as reported by their leaders.
-pub async fn end(
+pub async fn end_positions(
     host: &Host,
     streams: impl IntoIterator<Item = StreamId>,
 ) -> Result<Positions, Problem> {
@@ -83,7 +86,7 @@ pub async fn end(
         Ok(Position { stream, sequence })
     });
     let ends = try_join_all(ends).await;
-    let mut end = Positions::beginning();
+    let mut end = Positions::start();
     for position in ends.map_err(|error| unavailable(&error))? {
         end.advance(position);
     }
@@ -94,28 +97,37 @@ pub async fn end(
 pub async fn history(
     host: &Host,
     aggregate: &AggregateId,
-    read: Read,
-) -> Result<Vec<(Position, Recorded)>, Problem> {
-    let mut events = host.journal.load(aggregate, read).await.map_err(refusal)?;
-    if events.is_empty() && read == Read::Nearest {
+    read: ReadConsistency,
+) -> Result<Vec<(Position, RecordedEvent)>, Problem> {
+    let mut events = host
+        .journal
+        .load(aggregate, read)
+        .await
+        .map_err(load_error)?;
+    if events.is_empty() && read == ReadConsistency::Nearest {
         events = host
             .journal
-            .load(aggregate, Read::Confirmed)
+            .load(aggregate, ReadConsistency::Confirmed)
             .await
-            .map_err(refusal)?;
+            .map_err(load_error)?;
     }
     if events.is_empty() {
         return Err(Problem::of(Code::ExecutionNotFound));
     }
-    let understood = events.iter().try_for_each(|(_, recorded)| known(recorded));
-    understood.map_err(refusal)?;
+    let understood = events
+        .iter()
+        .try_for_each(|(_, recorded)| check_rules_version(recorded));
+    understood.map_err(load_error)?;
     Ok(events)
 }
 
-pub fn refusal(error: LoadError) -> Problem {
+pub fn load_error(error: LoadError) -> Problem {
     match error {
         LoadError::Corrupt { .. } | LoadError::Unreadable { .. } => {
-            tracing::error!(reason = chain(&error), "cannot load an execution's history");
+            tracing::error!(
+                reason = format_error_chain(&error),
+                "cannot load an execution's history"
+            );
             Problem::of(Code::ExecutionCorrupt)
         }
         LoadError::Newer { .. } => Problem::new(Code::LogUnavailable, error.to_string()),
@@ -124,6 +136,6 @@ pub fn refusal(error: LoadError) -> Problem {
 }
 
 pub fn unavailable(error: &Unavailable) -> Problem {
-    tracing::warn!(reason = chain(error), "cannot read the log");
+    tracing::warn!(reason = format_error_chain(error), "cannot read the log");
     Problem::of(Code::LogUnavailable)
 }

@@ -8,8 +8,8 @@ use std::{sync::Arc, time::Duration};
 use anyhow::Context as _;
 use contracts::position::{Position, Positions};
 use domain::catalogue::Catalogue;
-use host::{health::Why, process::Host};
-use journal::chain;
+use host::{health::UnreadyReason, process::Host};
+use journal::format_error_chain;
 use journal::{
     stored::Entry,
     tail::{Scope, TailError},
@@ -25,13 +25,13 @@ use crate::{
     database::{
         Writer,
         rows::SkillRow,
-        waiting::waiting,
+        waiting::count_waiting,
         write::{self, WriteError},
     },
     feed::Feeds,
     folds::Folds,
-    projection::ahead::{Ahead, Pace},
-    reached::Waits,
+    projection::ahead::{ReadAhead, TransactionSchedule},
+    reached::Waiters,
 };
 
 mod ahead;
@@ -48,7 +48,7 @@ const TRANSACTION_EVERY: Duration = Duration::from_millis(20);
 
 /// The number of events per transaction that counts as load. It is more than one execution produces in that
 /// interval. With fewer events, delaying the next transaction gains little.
-const LOAD_FROM: usize = 16;
+const LOAD_THRESHOLD: usize = 16;
 
 /// The maximum interval between transactions under load, if no request is waiting for them. Lists can lag by this
 /// much.
@@ -56,11 +56,11 @@ const TRANSACTION_EVERY_MAX: Duration = Duration::from_millis(100);
 
 /// The number of events per transaction that counts as heavy load, and the maximum interval between transactions in
 /// that case. Each transaction rebuilds the rows of its executions, including all their steps.
-const HEAVY_LOAD_FROM: usize = 256;
+const HEAVY_LOAD_THRESHOLD: usize = 256;
 const TRANSACTION_EVERY_HEAVY: Duration = Duration::from_millis(500);
 
 /// Under load, transactions may take up to 1/N of the time, within the limits above.
-const TRANSACTIONS_ONE_IN: u32 = 20;
+const DUTY_CYCLE_DIVISOR: u32 = 20;
 
 /// The delay before a failed transaction is retried. The disk may be full, or a backup may have locked the file.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -98,9 +98,9 @@ pub enum StartError {
 
 /// The task that reads the log and stores it in the read model.
 pub struct Projection {
-    ahead: Ahead,
+    read_ahead: ReadAhead,
     model: Model,
-    waits: Arc<Waits>,
+    waiters: Arc<Waiters>,
 }
 
 /// The only writer of the read model.
@@ -115,16 +115,16 @@ struct Model {
     catching_up: Option<Positions>,
     /// The epoch of the connection on which the log was last confirmed to match the read model.
     epoch: u64,
-    told: watch::Sender<Positions>,
+    position_sender: watch::Sender<Positions>,
     feeds: Arc<Feeds>,
     /// Whether anything was stored since the waiting executions were last counted.
-    uncounted: bool,
-    counted: Instant,
+    count_is_stale: bool,
+    counted_at: Instant,
 }
 
 /// The outcome of storing a batch.
-enum Stored {
-    Yes,
+enum StoreOutcome {
+    Stored,
     /// The service is stopping. The batch is read again on the next start.
     Stopped,
 }
@@ -135,7 +135,7 @@ impl Projection {
         host: Arc<Host>,
         mut writer: Writer,
         feeds: Arc<Feeds>,
-        waits: Arc<Waits>,
+        waits: Arc<Waiters>,
     ) -> Result<(Self, watch::Receiver<Positions>), StartError> {
         let (streams, epoch) = (host.journal.streams(), host.journal.epoch());
         let reached = write::positions(&mut writer.connection, &streams).await?;
@@ -146,17 +146,17 @@ impl Projection {
             TailError::Unavailable(_) => StartError::Tail(error),
         })?;
         for position in reached.iter() {
-            is_of_this_log(&host, &mut writer.connection, position).await?;
+            check_same_log(&host, &mut writer.connection, position).await?;
         }
-        builtin_skills(&mut writer.connection).await?;
-        let catching_up = unread(&host, &reached).await?;
+        store_builtin_skills(&mut writer.connection).await?;
+        let catching_up = unread_stream_ends(&host, &reached).await?;
         if let Some(end) = &catching_up {
-            let why = Why::of("the read model is behind the log");
+            let why = UnreadyReason::new("the read model is behind the log");
             let why = why.between(reached.clone(), end.clone());
             host.health.unready(CATCHING_UP, why);
         }
         tracing::info!(position = %reached, "resuming the projection");
-        host.metrics.reading.reached(&reached);
+        host.metrics.read_model.set_positions(&reached);
         let (told, positions) = watch::channel(reached.clone());
         let model = Model {
             host,
@@ -166,15 +166,15 @@ impl Projection {
             ordinal,
             catching_up,
             epoch,
-            told,
+            position_sender: told,
             feeds,
-            uncounted: true,
-            counted: Instant::now(),
+            count_is_stale: true,
+            counted_at: Instant::now(),
         };
         let projection = Self {
-            ahead: Ahead::new(tail),
+            read_ahead: ReadAhead::new(tail),
             model,
-            waits,
+            waiters: waits,
         };
         Ok((projection, positions))
     }
@@ -184,20 +184,23 @@ impl Projection {
         let ended = self.follow().await;
         if let Err(error) = write::close(self.model.writer.connection).await {
             // Nothing is lost: the next start recovers the write-ahead log next to the file.
-            tracing::debug!(reason = chain(&error), "failed to close the database");
+            tracing::debug!(
+                reason = format_error_chain(&error),
+                "failed to close the database"
+            );
         }
         ended
     }
 
     async fn follow(&mut self) -> anyhow::Result<()> {
         let Self {
-            ahead,
+            read_ahead: ahead,
             model,
-            waits,
+            waiters: waits,
         } = self;
         let (shutdown, feeds) = (model.host.shutdown.clone(), Arc::clone(&model.feeds));
         let now = Instant::now();
-        let mut pace = Pace {
+        let mut pace = TransactionSchedule {
             due: now,
             due_if_awaited: now,
         };
@@ -206,10 +209,10 @@ impl Projection {
             tokio::select! {
                 () = ahead.until_due(pace, waits, is_watched) => {}
                 () = model.host.journal.reconnected(model.epoch) => {}
-                () = sleep_until(model.counted + COUNT_EVERY), if model.uncounted => {}
+                () = sleep_until(model.counted_at + COUNT_EVERY), if model.count_is_stale => {}
                 () = shutdown.cancelled() => return Ok(()),
             }
-            if let Stored::Stopped = model.confirm().await? {
+            if let StoreOutcome::Stopped = model.confirm().await? {
                 return Ok(());
             }
             model.count_waiting().await;
@@ -225,19 +228,19 @@ impl Projection {
                 let (begun, count) = (Instant::now(), entries.len());
                 let stored = tokio::select! {
                     stored = model.store(entries) => stored?,
-                    end = ahead.read_on() => match end {},
+                    end = ahead.fill() => match end {},
                 };
-                if let Stored::Stopped = stored {
+                if let StoreOutcome::Stopped = stored {
                     return Ok(());
                 }
                 let longest = match count {
-                    0..LOAD_FROM => TRANSACTION_EVERY,
-                    LOAD_FROM..HEAVY_LOAD_FROM => TRANSACTION_EVERY_MAX,
+                    0..LOAD_THRESHOLD => TRANSACTION_EVERY,
+                    LOAD_THRESHOLD..HEAVY_LOAD_THRESHOLD => TRANSACTION_EVERY_MAX,
                     _ => TRANSACTION_EVERY_HEAVY,
                 };
                 let every =
-                    (begun.elapsed() * TRANSACTIONS_ONE_IN).clamp(TRANSACTION_EVERY, longest);
-                pace = Pace {
+                    (begun.elapsed() * DUTY_CYCLE_DIVISOR).clamp(TRANSACTION_EVERY, longest);
+                pace = TransactionSchedule {
                     due: begun + every,
                     due_if_awaited: begun + TRANSACTION_EVERY,
                 };
@@ -248,8 +251,10 @@ impl Projection {
                     subject,
                     "an event was written by a newer version: the read model is paused until the projector is upgraded"
                 );
-                let why = Why::of("an event was written by a newer version: upgrade this service")
-                    .at(entry.position);
+                let why = UnreadyReason::new(
+                    "an event was written by a newer version: upgrade this service",
+                )
+                .at(entry.position);
                 model.host.health.unready("upgrade", why);
                 // Only a newer binary can continue. Everything read so far is still served.
                 shutdown.cancelled().await;
@@ -263,23 +268,23 @@ impl Model {
     /// Checks after a reconnection that the log still contains the events that were read. A broker may restart
     /// without its latest events, or with different ones. New events with the same sequence numbers would then
     /// never be read.
-    async fn confirm(&mut self) -> anyhow::Result<Stored> {
+    async fn confirm(&mut self) -> anyhow::Result<StoreOutcome> {
         loop {
             let epoch = self.host.journal.epoch();
             if epoch == self.epoch {
-                return Ok(Stored::Yes);
+                return Ok(StoreOutcome::Stored);
             }
-            match self.still_is_of_this_log().await {
+            match self.recheck_same_log().await {
                 Ok(()) => self.epoch = epoch,
                 Err(StartError::Log(error)) => {
-                    let reason = chain(&error);
+                    let reason = format_error_chain(&error);
                     tracing::warn!(
                         reason,
                         "cannot verify the log after reconnecting, will retry"
                     );
                     tokio::select! {
                         () = tokio::time::sleep(RETRY_AFTER) => {}
-                        () = self.host.shutdown.cancelled() => return Ok(Stored::Stopped),
+                        () = self.host.shutdown.cancelled() => return Ok(StoreOutcome::Stopped),
                     }
                 }
                 Err(error) => return Err(error).context("the projection cannot continue"),
@@ -287,7 +292,7 @@ impl Model {
         }
     }
 
-    async fn still_is_of_this_log(&mut self) -> Result<(), StartError> {
+    async fn recheck_same_log(&mut self) -> Result<(), StartError> {
         for position in self.reached.iter() {
             let Position { stream, sequence } = position;
             let end = self.host.journal.last_sequence(stream).await?;
@@ -299,18 +304,18 @@ impl Model {
                     end,
                 }));
             }
-            is_of_this_log(&self.host, &mut self.writer.connection, position).await?;
+            check_same_log(&self.host, &mut self.writer.connection, position).await?;
         }
         Ok(())
     }
 
     /// Stores a batch, retrying for as long as necessary, and notifies all waiters.
-    async fn store(&mut self, entries: Vec<Entry>) -> anyhow::Result<Stored> {
+    async fn store(&mut self, entries: Vec<Entry>) -> anyhow::Result<StoreOutcome> {
         let before = self.reached.clone();
         let standings = loop {
             let error = match self.store_once(&entries).await {
                 Ok(Some(standings)) => break standings,
-                Ok(None) => return Ok(Stored::Stopped),
+                Ok(None) => return Ok(StoreOutcome::Stopped),
                 Err(error) => error,
             };
             self.folds.clear();
@@ -320,17 +325,17 @@ impl Model {
                     return Err(error).context("the projection cannot continue");
                 }
             }
-            let reason = chain(&error);
+            let reason = format_error_chain(&error);
             tracing::warn!(reason, "failed to store a batch, will retry");
-            let why = Why::of("database writes are failing: see the process logs");
+            let why = UnreadyReason::new("database writes are failing: see the process logs");
             self.host.health.unready("projection", why);
             tokio::select! {
                 () = tokio::time::sleep(RETRY_AFTER) => {}
-                () = self.host.shutdown.cancelled() => return Ok(Stored::Stopped),
+                () = self.host.shutdown.cancelled() => return Ok(StoreOutcome::Stopped),
             }
             if let Err(error) = self.writer.reopen().await {
                 tracing::warn!(
-                    reason = chain(&error),
+                    reason = format_error_chain(&error),
                     "failed to reopen the database, will retry"
                 );
             }
@@ -342,22 +347,22 @@ impl Model {
             tracing::info!(position = %self.reached, "the read model has caught up");
         }
         tracing::debug!(events = entries.len(), position = %self.reached, "stored");
-        self.count(&entries);
-        self.told.send_replace(self.reached.clone());
+        self.record_metrics(&entries);
+        self.position_sender.send_replace(self.reached.clone());
         self.feeds.publish(entries, standings, before).await;
-        Ok(Stored::Yes)
+        Ok(StoreOutcome::Stored)
     }
 }
 
 impl Model {
     /// Updates the metrics and the debug log after a batch was stored.
-    fn count(&mut self, entries: &[Entry]) {
+    fn record_metrics(&mut self, entries: &[Entry]) {
         let now = self.host.now();
         let stored = entries.iter().filter_map(|entry| entry.stored_at);
         let oldest_ms = stored.min().map(|at| now.since_ms(at));
-        let reading = &self.host.metrics.reading;
-        reading.projected(entries.len(), &self.reached, oldest_ms);
-        self.uncounted = true;
+        let reading = &self.host.metrics.read_model;
+        reading.record_batch(entries.len(), &self.reached, oldest_ms);
+        self.count_is_stale = true;
         if !tracing::enabled!(tracing::Level::DEBUG) {
             return;
         }
@@ -366,7 +371,8 @@ impl Model {
             .filter_map(|entry| entry.recorded.as_ref().ok())
         {
             let traceparent = recorded.attributes.traceparent.as_deref();
-            let _about = logging::about(&recorded.subject.aggregate, traceparent).entered();
+            let _about =
+                logging::aggregate_span(&recorded.subject.aggregate, traceparent).entered();
             tracing::debug!(
                 version = recorded.version(),
                 event = %recorded.event.name(),
@@ -377,23 +383,29 @@ impl Model {
 
     /// Updates the metrics for waiting executions after a change, at most once per `COUNT_EVERY`.
     async fn count_waiting(&mut self) {
-        if !self.uncounted || self.counted.elapsed() < COUNT_EVERY {
+        if !self.count_is_stale || self.counted_at.elapsed() < COUNT_EVERY {
             return;
         }
-        match waiting(&mut self.writer.connection).await {
-            Ok(waiting) => self.host.metrics.reading.waiting(waiting),
+        match count_waiting(&mut self.writer.connection).await {
+            Ok(waiting) => self.host.metrics.read_model.set_waiting(waiting),
             Err(error) => {
-                tracing::debug!(reason = chain(&error), "failed to count waiting executions");
+                tracing::debug!(
+                    reason = format_error_chain(&error),
+                    "failed to count waiting executions"
+                );
             }
         }
-        self.uncounted = false;
-        self.counted = Instant::now();
+        self.count_is_stale = false;
+        self.counted_at = Instant::now();
     }
 }
 
 /// Returns the current end of each stream that has unread events, or `None` if everything has been read.
-async fn unread(host: &Host, reached: &Positions) -> Result<Option<Positions>, StartError> {
-    let mut unread = Positions::beginning();
+async fn unread_stream_ends(
+    host: &Host,
+    reached: &Positions,
+) -> Result<Option<Positions>, StartError> {
+    let mut unread = Positions::start();
     for stream in host.journal.streams() {
         let next = host.journal.read(stream, reached.get(stream), 1).await?;
         if !next.is_empty() {
@@ -401,20 +413,20 @@ async fn unread(host: &Host, reached: &Positions) -> Result<Option<Positions>, S
             unread.advance(Position { stream, sequence });
         }
     }
-    Ok((unread != Positions::beginning()).then_some(unread))
+    Ok((unread != Positions::start()).then_some(unread))
 }
 
 /// Returns whether the event or its rules version requires a newer binary.
 fn is_newer(entry: &Entry) -> bool {
     match &entry.recorded {
-        Ok(recorded) => recorded.event.rules() > contracts::events::RULES,
+        Ok(recorded) => recorded.event.rules() > contracts::events::RULES_VERSION,
         Err(error) => error.is_newer(),
     }
 }
 
 /// Checks that the log and the read model have the same event at a position. A different log may have other events
 /// with the same sequence numbers.
-async fn is_of_this_log(
+async fn check_same_log(
     host: &Host,
     writer: &mut SqliteConnection,
     position: Position,
@@ -443,7 +455,7 @@ async fn is_of_this_log(
 }
 
 /// Stores the built-in skills. They have no events, but are listed alongside installed skills.
-async fn builtin_skills(writer: &mut SqliteConnection) -> Result<(), WriteError> {
+async fn store_builtin_skills(writer: &mut SqliteConnection) -> Result<(), WriteError> {
     let global = contracts::ids::WorkspaceId::global();
     let catalogue = Catalogue::empty();
     let rows: Vec<SkillRow> = catalogue

@@ -25,7 +25,7 @@ use compiler::{
 use contracts::{operations::bounds::LIMIT_MAX, plan::Finding, problem::Problem};
 
 /// The default page size.
-const LIMIT: u32 = 50;
+const DEFAULT_LIMIT: u32 = 50;
 
 /// The validation errors of an input that is structurally valid.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl Findings {
     }
 
     fn limit(&mut self, asked: Option<u32>) -> u32 {
-        let limit = asked.unwrap_or(LIMIT);
+        let limit = asked.unwrap_or(DEFAULT_LIMIT);
         if !(1..=LIMIT_MAX).contains(&limit) {
             let message =
                 format!("use a value from 1 to {LIMIT_MAX}, and `cursor` to get more results");
@@ -46,7 +46,7 @@ impl Findings {
         limit
     }
 
-    fn none(self) -> Result<(), Problem> {
+    fn finish(self) -> Result<(), Problem> {
         if self.0.is_empty() {
             Ok(())
         } else {

@@ -17,64 +17,64 @@ use tokio::sync::{Notify, watch};
 
 /// How long a query waits for the read model to reach the caller's position. The projection normally lags by
 /// milliseconds; a longer lag means that the read model is being rebuilt.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The positions of the read model, updated after each stored batch.
 #[derive(Clone)]
-pub struct Reached {
+pub struct ReadPosition {
     positions: watch::Receiver<Positions>,
     streams: Vec<StreamId>,
-    waits: Arc<Waits>,
+    waiters: Arc<Waiters>,
 }
 
 /// The callers waiting for a position. While there are any, the projection does not delay its writes.
 #[derive(Debug, Default)]
-pub struct Waits {
-    waiting: AtomicUsize,
-    come: Notify,
+pub struct Waiters {
+    count: AtomicUsize,
+    arrived: Notify,
 }
 
 /// A waiting caller. Dropping it ends the wait.
-struct Wait<'a>(&'a Waits);
+struct WaiterGuard<'a>(&'a Waiters);
 
-impl Waits {
-    pub fn is_any(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) > 0
+impl Waiters {
+    pub fn has_waiters(&self) -> bool {
+        self.count.load(Ordering::Relaxed) > 0
     }
 
     /// Completes when another caller starts waiting.
     pub async fn changed(&self) {
-        self.come.notified().await;
+        self.arrived.notified().await;
     }
 
-    fn wait(&self) -> Wait<'_> {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        self.come.notify_one();
-        Wait(self)
+    fn register(&self) -> WaiterGuard<'_> {
+        self.count.fetch_add(1, Ordering::Relaxed);
+        self.arrived.notify_one();
+        WaiterGuard(self)
     }
 }
 
-impl Drop for Wait<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
-        self.0.waiting.fetch_sub(1, Ordering::Relaxed);
+        self.0.count.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-impl Reached {
+impl ReadPosition {
     pub fn new(
         positions: watch::Receiver<Positions>,
         streams: Vec<StreamId>,
-        waits: Arc<Waits>,
+        waits: Arc<Waiters>,
     ) -> Self {
         Self {
             positions,
             streams,
-            waits,
+            waiters: waits,
         }
     }
 
     /// Waits until the read model has reached `wanted`.
-    pub async fn at_least(&self, wanted: Option<&Positions>) -> Result<(), Problem> {
+    pub async fn wait_for(&self, wanted: Option<&Positions>) -> Result<(), Problem> {
         let Some(wanted) = wanted else {
             return Ok(());
         };
@@ -83,9 +83,9 @@ impl Reached {
             return Ok(());
         }
         let mut positions = self.positions.clone();
-        let _wait = self.waits.wait();
+        let _wait = self.waiters.register();
         let covered = positions.wait_for(|reached| reached.covers(wanted));
-        if let Ok(Ok(_)) = tokio::time::timeout(PATIENCE, covered).await {
+        if let Ok(Ok(_)) = tokio::time::timeout(WAIT_TIMEOUT, covered).await {
             return Ok(());
         }
         // The read model is lagging too far behind, or the projection has stopped.

@@ -6,12 +6,12 @@ use contracts::{facts::Actor, problem::Problem, registry::Grant};
 use domain::trace::Payloads;
 
 #[derive(Debug, Clone)]
-pub struct Sight {
+pub struct PayloadAccess {
     reader: Actor,
     sees_all: bool,
 }
 
-impl Sight {
+impl PayloadAccess {
     pub fn of(principal: &Principal) -> Self {
         let grants = [Grant::TraceRead, Grant::TracePayloads];
         Self {
@@ -24,14 +24,14 @@ impl Sight {
 
     /// Returns true if the caller may see the payloads of a request by `requester`. If one person acted on behalf
     /// of another, both count as requesters. Neither may vote on the request.
-    pub fn holds(&self, requester: Option<&Actor>) -> bool {
-        self.sees_all || requester.is_some_and(|asked| asked.shares_a_person_with(&self.reader))
+    pub fn allows(&self, requester: Option<&Actor>) -> bool {
+        self.sees_all || requester.is_some_and(|asked| asked.shares_principal_with(&self.reader))
     }
 
     /// Returns the level of payload detail for a caller who did not explicitly request payloads.
     pub fn payloads(&self, requester: Option<&Actor>) -> Payloads {
-        if self.holds(requester) {
-            Payloads::Whole
+        if self.allows(requester) {
+            Payloads::Full
         } else {
             Payloads::Masked
         }
@@ -39,7 +39,7 @@ impl Sight {
 
     /// Fails if the caller may not see the payloads.
     pub fn require(&self, requester: Option<&Actor>) -> Result<(), Problem> {
-        if self.holds(requester) {
+        if self.allows(requester) {
             Ok(())
         } else {
             Err(Problem::missing_grant(Grant::TracePayloads))

@@ -4,41 +4,41 @@
 use std::{convert::Infallible, time::Duration};
 
 use host::process::Host;
-use journal::chain;
+use journal::format_error_chain;
 use journal::jetstream::Archiver;
 use tokio::time::Instant;
 
 /// The delay before querying the broker's servers again after a denied request. A broker with an older
 /// configuration denies the request and logs each denial.
-const ASKED_AGAIN_AFTER: Duration = Duration::from_mins(10);
+const DENIED_RETRY_AFTER: Duration = Duration::from_mins(10);
 
 pub async fn watch(host: &Host, archiver: &Archiver) -> Infallible {
     let metrics = &host.metrics.archiving;
     let mut was_half_full = false;
     let mut refused: Option<Instant> = None;
     loop {
-        metrics.store_asked.notified().await;
+        metrics.store_refresh.notified().await;
         let mut is_half_full = false;
         match archiver.broker_store().await {
             Ok((bytes, max)) => {
-                metrics.stores(bytes, max);
+                metrics.set_storage(bytes, max);
                 is_half_full |= max.is_some_and(|max| bytes > max / 2);
             }
             Err(error) => {
-                let reason = chain(&error);
+                let reason = format_error_chain(&error);
                 tracing::debug!(reason, "failed to query the broker's storage usage");
             }
         }
-        if refused.is_none_or(|since| since.elapsed() > ASKED_AGAIN_AFTER) {
+        if refused.is_none_or(|since| since.elapsed() > DENIED_RETRY_AFTER) {
             match archiver.servers().await {
                 Ok(servers) => {
                     refused = servers.is_empty().then(Instant::now);
                     let mut limited = servers.values().filter(|server| server.bytes_max > 0);
                     is_half_full |= limited.any(|server| server.bytes > server.bytes_max / 2);
-                    metrics.servers(servers);
+                    metrics.set_servers(servers);
                 }
                 Err(error) => {
-                    let reason = chain(&error);
+                    let reason = format_error_chain(&error);
                     tracing::debug!(reason, "failed to query the broker's servers");
                 }
             }

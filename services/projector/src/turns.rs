@@ -20,36 +20,36 @@ use tokio::{
 };
 
 /// How long a query waits for a slot. Most queries take milliseconds.
-const PATIENCE: Duration = Duration::from_secs(10);
+const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The concurrency slots for one kind of query.
-pub struct Turns {
+pub struct QueryLimiter {
     limits: Limits,
-    of_all: Arc<Semaphore>,
+    total: Arc<Semaphore>,
     /// The slots of each principal that has queries in flight.
-    of_one: Mutex<BTreeMap<(WorkspaceId, PrincipalId), Weak<Semaphore>>>,
+    per_principal: Mutex<BTreeMap<(WorkspaceId, PrincipalId), Weak<Semaphore>>>,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    pub of_all: usize,
+    pub total: usize,
     /// The limit per principal. A query waits for a slot of its own principal before it competes for a shared one,
     /// so many queries from one principal do not delay another principal's query.
-    pub of_one: usize,
+    pub per_principal: usize,
     /// A description of the limited work, for error messages.
-    pub what: &'static str,
+    pub description: &'static str,
 }
 
 /// A slot, held while a query runs.
-pub struct Turn {
-    _of_one: OwnedSemaphorePermit,
-    _of_all: OwnedSemaphorePermit,
+pub struct QueryPermit {
+    _principal: OwnedSemaphorePermit,
+    _total: OwnedSemaphorePermit,
 }
 
-impl Turn {
+impl QueryPermit {
     /// Runs the work on a blocking thread. The work continues if the caller disconnects, and holds its slot until
     /// it finishes.
-    pub async fn work<T: Send + 'static>(
+    pub async fn run_blocking<T: Send + 'static>(
         self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
@@ -65,20 +65,20 @@ impl Turn {
     }
 }
 
-impl Turns {
+impl QueryLimiter {
     pub fn new(limits: Limits) -> Self {
         Self {
-            of_all: Arc::new(Semaphore::new(limits.of_all)),
-            of_one: Mutex::default(),
+            total: Arc::new(Semaphore::new(limits.total)),
+            per_principal: Mutex::default(),
             limits,
         }
     }
 
-    pub async fn take(&self, principal: &Principal) -> Result<Turn, Problem> {
+    pub async fn acquire(&self, principal: &Principal) -> Result<QueryPermit, Problem> {
         let Limits {
-            of_all,
-            of_one,
-            what,
+            total: of_all,
+            per_principal: of_one,
+            description: what,
         } = self.limits;
         let full = |limit: usize, whose: &str| {
             let detail = format!(
@@ -86,24 +86,27 @@ impl Turns {
             );
             Problem::new(Code::RateLimited, detail)
         };
-        let own = permit(&self.turns_of(principal)).await;
+        let own = permit(&self.principal_semaphore(principal)).await;
         let own = own.ok_or_else(|| full(of_one, "per principal"))?;
-        let shared = permit(&self.of_all).await;
+        let shared = permit(&self.total).await;
         let shared = shared.ok_or_else(|| full(of_all, "across all callers"))?;
-        Ok(Turn {
-            _of_one: own,
-            _of_all: shared,
+        Ok(QueryPermit {
+            _principal: own,
+            _total: shared,
         })
     }
 
-    fn turns_of(&self, principal: &Principal) -> Arc<Semaphore> {
+    fn principal_semaphore(&self, principal: &Principal) -> Arc<Semaphore> {
         // A panic cannot leave the counters partially updated.
-        let mut of_one = self.of_one.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut of_one = self
+            .per_principal
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         of_one.retain(|_, turns| turns.strong_count() > 0);
         let key = (principal.workspace.clone(), principal.actor.id.clone());
         let known = of_one.get(&key).and_then(Weak::upgrade);
         known.unwrap_or_else(|| {
-            let turns = Arc::new(Semaphore::new(self.limits.of_one));
+            let turns = Arc::new(Semaphore::new(self.limits.per_principal));
             of_one.insert(key, Arc::downgrade(&turns));
             turns
         })
@@ -111,6 +114,6 @@ impl Turns {
 }
 
 async fn permit(of: &Arc<Semaphore>) -> Option<OwnedSemaphorePermit> {
-    let permit = timeout(PATIENCE, Arc::clone(of).acquire_owned()).await;
+    let permit = timeout(ACQUIRE_TIMEOUT, Arc::clone(of).acquire_owned()).await;
     permit.ok()?.ok()
 }

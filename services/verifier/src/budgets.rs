@@ -20,41 +20,41 @@ use host::{
     failpoint,
     process::Host,
     tracked::Tracked,
-    trouble::Trouble,
+    trouble::ProcessingError,
     write::{WriteError, Writer},
 };
 use policy::{
-    limits::Slot,
-    verifier::{Budgets, Judge, MissingBudgets},
+    limits::BudgetCounter,
+    verifier::{Budgets, MissingBudgets, PolicyEvaluator},
 };
 use telemetry::trace::told::Parent;
 use tokio::sync::OwnedMutexGuard;
 
-use crate::shared::Shared;
+use crate::shared::AggregateCache;
 
 /// The maximum number of budgets cached between decisions.
-const KEPT_MAX: usize = 1024;
+const CACHED_BUDGETS_MAX: usize = 1024;
 /// The maximum number of evaluations of a step after conflicts, before its wake-up is postponed.
-const TRIES_MAX: u32 = 50;
+const ATTEMPTS_MAX: u32 = 50;
 
-pub struct Evaluator {
-    judge: Arc<Judge>,
+pub struct BudgetEvaluator {
+    evaluator: Arc<PolicyEvaluator>,
     /// Each budget is locked from when it is read until its events are stored. Otherwise verdicts within one
     /// process would conflict with each other.
-    budgets: Shared<Budget>,
+    budgets: AggregateCache<Budget>,
 }
 
 /// A budget that this decision has locked.
-struct Locked {
+struct LockedBudget {
     aggregate: AggregateId,
     tracked: OwnedMutexGuard<Tracked<Budget>>,
 }
 
-impl Evaluator {
-    pub fn new(judge: Arc<Judge>) -> Self {
+impl BudgetEvaluator {
+    pub fn new(judge: Arc<PolicyEvaluator>) -> Self {
         Self {
-            judge,
-            budgets: Shared::new(KEPT_MAX),
+            evaluator: judge,
+            budgets: AggregateCache::new(CACHED_BUDGETS_MAX),
         }
     }
 
@@ -63,37 +63,40 @@ impl Evaluator {
         &self,
         host: &Host,
         workspace: &WorkspaceId,
-        slots: &BTreeSet<Slot>,
-    ) -> BTreeMap<Digest, Locked> {
+        slots: &BTreeSet<BudgetCounter>,
+    ) -> BTreeMap<Digest, LockedBudget> {
         let ids: BTreeSet<Digest> = slots.iter().map(|slot| slot.digest).collect();
         let mut locked = BTreeMap::new();
         for id in ids {
             let aggregate = AggregateId::budget(workspace.clone(), &id);
             let tracked = self.budgets.lock(host, &aggregate).await;
-            locked.insert(id, Locked { aggregate, tracked });
+            locked.insert(id, LockedBudget { aggregate, tracked });
         }
         locked
     }
 }
 
 #[async_trait]
-impl Decide<Execution> for Evaluator {
+impl Decide<Execution> for BudgetEvaluator {
     async fn decide(
         &self,
         host: &Host,
         state: &Execution,
         catalogue: &Catalogue,
         now: Timestamp,
-    ) -> Result<Vec<Event>, Trouble> {
-        let judge = |budgets: &_| self.judge.execution(state, catalogue, now, budgets);
-        let (MissingBudgets(slots), known) = match (judge(&Budgets::new()), state.known()) {
+    ) -> Result<Vec<Event>, ProcessingError> {
+        let judge = |budgets: &_| {
+            self.evaluator
+                .decide_execution(state, catalogue, now, budgets)
+        };
+        let (MissingBudgets(slots), known) = match (judge(&Budgets::new()), state.valid_state()) {
             (Ok(decision), _) => return Ok(decision.events),
             (Err(_), None) => return Ok(Vec::new()),
             (Err(missing), Some(known)) => (missing, known),
         };
         let mut locked = self.lock(host, &known.workspace, &slots).await;
         let may_reserve = known.steps().is_some();
-        for _ in 0..TRIES_MAX {
+        for _ in 0..ATTEMPTS_MAX {
             let legacy = legacy_totals(host, &known.workspace, &slots);
             let (legacy, ()) = try_join(legacy, catch_up(host, &mut locked)).await?;
             if may_reserve {
@@ -105,7 +108,9 @@ impl Decide<Execution> for Evaluator {
             let mut budgets: Budgets = states.collect();
             let mut updates = import(&mut budgets, &slots, &legacy, now);
             let decision = judge(&budgets).map_err(|_| {
-                Trouble::Transient("the step's budgets changed during evaluation".to_owned())
+                ProcessingError::Transient(
+                    "the step's budgets changed during evaluation".to_owned(),
+                )
             })?;
             updates.extend(decision.budget_updates);
             if store(host, &mut locked, updates, now).await? {
@@ -115,13 +120,16 @@ impl Decide<Execution> for Evaluator {
                 return Ok(decision.events);
             }
         }
-        Err(Trouble::Transient(
+        Err(ProcessingError::Transient(
             "repeated conflicts with other verifiers updating the same budget".to_owned(),
         ))
     }
 }
 
-async fn catch_up(host: &Host, locked: &mut BTreeMap<Digest, Locked>) -> Result<(), Trouble> {
+async fn catch_up(
+    host: &Host,
+    locked: &mut BTreeMap<Digest, LockedBudget>,
+) -> Result<(), ProcessingError> {
     let reads = locked.values_mut().map(async |it| {
         // An unreadable budget does not make the execution corrupt. The execution waits until the budget is
         // repaired.
@@ -129,13 +137,13 @@ async fn catch_up(host: &Host, locked: &mut BTreeMap<Digest, Locked>) -> Result<
             .catch_up(host, &it.aggregate)
             .await
             .map_err(|error| match error.into() {
-                Trouble::Poison { cause, .. } => {
-                    Trouble::Stuck(format!("{cause}: restore the log from a backup"))
+                ProcessingError::Poison { cause, .. } => {
+                    ProcessingError::Stuck(format!("{cause}: restore the log from a backup"))
                 }
-                other @ (Trouble::Transient(_)
-                | Trouble::Newer(_)
-                | Trouble::Stuck(_)
-                | Trouble::Fatal(_)) => other,
+                other @ (ProcessingError::Transient(_)
+                | ProcessingError::Newer(_)
+                | ProcessingError::Stuck(_)
+                | ProcessingError::Fatal(_)) => other,
             })
     });
     try_join_all(reads).await.map(drop)
@@ -145,13 +153,16 @@ async fn catch_up(host: &Host, locked: &mut BTreeMap<Digest, Locked>) -> Result<
 async fn legacy_totals(
     host: &Host,
     workspace: &WorkspaceId,
-    slots: &BTreeSet<Slot>,
-) -> Result<BTreeMap<Digest, Tally>, Trouble> {
+    slots: &BTreeSet<BudgetCounter>,
+) -> Result<BTreeMap<Digest, Tally>, ProcessingError> {
     let ids: BTreeSet<Digest> = slots.iter().flat_map(legacy_ids).collect();
-    let totals = host.journal.spent(workspace, &Vec::from_iter(ids)).await?;
+    let totals = host
+        .journal
+        .legacy_budget_totals(workspace, &Vec::from_iter(ids))
+        .await?;
     let parsed = totals.into_iter().map(|(id, json)| {
         let tally = serde_json::from_slice(&json).map_err(|error| {
-            Trouble::Stuck(format!(
+            ProcessingError::Stuck(format!(
                 "the budget total `{id}` in the stream `CONTROL_PLANE_SPENT` is unreadable, so its steps wait: \
                  {error}; restore the stream from a backup, or wait until the total's window has ended"
             ))
@@ -163,13 +174,13 @@ async fn legacy_totals(
 
 /// Returns the IDs of a budget's legacy totals. Earlier releases did not normalize keys, so a total may be stored
 /// under the exact keys.
-fn legacy_ids(slot: &Slot) -> impl Iterator<Item = Digest> {
+fn legacy_ids(slot: &BudgetCounter) -> impl Iterator<Item = Digest> {
     slot.exact.into_iter().chain([slot.digest])
 }
 
 fn import(
     budgets: &mut Budgets,
-    slots: &BTreeSet<Slot>,
+    slots: &BTreeSet<BudgetCounter>,
     legacy: &BTreeMap<Digest, Tally>,
     now: Timestamp,
 ) -> Vec<(Digest, Event)> {
@@ -189,12 +200,12 @@ fn import(
 /// Appends budget events. Returns false after a conflict.
 async fn store(
     host: &Host,
-    locked: &mut BTreeMap<Digest, Locked>,
+    locked: &mut BTreeMap<Digest, LockedBudget>,
     updates: Vec<(Digest, Event)>,
     now: Timestamp,
-) -> Result<bool, Trouble> {
+) -> Result<bool, ProcessingError> {
     for (id, event) in updates {
-        let Some(Locked { aggregate, tracked }) = locked.get_mut(&id) else {
+        let Some(LockedBudget { aggregate, tracked }) = locked.get_mut(&id) else {
             return Ok(false);
         };
         let writer = Writer {
@@ -202,7 +213,7 @@ async fn store(
             aggregate,
             cause: &Cause::default(),
             parent: Parent::Trace,
-            now: tracked.instant(now, None),
+            now: tracked.decision_timestamp(now, None),
         };
         match tracked.append(&writer, event).await {
             Ok(_) => {}

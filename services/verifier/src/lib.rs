@@ -1,6 +1,6 @@
 //! The verifier, which issues verdicts on plans and steps, and decides skill installations and policy activations.
 //!
-//! Decisions are made in `policy::verifier`, which replay also uses. This crate determines which messages wake the
+//! Decisions are made in `decide_activations::verifier`, which replay also uses. This crate determines which messages wake the
 //! verifier, and reads and stores budgets (`budgets`).
 
 mod budgets;
@@ -13,38 +13,38 @@ use contracts::{event::Service, subject::AggregateKind};
 use domain::{execution::Execution, policy::Policy, skill::Skill};
 use edge::{config::Config, serve::Work};
 use host::{
-    engine::{self, Handle},
+    engine::{self, MessageHandler},
     process::Host,
     tracked::Tracked,
-    trouble::Trouble,
+    trouble::ProcessingError,
     wake::Wake,
 };
 use journal::delivery::{ConsumerSpec, Purpose};
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 use tokio::time::Instant;
 
-use self::{budgets::Evaluator, shared::Shared};
+use self::{budgets::BudgetEvaluator, shared::AggregateCache};
 
 /// The version from which an execution's state is cached between wake-ups, and the number of executions in that
 /// cache. A list step proposes each of its items separately, so reloading the history for each would take quadratic
 /// time.
-const SHARED_FROM_VERSION: u64 = 16;
-const EXECUTIONS_KEPT_MAX: usize = 2;
+const CACHE_FROM_VERSION: u64 = 16;
+const CACHED_EXECUTIONS_MAX: usize = 2;
 
 /// Starts the verifier.
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
-    let judge = Judge::telling(|hash| {
+    let judge = PolicyEvaluator::with_failure_callback(|hash| {
         tracing::error!(%hash, "failed to load the active policy bundle: denying everything");
     });
     start_with(host, Arc::new(judge)).await
 }
 
-/// Starts the verifier with a `Judge` that may already have loaded bundles.
+/// Starts the verifier with a `PolicyEvaluator` that may already have loaded bundles.
 #[expect(clippy::unused_async, reason = "all services share this signature")]
-pub async fn start_with(host: Arc<Host>, judge: Arc<Judge>) -> anyhow::Result<Work> {
+pub async fn start_with(host: Arc<Host>, judge: Arc<PolicyEvaluator>) -> anyhow::Result<Work> {
     let specs = vec![
         ConsumerSpec::of(Service::Verifier, Purpose::Drive),
-        ConsumerSpec::of(Service::Verifier, Purpose::Asked),
+        ConsumerSpec::of(Service::Verifier, Purpose::OnDemand),
         ConsumerSpec::of(Service::Verifier, Purpose::Steps),
         ConsumerSpec::of(Service::Verifier, Purpose::Control),
         // The verifier sets no timers for its own decisions. Messages that only a newer binary can evaluate are
@@ -56,9 +56,9 @@ pub async fn start_with(host: Arc<Host>, judge: Arc<Judge>) -> anyhow::Result<Wo
         "the log was created by an earlier release and cannot store budgets: run `controlplane install`"
     );
     let verifier = Arc::new(Verifier {
-        evaluator: Evaluator::new(Arc::clone(&judge)),
-        judge,
-        executions: Shared::new(EXECUTIONS_KEPT_MAX),
+        budget_evaluator: BudgetEvaluator::new(Arc::clone(&judge)),
+        evaluator: judge,
+        executions: AggregateCache::new(CACHED_EXECUTIONS_MAX),
     });
     let task = tokio::spawn(async move {
         engine::run(host, specs, verifier).await?;
@@ -71,43 +71,56 @@ pub async fn start_with(host: Arc<Host>, judge: Arc<Judge>) -> anyhow::Result<Wo
 }
 
 struct Verifier {
-    judge: Arc<Judge>,
-    evaluator: Evaluator,
-    executions: Shared<Execution>,
+    evaluator: Arc<PolicyEvaluator>,
+    budget_evaluator: BudgetEvaluator,
+    executions: AggregateCache<Execution>,
 }
 
 #[async_trait]
-impl Handle for Verifier {
-    async fn handle(&self, host: &Host, wake: Wake, received: Instant) -> Result<(), Trouble> {
-        let judge = &self.judge;
+impl MessageHandler for Verifier {
+    async fn handle(
+        &self,
+        host: &Host,
+        wake: Wake,
+        received: Instant,
+    ) -> Result<(), ProcessingError> {
+        let judge = &self.evaluator;
         let workspace = wake.aggregate.workspace();
         match wake.aggregate.kind() {
             AggregateKind::Execution => {
                 let waits = |_: &Execution| Vec::new();
                 let (mut own, mut shared);
-                let tracked = if wake.event.is_some() && wake.version >= SHARED_FROM_VERSION {
+                let tracked = if wake.event.is_some() && wake.version >= CACHE_FROM_VERSION {
                     shared = self.executions.lock(host, &wake.aggregate).await;
                     &mut *shared
                 } else {
-                    own = Tracked::unread(host);
+                    own = Tracked::unloaded(host);
                     &mut own
                 };
-                engine::settle_by(host, &wake, received, tracked, &self.evaluator, waits).await
+                engine::settle_with(
+                    host,
+                    &wake,
+                    received,
+                    tracked,
+                    &self.budget_evaluator,
+                    waits,
+                )
+                .await
             }
             AggregateKind::Skill => {
                 let decide = |state: &Skill, catalogue: &_, now| {
-                    judge.skill(workspace, state, catalogue, now)
+                    judge.decide_installation(workspace, state, catalogue, now)
                 };
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
             AggregateKind::Policy => {
-                let decide = |state: &Policy, _: &_, now| judge.policy(state, now);
+                let decide = |state: &Policy, _: &_, now| judge.decide_activations(state, now);
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
             AggregateKind::Incident
             | AggregateKind::Budget
             | AggregateKind::Hold
-            | AggregateKind::Schedule => Err(Trouble::Poison {
+            | AggregateKind::Schedule => Err(ProcessingError::Poison {
                 code: "POISON_MESSAGE",
                 cause: format!(
                     "the verifier does not handle messages for `{}`",

@@ -10,7 +10,7 @@ use contracts::subject::AggregateId;
 use host::{aggregate::Aggregate, process::Host, tracked::Tracked};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
-pub struct Shared<A> {
+pub struct AggregateCache<A> {
     /// The number of idle aggregates to keep.
     idle_max: usize,
     entries: Mutex<Entries<A>>,
@@ -24,7 +24,7 @@ struct Entries<A> {
     uses: u64,
 }
 
-impl<A: Aggregate> Shared<A> {
+impl<A: Aggregate> AggregateCache<A> {
     pub const fn new(idle_max: usize) -> Self {
         Self {
             idle_max,
@@ -44,7 +44,7 @@ impl<A: Aggregate> Shared<A> {
         let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
         let Entries { by_id, uses } = &mut *entries;
         *uses += 1;
-        let unread = || (0, Arc::new(AsyncMutex::new(Tracked::unread(host))));
+        let unread = || (0, Arc::new(AsyncMutex::new(Tracked::unloaded(host))));
         let (used, entry) = by_id.entry(id.clone()).or_insert_with(unread);
         *used = *uses;
         let entry = Arc::clone(entry);

@@ -21,7 +21,7 @@ mod skills;
 use contracts::registry::VERSION;
 use serde_json::{Map, Value, json};
 
-use self::parts::{JSON, Parts, free_references, reference};
+use self::parts::{JSON, Parts, reference, wrap_references};
 
 /// Returns the complete document.
 pub fn document() -> Value {
@@ -31,7 +31,7 @@ pub fn document() -> Value {
     inbox::add(&mut parts);
     skills::add(&mut parts);
     let mut schemas: Map<String, Value> = parts.schemas.into_schemas().into_iter().collect();
-    schemas.values_mut().for_each(free_references);
+    schemas.values_mut().for_each(wrap_references);
     json!({
         "asyncapi": "3.0.0",
         "id": "urn:control-plane:nats",

@@ -2,7 +2,9 @@
 
 use contracts::{
     event::EventName,
-    registry::{CAPABILITIES, Capability, NOT_SERVED, OperationName, Provided, VERSION, event_key},
+    registry::{
+        CAPABILITIES, Capability, OperationName, ProvidedItem, UNIMPLEMENTED, VERSION, event_key,
+    },
     subject::API_ROOT,
 };
 use serde_json::{Value, json};
@@ -15,7 +17,7 @@ pub fn document() -> Value {
         "build": { "version": crate::build::VERSION, "commit": crate::build::commit() },
         "capabilities": CAPABILITIES.iter().map(capability).collect::<Vec<_>>(),
         "operations": OperationName::ALL.map(operation).to_vec(),
-        "notServed": NOT_SERVED.iter().map(|row| json!({
+        "notServed": UNIMPLEMENTED.iter().map(|row| json!({
             "key": row.key, "version": row.version, "kind": row.kind.as_str(),
         })).collect::<Vec<_>>(),
         "events": EventName::ALL.into_iter().map(|event| json!({
@@ -33,11 +35,11 @@ fn capability(capability: &Capability) -> Value {
         "requires": requires.map(|required| json!({
             "key": required.key, "version": required.version, "reason": required.reason,
         })).collect::<Vec<_>>(),
-        "provides": capability.provides.iter().map(provided).collect::<Vec<_>>(),
+        "provides": capability.provides.iter().map(describe_provided).collect::<Vec<_>>(),
     })
 }
 
-fn provided(provided: &Provided) -> Value {
+fn describe_provided(provided: &ProvidedItem) -> Value {
     json!({
         "surface": provided.surface.as_str(),
         "key": provided.key,
@@ -53,7 +55,7 @@ fn operation(name: OperationName) -> Value {
         "kind": entry.kind.as_str(),
         "capability": entry.capability,
         "grant": entry.grant.as_str(),
-        "path": format!("/v1/{}", name.short()),
-        "subject": format!("{API_ROOT}.<workspace>.<principal>.{}", name.short()),
+        "path": format!("/v1/{}", name.short_name()),
+        "subject": format!("{API_ROOT}.<workspace>.<principal>.{}", name.short_name()),
     })
 }

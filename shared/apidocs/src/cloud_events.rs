@@ -3,7 +3,7 @@
 use contracts::registry::cloud_events::{ID_CHARS_MAX, OPERATION, SOURCE_CHARS_MAX};
 use serde_json::{Map, Value, json};
 
-use crate::components::{component, reference};
+use crate::components::{component_name, reference};
 
 /// Returns the supported attributes, each with its schema and description.
 pub fn attributes() -> [(&'static str, Value, &'static str); 5] {
@@ -37,7 +37,7 @@ pub fn attributes() -> [(&'static str, Value, &'static str); 5] {
 }
 
 /// Returns the schema of an event in structured mode.
-pub fn structured() -> Value {
+pub fn structured_schema() -> Value {
     let mut properties: Map<String, Value> = attributes()
         .into_iter()
         .map(|(name, mut schema, what)| {
@@ -53,7 +53,10 @@ pub fn structured() -> Value {
         "datacontenttype".to_owned(),
         json!({ "const": "application/json" }),
     );
-    properties.insert("data".to_owned(), reference(&component(OPERATION, "Input")));
+    properties.insert(
+        "data".to_owned(),
+        reference(&component_name(OPERATION, "Input")),
+    );
     let base64 = json!({
         "type": "string",
         "contentEncoding": "base64",

@@ -30,12 +30,12 @@ impl Components {
             }
             if let Some(Value::Object(definitions)) = members.remove("$defs") {
                 for (name, mut definition) in definitions {
-                    point_to_components(&mut definition);
+                    rewrite_references(&mut definition);
                     self.0.insert(name, definition);
                 }
             }
         }
-        point_to_components(&mut schema);
+        rewrite_references(&mut schema);
         schema
     }
 
@@ -48,8 +48,12 @@ impl Components {
     }
 
     /// Returns a reference to an operation's input schema without the fields that are path parameters.
-    pub fn without(&mut self, operation: OperationName, in_path: &[&str]) -> Value {
-        let name = component(operation, "Input");
+    pub fn input_without_path_parameters(
+        &mut self,
+        operation: OperationName,
+        in_path: &[&str],
+    ) -> Value {
+        let name = component_name(operation, "Input");
         if in_path.is_empty() {
             return reference(&name);
         }
@@ -60,7 +64,7 @@ impl Components {
         if let Some(Value::Array(required)) = schema.get_mut("required") {
             required.retain(|it| it.as_str().is_none_or(|it| !in_path.contains(&it)));
         }
-        let name = component(operation, "Body");
+        let name = component_name(operation, "Body");
         self.0.insert(name.clone(), schema);
         reference(&name)
     }
@@ -70,7 +74,7 @@ pub(super) fn reference(name: &str) -> Value {
     json!({ "$ref": format!("{COMPONENTS}{name}") })
 }
 
-pub(super) fn point_to_components(value: &mut Value) {
+pub(super) fn rewrite_references(value: &mut Value) {
     match value {
         Value::Object(members) => {
             for (name, member) in members {
@@ -80,22 +84,22 @@ pub(super) fn point_to_components(value: &mut Value) {
                     .and_then(|text| text.strip_prefix(DEFINITIONS));
                 match definition {
                     Some(definition) => *member = format!("{COMPONENTS}{definition}").into(),
-                    None => point_to_components(member),
+                    None => rewrite_references(member),
                 }
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(point_to_components),
+        Value::Array(items) => items.iter_mut().for_each(rewrite_references),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
 
 /// Returns the name of an operation's component, such as `IntentSubmitInput`.
-pub(super) fn component(operation: OperationName, side: &str) -> String {
-    camel(operation.short()) + side
+pub(super) fn component_name(operation: OperationName, side: &str) -> String {
+    pascal_case(operation.short_name()) + side
 }
 
 /// Turns `intent.submit` into `IntentSubmit`.
-pub(super) fn camel(dotted: &str) -> String {
+pub(super) fn pascal_case(dotted: &str) -> String {
     let mut name = String::new();
     for part in dotted.split('.') {
         let mut letters = part.chars();

@@ -22,8 +22,8 @@ use contracts::{
 };
 use serde_json::{Map, Value, json};
 
-use self::parts::{JSON, not_null, refusals, traceparent, tracestate};
-use crate::components::{Components, component, point_to_components, reference};
+use self::parts::{JSON, error_responses, remove_null, traceparent, tracestate};
+use crate::components::{Components, component_name, reference, rewrite_references};
 
 /// Returns the complete document.
 pub fn document() -> Value {
@@ -31,24 +31,25 @@ pub fn document() -> Value {
     components.add("Problem", schemars::schema_for!(Problem));
     let mut paths = Map::new();
     for name in OperationName::ALL {
-        let input = components.add(&component(name, "Input"), name.entry().input());
-        let output = components.add(&component(name, "Output"), name.entry().output());
+        let input = components.add(&component_name(name, "Input"), name.entry().input());
+        let output = components.add(&component_name(name, "Output"), name.entry().output());
         let mut methods = Map::from_iter([("post".to_owned(), post(name, &input, &output))]);
         if name.entry().kind == Kind::Query {
             methods.insert("get".to_owned(), get(name, &output, &[], ".query"));
         }
-        paths.insert(format!("/v1/{}", name.short()), Value::Object(methods));
+        paths.insert(format!("/v1/{}", name.short_name()), Value::Object(methods));
     }
     for resource in RESOURCES.iter() {
         let operation = resource.operation;
-        let output = reference(&component(operation, "Output"));
+        let output = reference(&component_name(operation, "Output"));
         let (method, described) = match operation.entry().kind {
             Kind::Query => (
                 "get",
-                get(operation, &output, resource.in_path(), ".resource"),
+                get(operation, &output, resource.path_parameters(), ".resource"),
             ),
             Kind::Command => {
-                let input = components.without(operation, resource.in_path());
+                let input =
+                    components.input_without_path_parameters(operation, resource.path_parameters());
                 ("post", command(resource, &input, &output))
             }
         };
@@ -90,7 +91,7 @@ pub fn document() -> Value {
 
 fn post(name: OperationName, input: &Value, output: &Value) -> Value {
     let example = examples::input(name);
-    described(name, "", &headers(name), output, Some((input, example)))
+    describe_operation(name, "", &headers(name), output, Some((input, example)))
 }
 
 /// Describes a command at a resource path. Input fields that appear in the path become path parameters.
@@ -100,14 +101,14 @@ fn command(resource: &Resource, input: &Value, output: &Value) -> Value {
     let mut parameters = headers(resource.operation);
     let mut example = examples::input(resource.operation);
     for (member, schema) in properties.into_iter().flatten() {
-        if resource.in_path().contains(&member.as_str()) {
+        if resource.path_parameters().contains(&member.as_str()) {
             parameters.push(json!({
                 "name": member, "in": "path", "required": true, "schema": schema,
                 "example": example.remove(member),
             }));
         }
     }
-    described(
+    describe_operation(
         resource.operation,
         ".resource",
         &parameters,
@@ -118,7 +119,7 @@ fn command(resource: &Resource, input: &Value, output: &Value) -> Value {
 
 fn headers(name: OperationName) -> Vec<Value> {
     let mut parameters = vec![traceparent(), tracestate()];
-    if name.entry().takes_key {
+    if name.entry().accepts_idempotency_key {
         parameters.push(json!({
             "name": "Idempotency-Key",
             "in": "header",
@@ -140,8 +141,8 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
     let mut parameters = vec![traceparent(), tracestate(), if_none_match()];
     for (member, schema) in properties.into_iter().flatten() {
         let mut schema = schema.clone();
-        point_to_components(&mut schema);
-        not_null(&mut schema);
+        rewrite_references(&mut schema);
+        remove_null(&mut schema);
         let in_path = in_path.contains(&member.as_str());
         let mut parameter = json!({
             "name": member,
@@ -156,7 +157,7 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
         }
         parameters.push(parameter);
     }
-    let mut described = described(name, suffix, &parameters, output, None);
+    let mut described = describe_operation(name, suffix, &parameters, output, None);
     if let Some(responses) = described
         .pointer_mut("/responses")
         .and_then(Value::as_object_mut)
@@ -188,7 +189,7 @@ fn etag() -> Value {
     })
 }
 
-fn described(
+fn describe_operation(
     name: OperationName,
     suffix: &str,
     parameters: &[Value],
@@ -205,7 +206,7 @@ fn described(
         })
     });
     let mut described = json!({
-        "operationId": format!("{}{suffix}", name.short()),
+        "operationId": format!("{}{suffix}", name.short_name()),
         "tags": [tag(name)],
         "summary": entry.key,
         "description": text.unwrap_or(entry.key),
@@ -231,12 +232,12 @@ fn responses(name: OperationName, output: &Value) -> Value {
         responses.insert("200".to_owned(), done("The intent was already submitted."));
         responses.insert("201".to_owned(), done("An execution was created."));
     }
-    responses.extend(refusals(name.entry().all_errors()));
+    responses.extend(error_responses(name.entry().all_errors()));
     Value::Object(responses)
 }
 
 fn tag(name: OperationName) -> &'static str {
-    name.short().split('.').next().unwrap_or_default()
+    name.short_name().split('.').next().unwrap_or_default()
 }
 
 fn tags() -> Vec<Value> {

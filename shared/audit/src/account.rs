@@ -5,7 +5,7 @@ mod text;
 
 use std::collections::BTreeMap;
 
-use compiler::binding::{self, Given};
+use compiler::binding::{self, StepResult};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -14,7 +14,7 @@ use contracts::{
     ids::{BlockId, StepId},
     operations::execution::{ExecutionRecord, StepSummary},
     plan::{RiskTier, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 use domain::record;
@@ -23,13 +23,13 @@ use serde_json::Value;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Account {
+pub struct AuditReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     asked: Option<Request>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    plan: Option<Planned>,
+    plan: Option<PlanRecord>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    verdict: Option<Judged>,
+    verdict: Option<PlanEvaluation>,
     steps: Vec<Step>,
     votes: Vec<Vote>,
     /// The status after the last event of the execution.
@@ -49,7 +49,7 @@ struct Request {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Planned {
+struct PlanRecord {
     plan_hash: Digest,
     at: Timestamp,
     source: Value,
@@ -58,7 +58,7 @@ struct Planned {
 /// The verdict on the plan and the policy version that produced it.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Judged {
+struct PlanEvaluation {
     verdict: Verdict,
     risk_tier: RiskTier,
     at: Timestamp,
@@ -66,25 +66,25 @@ struct Judged {
     policy_version: Option<Digest>,
     /// Who activated this policy version, and when.
     #[serde(skip_serializing_if = "Option::is_none")]
-    policy_activated: Option<Activated>,
+    policy_activated: Option<PolicyActivation>,
 }
 
 #[derive(Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Activated {
+struct PolicyActivation {
     by: Actor,
     at: Timestamp,
 }
 
 /// Policy activations by bundle hash. Only the latest activation of each bundle is kept.
 #[derive(Default)]
-pub struct Activations(BTreeMap<Digest, Activated>);
+pub struct Activations(BTreeMap<Digest, PolicyActivation>);
 
 impl Activations {
     /// Applies the next catalog event.
-    pub fn take(&mut self, recorded: &Recorded) {
+    pub fn apply(&mut self, recorded: &RecordedEvent) {
         if let Event::PolicyActivationRequested(event) = &recorded.event {
-            let activated = Activated {
+            let activated = PolicyActivation {
                 by: event.by.clone(),
                 at: event.requested_at,
             };
@@ -131,45 +131,45 @@ struct Vote {
 
 /// The state folded from the events read so far.
 #[derive(Default)]
-struct Reading<'a> {
-    asked: Option<Request>,
+struct ReportBuilder<'a> {
+    request: Option<Request>,
     plan: Option<&'a PlanCompiled>,
-    verdict: Option<Judged>,
-    activated: BTreeMap<Digest, Activated>,
+    verdict: Option<PlanEvaluation>,
+    activations: BTreeMap<Digest, PolicyActivation>,
     rules: BTreeMap<StepId, &'a StepVerdict>,
     inputs: BTreeMap<Digest, Value>,
     /// The digest of each step's latest inputs.
-    given: BTreeMap<StepId, Digest>,
+    input_digests: BTreeMap<StepId, Digest>,
     /// The results of finished steps.
-    outputs: BTreeMap<StepId, Given<'a>>,
+    outputs: BTreeMap<StepId, StepResult<'a>>,
     blocks: BTreeMap<BlockId, &'a StepBlocked>,
     votes: Vec<Vote>,
 }
 
-impl Account {
+impl AuditReport {
     /// Builds the report from all events of the execution, in log order.
-    pub fn of(activations: Activations, execution: &[Recorded]) -> Self {
-        let mut reading = Reading {
-            activated: activations.0,
-            ..Reading::default()
+    pub fn build(activations: Activations, execution: &[RecordedEvent]) -> Self {
+        let mut reading = ReportBuilder {
+            activations: activations.0,
+            ..ReportBuilder::default()
         };
         for recorded in execution {
-            reading.take(&recorded.event);
+            reading.apply(&recorded.event);
         }
-        let record = record::of(execution);
-        reading.told(record)
+        let record = record::from_events(execution);
+        reading.finish(record)
     }
 }
 
-impl<'a> Reading<'a> {
+impl<'a> ReportBuilder<'a> {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the execution record already covers the other events"
     )]
-    fn take(&mut self, event: &'a Event) {
+    fn apply(&mut self, event: &'a Event) {
         match event {
             Event::IntentReceived(event) => {
-                self.asked = Some(Request {
+                self.request = Some(Request {
                     by: event.actor.clone(),
                     text: event.text.clone(),
                     at: event.received_at,
@@ -183,14 +183,14 @@ impl<'a> Reading<'a> {
                         .iter()
                         .map(|(step, verdict)| (step.clone(), verdict)),
                 );
-                self.verdict = Some(Judged {
+                self.verdict = Some(PlanEvaluation {
                     verdict: event.verdict,
                     risk_tier: event.risk_tier,
                     at: event.verified_at,
                     policy_version: event.policy_version,
                     policy_activated: event
                         .policy_version
-                        .and_then(|hash| self.activated.get(&hash).cloned()),
+                        .and_then(|hash| self.activations.get(&hash).cloned()),
                 });
             }
             Event::StepProposed(event) => {
@@ -201,20 +201,21 @@ impl<'a> Reading<'a> {
                 self.rules.insert(event.step_id.clone(), &event.verdict);
             }
             Event::StepBlocked(event) => {
-                self.given(&event.step_id, event.inputs_digest);
+                self.record_inputs(&event.step_id, event.inputs_digest);
                 self.blocks.insert(event.block_id, event);
             }
-            Event::StepStarted(event) => self.given(&event.step_id, event.inputs_digest),
+            Event::StepStarted(event) => self.record_inputs(&event.step_id, event.inputs_digest),
             Event::StepCompleted(event) => {
-                let output = Given::Output(&event.output);
+                let output = StepResult::Output(&event.output);
                 self.outputs.insert(event.step_id.clone(), output);
             }
             Event::StepSkipped(event) => {
-                self.outputs.insert(event.step_id.clone(), Given::Nothing);
+                self.outputs
+                    .insert(event.step_id.clone(), StepResult::Skipped);
             }
             Event::StepResolved(event) => {
                 if let Some(output) = &event.output {
-                    let output = Given::Output(output);
+                    let output = StepResult::Output(output);
                     self.outputs.insert(event.step_id.clone(), output);
                 }
             }
@@ -243,8 +244,8 @@ impl<'a> Reading<'a> {
 
     /// Records the digest of a step's inputs. Inputs that are not known yet are resolved from the
     /// plan and the outputs so far, and kept if they match the digest.
-    fn given(&mut self, step: &StepId, digest: Digest) {
-        self.given.insert(step.clone(), digest);
+    fn record_inputs(&mut self, step: &StepId, digest: Digest) {
+        self.input_digests.insert(step.clone(), digest);
         if self.inputs.contains_key(&digest) {
             return;
         }
@@ -275,28 +276,28 @@ impl<'a> Reading<'a> {
         }
     }
 
-    fn told(mut self, record: Option<ExecutionRecord>) -> Account {
+    fn finish(mut self, record: Option<ExecutionRecord>) -> AuditReport {
         let status = record.as_ref().map(|record| record.status.as_str());
         let failure = record.as_ref().and_then(|record| record.failure.as_ref());
         let failure = failure.map(|it| it.message.clone().unwrap_or_else(|| it.code.clone()));
         let steps = record.and_then(|record| record.steps).unwrap_or_default();
         let steps = steps.into_iter().map(|summary| {
             let rule = self.rules.get(&summary.id);
-            let digest = self.given.get(&summary.id);
+            let digest = self.input_digests.get(&summary.id);
             Step {
                 policy_ids: rule.map(|rule| rule.policy_ids.clone()).unwrap_or_default(),
                 inputs: digest.and_then(|digest| self.inputs.get(digest).cloned()),
                 output: match self.outputs.get(&summary.id) {
-                    Some(Given::Output(output)) => Some((*output).clone()),
-                    Some(Given::Nothing) | None => None,
+                    Some(StepResult::Output(output)) => Some((*output).clone()),
+                    Some(StepResult::Skipped) | None => None,
                 },
                 summary,
             }
         });
-        Account {
+        AuditReport {
             steps: steps.collect(),
-            asked: self.asked.take(),
-            plan: self.plan.map(|plan| Planned {
+            asked: self.request.take(),
+            plan: self.plan.map(|plan| PlanRecord {
                 plan_hash: plan.deterministic_hash,
                 at: plan.compiled_at,
                 source: serde_json::to_value(&plan.source).unwrap_or_default(),

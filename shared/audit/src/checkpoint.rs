@@ -5,7 +5,7 @@ use std::path::Path;
 use client::failure::Failure;
 use contracts::operations::evidence::GetOutput;
 use domain::evidence::checkpoint::{Checkpoint, Verifier};
-use terminal::session::Global;
+use terminal::session::GlobalArgs;
 
 /// The trusted checkpoint keys.
 #[derive(Debug, Clone, clap::Args)]
@@ -18,7 +18,7 @@ pub struct Keys {
 
 impl Keys {
     /// Returns the keys given on the command line, or else the context's key.
-    pub fn known(&self, global: &Global) -> Vec<Verifier> {
+    pub fn trusted(&self, global: &GlobalArgs) -> Vec<Verifier> {
         if !self.keys.is_empty() {
             return self.keys.clone();
         }
@@ -27,16 +27,20 @@ impl Keys {
     }
 
     /// Reads a checkpoint and verifies that one of the keys signed it.
-    pub fn open(&self, global: &Global, file: &Path) -> Result<Checkpoint, Failure> {
-        let note = terminal::input::lines(file)?;
+    pub fn open(&self, global: &GlobalArgs, file: &Path) -> Result<Checkpoint, Failure> {
+        let note = terminal::input::read_normalized(file)?;
         // An evidence file also contains a checkpoint.
         let evidence = serde_json::from_str::<GetOutput>(&note);
         let note = evidence.map_or(note, |evidence| evidence.checkpoint);
-        opened(&self.needed(global)?, &note, &file.display().to_string())
+        verify_note(
+            &self.require_trusted(global)?,
+            &note,
+            &file.display().to_string(),
+        )
     }
 
-    pub fn needed(&self, global: &Global) -> Result<Vec<Verifier>, Failure> {
-        let known = self.known(global);
+    pub fn require_trusted(&self, global: &GlobalArgs) -> Result<Vec<Verifier>, Failure> {
+        let known = self.trusted(global);
         if known.is_empty() {
             return Err(Failure::Usage(
                 "specify the log's public key with `--key`: you can get it from the control plane's operator"
@@ -47,7 +51,7 @@ impl Keys {
     }
 }
 
-pub fn opened(known: &[Verifier], note: &str, what: &str) -> Result<Checkpoint, Failure> {
+pub fn verify_note(known: &[Verifier], note: &str, what: &str) -> Result<Checkpoint, Failure> {
     let mut refused = None;
     for verifier in known {
         match verifier.open(note) {

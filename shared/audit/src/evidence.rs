@@ -12,17 +12,17 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::Checkpoint,
-    shown::{Part, Shown},
+    shown::{CompletenessClaim, EvidencePart},
     tree,
 };
 use journal::stored::Entry;
 use replay::{
     export::{InvalidLine, Line},
-    report::Place,
+    report::EventLocation,
 };
 
 /// An event in the evidence.
-pub struct Evident {
+pub struct EvidenceEntry {
     pub entry: Entry,
     pub hash: Digest,
     /// The inclusion proof of the event.
@@ -31,7 +31,7 @@ pub struct Evident {
 
 /// Reads an evidence file, regardless of its encoding and line endings.
 pub fn read(path: &Path) -> Result<GetOutput, Failure> {
-    let text = terminal::input::lines(path)?;
+    let text = terminal::input::read_normalized(path)?;
     serde_json::from_str(&text).map_err(|error| {
         let (file, is_cut) = (path.display(), error.is_eof());
         let why = if is_cut {
@@ -44,14 +44,14 @@ pub fn read(path: &Path) -> Result<GetOutput, Failure> {
 }
 
 /// Converts the events in the evidence to log entries.
-pub fn events(entries: Vec<Proved>) -> Result<Vec<Evident>, Failure> {
+pub fn events(entries: Vec<Proved>) -> Result<Vec<EvidenceEntry>, Failure> {
     let entries = entries.into_iter().enumerate().map(|(index, proved)| {
-        evident(proved).map_err(|error| Failure::Usage(format!("`/entries/{index}`: {error}")))
+        parse_entry(proved).map_err(|error| Failure::Usage(format!("`/entries/{index}`: {error}")))
     });
     entries.collect()
 }
 
-fn evident(proved: Proved) -> Result<Evident, InvalidLine> {
+fn parse_entry(proved: Proved) -> Result<EvidenceEntry, InvalidLine> {
     let Proved {
         stream,
         sequence,
@@ -71,33 +71,33 @@ fn evident(proved: Proved) -> Result<Evident, InvalidLine> {
         check: None,
     };
     let entry = line.entry()?;
-    Ok(Evident {
+    Ok(EvidenceEntry {
         hash: entry.raw.hash(),
         entry,
         proof,
     })
 }
 
-impl Evident {
-    pub fn is_in(&self, checkpoint: &Checkpoint) -> bool {
+impl EvidenceEntry {
+    pub fn is_included_in(&self, checkpoint: &Checkpoint) -> bool {
         let Position { stream, sequence } = self.entry.position;
         let tree = checkpoint.trees.get(&stream);
         let place = tree.zip(sequence.checked_sub(1));
         place.is_some_and(|(tree, index)| {
-            tree::includes(&tree.root, tree.size, index, &self.hash, &self.proof)
+            tree::verify_inclusion(&tree.root, tree.size, index, &self.hash, &self.proof)
         })
     }
 
-    fn place(&self) -> Place {
+    fn location(&self) -> EventLocation {
         let Entry { position, raw, .. } = &self.entry;
         match raw.subject.parse::<Subject>() {
-            Ok(subject) => Place::of(*position, &subject),
-            Err(_) => Place::nowhere(*position, &raw.subject),
+            Ok(subject) => EventLocation::of(*position, &subject),
+            Err(_) => EventLocation::without_event(*position, &raw.subject),
         }
     }
 
     /// Returns the event's sort key. Catalog events come first because decisions depend on them.
-    fn order(&self) -> (Option<StreamId>, u64) {
+    fn sort_key(&self) -> (Option<StreamId>, u64) {
         match self.entry.position {
             Position {
                 stream: StreamId::Catalogue,
@@ -110,30 +110,30 @@ impl Evident {
 
 /// Checks that these are exactly the signed events, in order. The signature covers the whole set. The error lists
 /// one difference per line.
-pub fn are_all(
+pub fn check_complete(
     checkpoint: &Checkpoint,
     workspace: &WorkspaceId,
     execution: ExecutionId,
-    entries: &[Evident],
+    entries: &[EvidenceEntry],
 ) -> Result<(), Failure> {
     let hashes: Vec<_> = entries.iter().map(|evident| evident.hash).collect();
-    let shown = Shown::new(workspace.clone(), execution, &hashes);
-    if checkpoint.shown.as_ref() != Some(&shown) {
+    let shown = CompletenessClaim::new(workspace.clone(), execution, &hashes);
+    if checkpoint.claim.as_ref() != Some(&shown) {
         let mut lines = vec![
             "the events do not match the signed evidence for this execution: some were modified, removed, \
              inserted or reordered"
                 .to_owned(),
         ];
-        lines.extend(otherwise(checkpoint, &shown, entries));
+        lines.extend(list_differences(checkpoint, &shown, entries));
         return Err(Failure::Unsuccessful(lines.join("\n")));
     }
-    let is_moved = |pair: &&[Evident]| matches!(pair, [one, other] if one.order() >= other.order());
+    let is_moved = |pair: &&[EvidenceEntry]| matches!(pair, [one, other] if one.sort_key() >= other.sort_key());
     let mut moved = entries.windows(2).filter(is_moved).flatten();
     // The set of events is correct, so the proofs identify which one is out of place.
     if let Some(first) = moved.next() {
-        let is_wrong = |it: &&Evident| !it.is_in(checkpoint);
+        let is_wrong = |it: &&EvidenceEntry| !it.is_included_in(checkpoint);
         let wrong = entries.iter().find(is_wrong).unwrap_or(first);
-        let place = wrong.place();
+        let place = wrong.location();
         return Err(Failure::Unsuccessful(format!(
             "{place}: its `stream` or `sequence` was modified: the events are not in log order"
         )));
@@ -142,8 +142,12 @@ pub fn are_all(
 }
 
 /// Lists the differences from what was signed, as far as they can be determined.
-fn otherwise(checkpoint: &Checkpoint, found: &Shown, entries: &[Evident]) -> Vec<String> {
-    let Some(signed) = &checkpoint.shown else {
+fn list_differences(
+    checkpoint: &Checkpoint,
+    found: &CompletenessClaim,
+    entries: &[EvidenceEntry],
+) -> Vec<String> {
+    let Some(signed) = &checkpoint.claim else {
         return vec!["the checkpoint was not signed as part of any evidence".to_owned()];
     };
     let mut lines = Vec::new();
@@ -154,8 +158,10 @@ fn otherwise(checkpoint: &Checkpoint, found: &Shown, entries: &[Evident]) -> Vec
              workspace `{workspace}`"
         ));
     }
-    let changed = entries.iter().filter(|evident| !evident.is_in(checkpoint));
-    let changed: Vec<_> = changed.map(Evident::place).collect();
+    let changed = entries
+        .iter()
+        .filter(|evident| !evident.is_included_in(checkpoint));
+    let changed: Vec<_> = changed.map(EvidenceEntry::location).collect();
     lines.extend(
         changed
             .iter()
@@ -163,17 +169,17 @@ fn otherwise(checkpoint: &Checkpoint, found: &Shown, entries: &[Evident]) -> Vec
     );
     let pairs = entries.windows(2);
     lines.extend(pairs.filter_map(|pair| match pair {
-        [one, other] if one.order() == other.order() => {
-            Some(format!("{}: the event appears twice", other.place()))
+        [one, other] if one.sort_key() == other.sort_key() => {
+            Some(format!("{}: the event appears twice", other.location()))
         }
-        [one, other] if one.order() > other.order() && changed.is_empty() => Some(format!(
+        [one, other] if one.sort_key() > other.sort_key() && changed.is_empty() => Some(format!(
             "{}: the event appears after a later event",
-            other.place()
+            other.location()
         )),
         _ => None,
     }));
     if changed.is_empty() {
-        lines.extend(missing(entries));
+        lines.extend(list_gaps(entries));
     }
     if found.events != signed.events {
         let (found, signed) = (found.events, signed.events);
@@ -185,7 +191,7 @@ fn otherwise(checkpoint: &Checkpoint, found: &Shown, entries: &[Evident]) -> Vec
 }
 
 /// Lists the gaps in each aggregate's version sequence.
-fn missing(entries: &[Evident]) -> Vec<String> {
+fn list_gaps(entries: &[EvidenceEntry]) -> Vec<String> {
     let mut reached: Vec<(AggregateId, u64)> = Vec::new();
     let mut lines = Vec::new();
     let subjects = entries.iter().map(|it| it.entry.raw.subject.parse());
@@ -209,9 +215,9 @@ fn missing(entries: &[Evident]) -> Vec<String> {
 
 /// Returns true if the entry belongs to the execution, its incidents, or the catalog that its decisions were based
 /// on.
-pub fn is_about(workspace: &WorkspaceId, execution: ExecutionId, entry: &Entry) -> bool {
+pub fn belongs_to(workspace: &WorkspaceId, execution: ExecutionId, entry: &Entry) -> bool {
     let subject = entry.raw.subject.parse::<Subject>().ok();
     subject
-        .and_then(|it| Part::of(workspace, execution, &it.aggregate))
+        .and_then(|it| EvidencePart::of(workspace, execution, &it.aggregate))
         .is_some()
 }

@@ -7,17 +7,17 @@ use client::failure::Failure;
 use contracts::{
     ids::{ExecutionId, WorkspaceId},
     position::Position,
-    record::Recorded,
+    record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
 };
 use journal::stored::Entry;
-use replay::export::file::{Export, FileError, Message};
+use replay::export::file::{ExportReader, FileError, Message};
 
 use crate::{account::Activations, evidence};
 
 /// A file that is read one message at a time.
 pub enum Recording {
-    Export(Box<Export>),
+    Export(Box<ExportReader>),
     /// The evidence of a single execution, which is small enough to hold in memory.
     Evidence(std::vec::IntoIter<Entry>),
 }
@@ -25,7 +25,7 @@ pub enum Recording {
 /// An execution read from a file.
 #[derive(Default)]
 pub struct Execution {
-    pub events: Vec<Recorded>,
+    pub events: Vec<RecordedEvent>,
     /// The policy activations. Exports start with the catalog, so these are read first.
     pub activations: Activations,
     /// The position of the last event.
@@ -34,25 +34,25 @@ pub struct Execution {
 
 impl Recording {
     pub async fn open(path: &Path) -> Result<Self, Failure> {
-        match Export::open(path).await {
+        match ExportReader::open(path).await {
             Ok(export) => Ok(Self::Export(Box::new(export))),
             Err(FileError::NotAnExport { .. }) => {
-                let evidence = evidence::read(path).map_err(|_| neither(path))?;
+                let evidence = evidence::read(path).map_err(|_| unknown_format_error(path))?;
                 let events = evidence::events(evidence.entries)?;
                 let entries: Vec<_> = events.into_iter().map(|event| event.entry).collect();
                 Ok(Self::Evidence(entries.into_iter()))
             }
-            Err(error) => Err(unusable(error)),
+            Err(error) => Err(unusable_file_error(error)),
         }
     }
 
     /// Returns the next message, and whether it is known to have been modified since the export.
     pub async fn next(&mut self) -> Result<Option<Message>, Failure> {
         match self {
-            Self::Export(export) => export.next().await.map_err(unusable),
+            Self::Export(export) => export.next().await.map_err(unusable_file_error),
             Self::Evidence(entries) => Ok(entries.next().map(|entry| Message {
                 entry,
-                is_changed: false,
+                is_modified: false,
             })),
         }
     }
@@ -71,16 +71,20 @@ impl Recording {
             let kind = tokens.next();
             kind == Some(AggregateKind::Execution.as_str()) && tokens.nth(1) == Some(id.as_str())
         };
-        while let Some(Message { entry, is_changed }) = self.next().await? {
+        while let Some(Message {
+            entry,
+            is_modified: is_changed,
+        }) = self.next().await?
+        {
             if !is_named(&entry.raw.subject) {
                 if let Ok(recorded) = &entry.recorded {
-                    activations.take(recorded);
+                    activations.apply(recorded);
                 }
                 continue;
             }
             let recorded = match entry.recorded {
                 Ok(recorded) if !is_changed => recorded,
-                Ok(_) | Err(_) => return Err(broken(&entry.raw.subject)),
+                Ok(_) | Err(_) => return Err(broken_history_error(&entry.raw.subject)),
             };
             let aggregate = &recorded.subject.aggregate;
             if workspace.is_some_and(|named| named != aggregate.workspace()) {
@@ -95,11 +99,11 @@ impl Recording {
                     aggregate.workspace()
                 )));
             }
-            let head = history.events.last().map(Recorded::head);
+            let head = history.events.last().map(RecordedEvent::head);
             let is_next = recorded.version() == head.map_or(1, |head| head.version + 1)
                 && recorded.attributes.prev_hash == head.map(|head| head.hash);
             if !is_next {
-                return Err(broken(&entry.raw.subject));
+                return Err(broken_history_error(&entry.raw.subject));
             }
             history.last = Some(entry.position);
             history.events.push(recorded);
@@ -117,21 +121,21 @@ impl Recording {
     }
 }
 
-fn broken(subject: &str) -> Failure {
-    let subject = terminal::screen::plain(subject);
+fn broken_history_error(subject: &str) -> Failure {
+    let subject = terminal::screen::sanitize_text(subject);
     Failure::Unsuccessful(format!(
         "the execution's history is broken at `{subject}`: run `replay --from` or `evidence verify` to see \
          what was modified"
     ))
 }
 
-fn neither(path: &Path) -> Failure {
+fn unknown_format_error(path: &Path) -> Failure {
     Failure::Usage(format!(
         "`{}` is not the output of `events export` or `evidence get`",
         path.display()
     ))
 }
 
-fn unusable(error: FileError) -> Failure {
-    Failure::Undecided(Box::new(error))
+fn unusable_file_error(error: FileError) -> Failure {
+    Failure::Inconclusive(Box::new(error))
 }

@@ -11,72 +11,72 @@ use terminal::screen::Screen;
 use tokio::time::Instant;
 
 /// The progress update interval: frequent enough to show movement, but slow enough to read.
-pub const EVERY: Duration = Duration::from_millis(500);
+pub const UPDATE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Replays the selection and shows progress.
-pub async fn shown(
+pub async fn replay_with_progress(
     source: Source,
     selection: &Selection,
     options: &Options,
     screen: Screen,
 ) -> Result<Report, Failure> {
-    let mut meter = Meter::new(screen);
-    let report = replayed(source, selection, options, &mut |it| meter.show(it)).await;
+    let mut meter = ProgressMeter::new(screen);
+    let report = run_replay(source, selection, options, &mut |it| meter.show(it)).await;
     meter.clear();
     report
 }
 
 /// Replays the selection without showing progress.
-pub async fn again(source: Source, selection: &Selection) -> Result<Report, Failure> {
-    replayed(source, selection, &Options::default(), &mut |_| {}).await
+pub async fn replay_silently(source: Source, selection: &Selection) -> Result<Report, Failure> {
+    run_replay(source, selection, &Options::default(), &mut |_| {}).await
 }
 
-pub async fn replayed(
+pub async fn run_replay(
     source: Source,
     selection: &Selection,
     options: &Options,
     progress: &mut (dyn FnMut(Progress) + Send),
 ) -> Result<Report, Failure> {
-    let report = replay::run_as(source, selection, options, progress).await;
+    let report = replay::run_with_options(source, selection, options, progress).await;
     report.map_err(|error| {
         if error.is_unreachable() {
             Failure::unreachable("cannot read the log", error)
         } else {
-            Failure::Undecided(Box::new(error))
+            Failure::Inconclusive(Box::new(error))
         }
     })
 }
 
 /// A progress indicator on standard error, shown only if that is a terminal.
-pub struct Meter {
+pub struct ProgressMeter {
     screen: Screen,
-    begun: Instant,
+    started: Instant,
     /// The time of the next update. `None` if progress is disabled.
-    due: Option<Instant>,
+    next_update: Option<Instant>,
     is_shown: bool,
 }
 
-impl Meter {
+impl ProgressMeter {
     fn new(screen: Screen) -> Self {
         let begun = Instant::now();
         Self {
             screen,
-            begun,
-            due: io::stderr().is_terminal().then(|| begun + EVERY),
+            started: begun,
+            next_update: io::stderr().is_terminal().then(|| begun + UPDATE_INTERVAL),
             is_shown: false,
         }
     }
 
     fn show(&mut self, progress: Progress) {
         let now = Instant::now();
-        if self.due.is_none_or(|due| now < due) {
+        if self.next_update.is_none_or(|due| now < due) {
             return;
         }
-        self.due = Some(now + EVERY);
+        self.next_update = Some(now + UPDATE_INTERVAL);
         self.is_shown = true;
-        let text = progress.after(now - self.begun);
+        let text = progress.render(now - self.started);
         if self.screen.is_json() {
-            self.screen.aside().note("replay", &text);
+            self.screen.with_notes_to_stderr().note("replay", &text);
         } else {
             let _ = write!(io::stderr().lock(), "\r\u{1b}[K{text}");
         }

@@ -7,37 +7,37 @@ use cookie::{Cookie, CookieBuilder, SameSite, time::Duration};
 const BYTES_MAX: usize = 4096;
 
 /// A cookie definition, with one name for HTTPS and one for HTTP.
-pub struct Named {
+pub struct CookieDefinition {
     /// The name used over HTTPS. Browsers accept a cookie with this prefix only from the exact host, so other hosts
     /// in the domain cannot sign a user in.
-    encrypted: &'static str,
-    plain: &'static str,
+    https_name: &'static str,
+    http_name: &'static str,
     same_site: SameSite,
     /// `None` if the cookie lasts until the browser closes.
     max_age: Option<Duration>,
 }
 
 /// The session cookie.
-pub const SESSION: Named = Named {
-    encrypted: "__Host-control-plane",
-    plain: "control-plane",
+pub const SESSION: CookieDefinition = CookieDefinition {
+    https_name: "__Host-control-plane",
+    http_name: "control-plane",
     same_site: SameSite::Strict,
     max_age: None,
 };
 
 /// The state of a provider sign-in in progress. The browser must send this cookie when the provider redirects back.
-pub const SIGN_IN: Named = Named {
-    encrypted: "__Host-control-plane-sign-in",
-    plain: "control-plane-sign-in",
+pub const SIGN_IN: CookieDefinition = CookieDefinition {
+    https_name: "__Host-control-plane-sign-in",
+    http_name: "control-plane-sign-in",
     same_site: SameSite::Lax,
     max_age: Some(Duration::minutes(10)),
 };
 
 /// Why the last sign-in failed. Unlike a query parameter, it cannot be set by a link, so it is safe to display on
 /// the sign-in page.
-pub const SIGN_IN_FAILURE: Named = Named {
-    encrypted: "__Host-control-plane-sign-in-failure",
-    plain: "control-plane-sign-in-failure",
+pub const SIGN_IN_FAILURE: CookieDefinition = CookieDefinition {
+    https_name: "__Host-control-plane-sign-in-failure",
+    http_name: "control-plane-sign-in-failure",
     same_site: SameSite::Lax,
     max_age: Some(Duration::minutes(1)),
 };
@@ -47,32 +47,35 @@ pub const SIGN_IN_FAILURE: Named = Named {
     "the session exceeds the browser cookie limit of about {BYTES_MAX} bytes: set \
      `CONTROL_PLANE_SESSION_KEY_FILE`, or request a token with fewer claims"
 )]
-pub struct TooLong;
+pub struct CookieTooLong;
 
-impl Named {
+impl CookieDefinition {
     /// Builds the `Set-Cookie` header value.
-    pub fn header(&self, value: &str, is_encrypted: bool) -> Result<HeaderValue, TooLong> {
+    pub fn header(&self, value: &str, is_encrypted: bool) -> Result<HeaderValue, CookieTooLong> {
         let name = if is_encrypted {
-            self.encrypted
+            self.https_name
         } else {
-            self.plain
+            self.http_name
         };
-        let mut cookie = self.guarded(name, value, is_encrypted).build();
+        let mut cookie = self.builder(name, value, is_encrypted).build();
         cookie.set_max_age(self.max_age);
         if cookie.encoded().stripped().to_string().len() > BYTES_MAX {
-            return Err(TooLong);
+            return Err(CookieTooLong);
         }
         let mut header =
-            HeaderValue::try_from(cookie.encoded().to_string()).map_err(|_| TooLong)?;
+            HeaderValue::try_from(cookie.encoded().to_string()).map_err(|_| CookieTooLong)?;
         header.set_sensitive(true);
         Ok(header)
     }
 
     /// Builds the `Set-Cookie` header values that delete the cookie under either name.
-    pub fn removals(&self, is_encrypted: bool) -> impl Iterator<Item = HeaderValue> + use<> {
-        let names = [Some(self.plain), is_encrypted.then_some(self.encrypted)];
+    pub fn removal_headers(&self, is_encrypted: bool) -> impl Iterator<Item = HeaderValue> + use<> {
+        let names = [
+            Some(self.http_name),
+            is_encrypted.then_some(self.https_name),
+        ];
         let removals = names.into_iter().flatten().filter_map(|name| {
-            let removal = self.guarded(name, "", is_encrypted).removal().build();
+            let removal = self.builder(name, "", is_encrypted).removal().build();
             HeaderValue::try_from(removal.to_string()).ok()
         });
         removals.collect::<Vec<_>>().into_iter()
@@ -88,10 +91,10 @@ impl Named {
                 .find(|cookie| cookie.name() == name)
                 .map(|cookie| cookie.value().to_owned())
         };
-        found(self.encrypted).or_else(|| found(self.plain))
+        found(self.https_name).or_else(|| found(self.http_name))
     }
 
-    fn guarded<'a>(&self, name: &'a str, value: &'a str, is_encrypted: bool) -> CookieBuilder<'a> {
+    fn builder<'a>(&self, name: &'a str, value: &'a str, is_encrypted: bool) -> CookieBuilder<'a> {
         Cookie::build((name, value))
             .http_only(true)
             .same_site(self.same_site)
@@ -101,7 +104,7 @@ impl Named {
 }
 
 /// Builds the `Set-Cookie` header value for a session.
-pub fn of(session: &str, is_encrypted: bool) -> Result<HeaderValue, TooLong> {
+pub fn session_header(session: &str, is_encrypted: bool) -> Result<HeaderValue, CookieTooLong> {
     SESSION.header(session, is_encrypted)
 }
 

@@ -36,7 +36,7 @@ use std::{
 
 use compiler::schema::findings::{INVALID_VALUE, finding};
 use contracts::{canonical::reading::file, plan::Finding, time::Timestamp};
-use journal::chain;
+use journal::format_error_chain;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -47,8 +47,8 @@ use self::{
     token::Token,
 };
 pub use self::{
-    invalid::{Invalid, TOKEN_BYTES_MAX},
-    token::is_alike,
+    invalid::{InvalidToken, TOKEN_BYTES_MAX},
+    token::looks_like_jwt,
 };
 use crate::{
     principals::{Principal, given},
@@ -56,7 +56,7 @@ use crate::{
 };
 
 /// The maximum number of rejected tokens logged per second, so that invalid tokens cannot flood the log.
-const TOLD_A_SECOND_MAX: u32 = 20;
+const LOG_LINES_PER_SECOND_MAX: u32 = 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ProvidersError {
@@ -66,11 +66,14 @@ pub enum ProvidersError {
         #[source]
         source: io::Error,
     },
-    #[error("invalid identity providers file `{path}`: {}", listed(faults))]
-    Faulty { path: String, faults: Vec<Finding> },
+    #[error(
+        "invalid identity providers file `{path}`: {}",
+        render_findings(faults)
+    )]
+    InvalidContent { path: String, faults: Vec<Finding> },
 }
 
-fn listed(faults: &[Finding]) -> String {
+fn render_findings(faults: &[Finding]) -> String {
     let faults = faults.iter().map(|fault| match fault.path.as_str() {
         "" => fault.message.clone(),
         path => format!("`{path}`: {}", fault.message),
@@ -81,15 +84,15 @@ fn listed(faults: &[Finding]) -> String {
 /// The configured identity providers. The file is reloaded when it changes.
 pub struct Providers {
     path: PathBuf,
-    watched: Watched<Vec<Trusted>>,
+    watched: Watched<Vec<TrustedProvider>>,
     /// Providers whose key sets were opened before the file was rejected for errors in other providers. They are
     /// cached so that each reload attempt does not open the key sets again.
-    waiting: Mutex<Vec<Trusted>>,
-    told: Mutex<LogQuota>,
+    pending: Mutex<Vec<TrustedProvider>>,
+    log_quota: Mutex<LogQuota>,
 }
 
 #[derive(Clone)]
-struct Trusted {
+struct TrustedProvider {
     provider: Provider,
     keys: Arc<KeySet>,
     /// The OIDC client, if the provider supports sign-in.
@@ -110,8 +113,8 @@ impl Providers {
         Ok(Self {
             path: path.to_owned(),
             watched: Watched::load("the identity providers", paths, read)?,
-            waiting: Mutex::default(),
-            told: Mutex::new(LogQuota {
+            pending: Mutex::default(),
+            log_quota: Mutex::new(LogQuota {
                 since: Instant::now(),
                 lines: 0,
             }),
@@ -119,37 +122,44 @@ impl Providers {
     }
 
     /// Returns the token's principal if the token is valid at `now`.
-    pub async fn authenticate(&self, text: &str, now: Timestamp) -> Result<Principal, Invalid> {
+    pub async fn authenticate(
+        &self,
+        text: &str,
+        now: Timestamp,
+    ) -> Result<Principal, InvalidToken> {
         match Token::parse(text) {
             Ok(token) => {
                 let checked = self.check(&token, now).await;
-                checked.inspect_err(|reason| self.tell(*reason, Some(&token)))
+                checked.inspect_err(|reason| self.log_rejection(*reason, Some(&token)))
             }
             Err(reason) => {
-                self.tell(reason, None);
+                self.log_rejection(reason, None);
                 Err(reason)
             }
         }
     }
 
-    async fn check(&self, token: &Token<'_>, now: Timestamp) -> Result<Principal, Invalid> {
+    async fn check(&self, token: &Token<'_>, now: Timestamp) -> Result<Principal, InvalidToken> {
         let all = self.current();
-        let trusted = genuine(&all, token).await?;
+        let trusted = verify_signature(&all, token).await?;
         claims::principal(&trusted.provider, &token.claims, now)
     }
 
-    fn current(&self) -> Arc<Vec<Trusted>> {
+    fn current(&self) -> Arc<Vec<TrustedProvider>> {
         self.watched.current(|before| {
-            let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut waiting = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
             read(&self.path, before, &mut waiting)
         })
     }
 
     /// Logs why a token was rejected, for operators. Values from the token are escaped.
-    pub(crate) fn tell(&self, reason: Invalid, token: Option<&Token<'_>>) {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(crate) fn log_rejection(&self, reason: InvalidToken, token: Option<&Token<'_>>) {
+        let mut told = self
+            .log_quota
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         if told.since.elapsed() >= Duration::from_secs(1) {
-            if let Some(more @ 1..) = told.lines.checked_sub(TOLD_A_SECOND_MAX) {
+            if let Some(more @ 1..) = told.lines.checked_sub(LOG_LINES_PER_SECOND_MAX) {
                 tracing::info!(
                     more,
                     "more tokens were rejected but not logged individually"
@@ -161,40 +171,45 @@ impl Providers {
             };
         }
         told.lines = told.lines.saturating_add(1);
-        if told.lines > TOLD_A_SECOND_MAX {
+        if told.lines > LOG_LINES_PER_SECOND_MAX {
             return;
         }
         let issuer = token.and_then(|token| token.claims.get("iss")?.as_str());
-        let kid = token.and_then(|token| token.header.key.as_deref());
-        let (setting, found) = token.and_then(|token| unfit(reason, token)).unzip();
+        let kid = token.and_then(|token| token.header.key_id.as_deref());
+        let (setting, found) = token
+            .and_then(|token| mismatched_setting(reason, token))
+            .unzip();
         tracing::info!(
-            issuer = issuer.map(shown),
-            kid = kid.map(shown),
+            issuer = issuer.map(escape_for_log),
+            kid = kid.map(escape_for_log),
             setting,
-            found = found.map(|found| shown(&found)),
+            found = found.map(|found| escape_for_log(&found)),
             "token rejected: {reason}"
         );
     }
 }
 
 /// Finds the provider that issued the token and verifies the signature.
-async fn genuine<'a>(all: &'a [Trusted], token: &Token<'_>) -> Result<&'a Trusted, Invalid> {
+async fn verify_signature<'a>(
+    all: &'a [TrustedProvider],
+    token: &Token<'_>,
+) -> Result<&'a TrustedProvider, InvalidToken> {
     let issuer = token.claims.get("iss").and_then(Value::as_str);
     let trusted = all
         .iter()
         .find(|trusted| Some(trusted.provider.issuer.as_str()) == issuer)
-        .ok_or(Invalid::Issuer)?;
+        .ok_or(InvalidToken::Issuer)?;
     let provider = &trusted.provider;
     let header = &token.header;
     if !provider.algorithms.contains(&header.algorithm) {
-        return Err(Invalid::Algorithm);
+        return Err(InvalidToken::Algorithm);
     }
     if header
         .kind
         .as_ref()
-        .is_some_and(|kind| !is_among(&provider.types, kind))
+        .is_some_and(|kind| !is_allowed_type(&provider.types, kind))
     {
-        return Err(Invalid::Type);
+        return Err(InvalidToken::Type);
     }
     trusted.keys.verify(token).await?;
     Ok(trusted)
@@ -202,7 +217,7 @@ async fn genuine<'a>(all: &'a [Trusted], token: &Token<'_>) -> Result<&'a Truste
 
 /// Returns the setting that the token does not match and the token's actual value, so that an operator can correct
 /// a misconfiguration from the log.
-fn unfit(reason: Invalid, token: &Token<'_>) -> Option<(&'static str, String)> {
+fn mismatched_setting(reason: InvalidToken, token: &Token<'_>) -> Option<(&'static str, String)> {
     let claim = |name: &str| match token.claims.get(name)? {
         Value::String(text) => Some(text.clone()),
         other @ (Value::Null
@@ -212,48 +227,48 @@ fn unfit(reason: Invalid, token: &Token<'_>) -> Option<(&'static str, String)> {
         | Value::Object(_)) => Some(other.to_string()),
     };
     let found = match reason {
-        Invalid::Issuer => ("issuer", claim("iss")?),
-        Invalid::Audience => ("audiences", claim("aud")?),
-        Invalid::Type => ("types", token.header.kind.clone()?),
-        Invalid::Algorithm => (
+        InvalidToken::Issuer => ("issuer", claim("iss")?),
+        InvalidToken::Audience => ("audiences", claim("aud")?),
+        InvalidToken::Type => ("types", token.header.kind.clone()?),
+        InvalidToken::Algorithm => (
             "algorithms",
             format!(
                 "{:?}",
                 jsonwebtoken::Algorithm::from(token.header.algorithm)
             ),
         ),
-        Invalid::LivesTooLong => {
+        InvalidToken::LifetimeTooLong => {
             let seconds = |name: &str| token.claims.get(name)?.as_u64();
             let lifetime = seconds("exp")?.checked_sub(seconds("iat")?)?;
             ("maxLifetimeSeconds", lifetime.to_string())
         }
-        Invalid::TooLong
-        | Invalid::Form
-        | Invalid::Critical
-        | Invalid::NoKeys { .. }
-        | Invalid::UnknownKey
-        | Invalid::UnfitKey
-        | Invalid::Signature
-        | Invalid::NoEnd
-        | Invalid::Times
-        | Invalid::Expired
-        | Invalid::NotYet
-        | Invalid::Nonce
-        | Invalid::Revoked
-        | Invalid::NoPrincipal
-        | Invalid::LongPrincipal
-        | Invalid::LocalPrincipal
-        | Invalid::NoWorkspace
-        | Invalid::Workspace
-        | Invalid::NoType
-        | Invalid::GroupOverage => return None,
+        InvalidToken::TooLong
+        | InvalidToken::Malformed
+        | InvalidToken::CriticalHeader
+        | InvalidToken::KeysUnavailable { .. }
+        | InvalidToken::UnknownKey
+        | InvalidToken::IncompatibleKey
+        | InvalidToken::Signature
+        | InvalidToken::NoExpiry
+        | InvalidToken::MalformedTimeClaim
+        | InvalidToken::Expired
+        | InvalidToken::NotYetValid
+        | InvalidToken::Nonce
+        | InvalidToken::Revoked
+        | InvalidToken::NoPrincipal
+        | InvalidToken::PrincipalTooLong
+        | InvalidToken::LocalPrincipal
+        | InvalidToken::NoWorkspace
+        | InvalidToken::Workspace
+        | InvalidToken::NoType
+        | InvalidToken::GroupOverage => return None,
     };
     Some(found)
 }
 
 /// Returns `true` if `found` is one of the media types. The `application/` prefix is optional and case is ignored
 /// (RFC 7515, section 4.1.9).
-fn is_among(types: &[String], found: &str) -> bool {
+fn is_allowed_type(types: &[String], found: &str) -> bool {
     let short = |text: &str| {
         let lower = text.to_ascii_lowercase();
         lower
@@ -264,7 +279,7 @@ fn is_among(types: &[String], found: &str) -> bool {
     types.iter().any(|allowed| short(allowed) == short(found))
 }
 
-fn shown(text: &str) -> String {
+fn escape_for_log(text: &str) -> String {
     let clipped: String = text.chars().take(100).collect();
     clipped.escape_debug().to_string()
 }
@@ -273,9 +288,9 @@ fn shown(text: &str) -> String {
 /// active or still `waiting` for errors in other providers to be fixed.
 fn read(
     path: &Path,
-    before: &[Trusted],
-    waiting: &mut Vec<Trusted>,
-) -> Result<Vec<Trusted>, ProvidersError> {
+    before: &[TrustedProvider],
+    waiting: &mut Vec<TrustedProvider>,
+) -> Result<Vec<TrustedProvider>, ProvidersError> {
     let shown = || path.display().to_string();
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
@@ -294,7 +309,7 @@ fn read(
             });
         }
     };
-    let refused = |faults| ProvidersError::Faulty {
+    let refused = |faults| ProvidersError::InvalidContent {
         path: shown(),
         faults,
     };
@@ -316,14 +331,14 @@ fn read(
         let client = provider.sign_in.as_ref().map(|_| Client::open(&provider));
         let opened = keys.and_then(|keys| Ok((keys, client.transpose()?)));
         match opened {
-            Ok((keys, client)) => trusted.push(Trusted {
+            Ok((keys, client)) => trusted.push(TrustedProvider {
                 provider,
                 keys,
                 client: client.map(Arc::new),
             }),
             Err(error) => {
                 let place = format!("/providers/{at}/keys");
-                faults.push(finding(place, INVALID_VALUE, chain(&error)));
+                faults.push(finding(place, INVALID_VALUE, format_error_chain(&error)));
             }
         }
     }
@@ -334,7 +349,7 @@ fn read(
     waiting.clear();
     let mapped = trusted.iter().filter_map(|it| it.provider.grants.as_ref());
     let grants = mapped.flat_map(|grants| grants.values.values().flatten());
-    given::warn_of_slips(path, grants);
+    given::warn_about_typos(path, grants);
     let names: Vec<_> = trusted.iter().map(|it| it.provider.name.as_str()).collect();
     tracing::info!(
         file = shown(),

@@ -40,7 +40,7 @@ use subtle::{Choice, ConditionallySelectable as _, ConstantTimeEq as _};
 
 use crate::{
     cookie,
-    identity::{self, Invalid, Providers},
+    identity::{self, InvalidToken, Providers},
     seal::Seal,
     watched::Watched,
 };
@@ -78,11 +78,11 @@ impl Document {
                 path: from.to_owned(),
                 source,
             })?;
-        let faults = contradictions(&document.principals);
+        let faults = find_inconsistencies(&document.principals);
         if faults.is_empty() {
             Ok(document)
         } else {
-            Err(PrincipalsError::Contradictory {
+            Err(PrincipalsError::Inconsistent {
                 path: from.to_owned(),
                 faults,
             })
@@ -104,9 +104,9 @@ impl Document {
     }
 
     /// Like [`Self::read`], but returns roles and grants as written.
-    pub fn read_as_written(path: &Path) -> Result<Self, PrincipalsError> {
+    pub fn read_unexpanded(path: &Path) -> Result<Self, PrincipalsError> {
         Ok(Self {
-            principals: written(path)?,
+            principals: read_unexpanded(path)?,
         })
     }
 }
@@ -155,7 +155,7 @@ pub enum PrincipalsError {
         source: serde_json::Error,
     },
     #[error("conflicting principals in `{path}`: {}", faults.join("; "))]
-    Contradictory { path: String, faults: Vec<String> },
+    Inconsistent { path: String, faults: Vec<String> },
 }
 
 /// Why authentication failed.
@@ -170,12 +170,12 @@ pub enum Unauthenticated {
     #[error("the token has expired: request a new one")]
     Expired,
     #[error("{0}")]
-    Invalid(Invalid),
+    Invalid(InvalidToken),
 }
 
 impl Unauthenticated {
     /// Returns `true` if the caller sent a token and it was rejected.
-    pub fn is_of_token(self) -> bool {
+    pub fn is_token_rejected(self) -> bool {
         match self {
             Self::Missing | Self::Malformed => false,
             Self::Unknown | Self::Expired | Self::Invalid(_) => true,
@@ -185,9 +185,9 @@ impl Unauthenticated {
 
 impl Unauthenticated {
     /// Returns the retry delay if the token temporarily could not be verified.
-    pub fn again_after(self) -> Option<Duration> {
+    pub fn retry_after(self) -> Option<Duration> {
         match self {
-            Self::Invalid(Invalid::NoKeys { again_seconds }) => {
+            Self::Invalid(InvalidToken::KeysUnavailable { again_seconds }) => {
                 Some(Duration::from_secs(again_seconds.into()))
             }
             Self::Missing | Self::Malformed | Self::Unknown | Self::Expired | Self::Invalid(_) => {
@@ -199,7 +199,7 @@ impl Unauthenticated {
 
 impl From<Unauthenticated> for Problem {
     fn from(error: Unauthenticated) -> Self {
-        let code = match error.again_after() {
+        let code = match error.retry_after() {
             Some(_) => Code::TokenUnverifiable,
             None => Code::Unauthenticated,
         };
@@ -217,13 +217,13 @@ impl Principal {
     }
 
     /// Checks that the principal may call `operation` with this input.
-    pub fn authorise(
+    pub fn authorize(
         &self,
         operation: &Operation,
         input: &Map<String, Value>,
     ) -> Result<(), Problem> {
         operation
-            .authorise(&self.actor, input)
+            .authorize(&self.actor, input)
             .map_err(Problem::missing_grant)
     }
 }
@@ -255,18 +255,21 @@ impl Principals {
 
     /// Loads the configured principals file and identity providers. If there are neither principals nor providers,
     /// every caller is rejected and an error is logged.
-    pub fn configured(
+    pub fn load_configured(
         file: Option<&Path>,
         providers: Option<&Path>,
         session_key: Option<&Secret>,
     ) -> anyhow::Result<Self> {
-        let seal = session_key.map(Seal::of).transpose();
+        let seal = session_key.map(Seal::parse).transpose();
         let principals = Self {
             providers: providers.map(Providers::load).transpose()?,
             seal: seal.context(SESSION_KEY_FILE)?,
             ..Self::load(file)?
         };
-        let sign_ins = principals.providers.as_ref().map(Providers::sign_ins);
+        let sign_ins = principals
+            .providers
+            .as_ref()
+            .map(Providers::sign_in_providers);
         anyhow::ensure!(
             principals.seal.is_some() || sign_ins.is_none_or(|names| names.is_empty()),
             "sign-in through an identity provider requires a session key: set `{}` to a file containing the \
@@ -274,7 +277,7 @@ impl Principals {
             SESSION_KEY_FILE
         );
         if principals.providers.is_none() {
-            warn_of_nobody(file, &principals.current());
+            warn_if_empty(file, &principals.current());
         }
         Ok(principals)
     }
@@ -282,7 +285,7 @@ impl Principals {
     /// Creates a fixed set of principals from an in-memory document.
     pub fn of(document: Document) -> Self {
         let credentials = document.principals.into_iter();
-        let credentials = credentials.map(with_roles).map(without_forbidden);
+        let credentials = credentials.map(expand_roles).map(remove_forbidden_grants);
         Self {
             path: None,
             watched: Watched::fixed(credentials.collect()),
@@ -297,10 +300,10 @@ impl Principals {
         headers: &HeaderMap,
         now: Timestamp,
     ) -> Result<Principal, Unauthenticated> {
-        if let Some(session) = self.sealed(headers) {
+        if let Some(session) = self.decrypt_session(headers) {
             return self.resume(&session, now);
         }
-        let token = &*sent(headers)?;
+        let token = &*request_token(headers)?;
         let credentials = self.current();
         // A longer string cannot be a token from the file, so skip hashing it.
         let hash = (token.len() <= identity::TOKEN_BYTES_MAX).then(|| token_hash(token));
@@ -327,11 +330,11 @@ impl Principals {
         now: Timestamp,
     ) -> Result<Principal, Unauthenticated> {
         let providers = self.providers.as_ref();
-        let Some(providers) = providers.filter(|_| identity::is_alike(token)) else {
+        let Some(providers) = providers.filter(|_| identity::looks_like_jwt(token)) else {
             return Err(Unauthenticated::Unknown);
         };
         let authenticated = providers.authenticate(token, now).await;
-        self.foreign(providers, authenticated)
+        self.reject_local_conflict(providers, authenticated)
     }
 
     pub fn providers(&self) -> Option<&Providers> {
@@ -343,10 +346,10 @@ impl Principals {
     }
 
     /// Rejects a provider's principal if the principals file defines the same ID in that workspace.
-    fn foreign(
+    fn reject_local_conflict(
         &self,
         providers: &Providers,
-        authenticated: Result<Principal, Invalid>,
+        authenticated: Result<Principal, InvalidToken>,
     ) -> Result<Principal, Unauthenticated> {
         let principal = authenticated.map_err(Unauthenticated::Invalid)?;
         let local = self
@@ -354,15 +357,15 @@ impl Principals {
             .iter()
             .any(|held| held.id == principal.actor.id && held.workspace == principal.workspace);
         if local {
-            providers.tell(Invalid::LocalPrincipal, None);
-            return Err(Unauthenticated::Invalid(Invalid::LocalPrincipal));
+            providers.log_rejection(InvalidToken::LocalPrincipal, None);
+            return Err(Unauthenticated::Invalid(InvalidToken::LocalPrincipal));
         }
         Ok(principal)
     }
 
     /// Returns the principal for an identity that the broker has authenticated, with the grants of its unexpired
     /// credentials. Returns `None` if it has no such credential.
-    pub fn named(
+    pub fn find_by_identity(
         &self,
         workspace: &WorkspaceId,
         id: &PrincipalId,
@@ -398,7 +401,7 @@ impl Principals {
     /// Acting as someone else requires the `act-as` grant. The actor then has only the grants that both principals
     /// hold, so acting as someone never adds permissions. A name that is not in the file is treated as a user
     /// without grants.
-    pub fn acting(
+    pub fn resolve_actor(
         &self,
         principal: &Principal,
         named: Option<&PrincipalId>,
@@ -446,7 +449,7 @@ impl Principals {
             };
             let credentials = read(path)?;
             if self.providers.is_none() {
-                warn_of_nobody(Some(path), &credentials);
+                warn_if_empty(Some(path), &credentials);
             }
             Ok::<_, PrincipalsError>(credentials)
         })
@@ -470,7 +473,7 @@ fn find<'a>(credentials: &'a [Credential], hash: &Digest) -> Option<&'a Credenti
 }
 
 /// Returns the token from the `Authorization` header, or else from the session cookie.
-fn sent(headers: &HeaderMap) -> Result<Cow<'_, str>, Unauthenticated> {
+fn request_token(headers: &HeaderMap) -> Result<Cow<'_, str>, Unauthenticated> {
     if headers.contains_key(AUTHORIZATION) {
         return bearer(headers).map(Cow::Borrowed);
     }
@@ -505,10 +508,13 @@ pub fn bearer(headers: &HeaderMap) -> Result<&str, Unauthenticated> {
 }
 
 fn read(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
-    let credentials = written(path)?;
-    given::warn_of_slips(path, credentials.iter().flat_map(|held| &held.grants));
+    let credentials = read_unexpanded(path)?;
+    given::warn_about_typos(path, credentials.iter().flat_map(|held| &held.grants));
     let credentials = credentials.into_iter();
-    let credentials: Vec<_> = credentials.map(with_roles).map(without_forbidden).collect();
+    let credentials: Vec<_> = credentials
+        .map(expand_roles)
+        .map(remove_forbidden_grants)
+        .collect();
     tracing::info!(
         file = %path.display(),
         credentials = credentials.len(),
@@ -517,7 +523,7 @@ fn read(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
     Ok(credentials)
 }
 
-fn written(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
+fn read_unexpanded(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
     let shown = || path.display().to_string();
     let unreadable = |source| PrincipalsError::Unreadable {
         path: shown(),
@@ -534,7 +540,7 @@ fn written(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
 }
 
 /// Expands the credential's roles into grants.
-fn with_roles(mut held: Credential) -> Credential {
+fn expand_roles(mut held: Credential) -> Credential {
     let granted = held
         .roles
         .iter()
@@ -544,7 +550,7 @@ fn with_roles(mut held: Credential) -> Credential {
     held
 }
 
-fn contradictions(credentials: &[Credential]) -> Vec<String> {
+fn find_inconsistencies(credentials: &[Credential]) -> Vec<String> {
     let mut faults = Vec::new();
     let mut tokens = BTreeMap::new();
     let mut kinds = BTreeMap::new();
@@ -566,7 +572,7 @@ fn contradictions(credentials: &[Credential]) -> Vec<String> {
 }
 
 /// Removes and logs the grants that a principal of this type may not hold.
-fn without_forbidden(mut held: Credential) -> Credential {
+fn remove_forbidden_grants(mut held: Credential) -> Credential {
     for grant in Grant::ALL {
         if !grant.may_be_held_by(held.kind) && held.grants.remove(grant.as_str()) {
             tracing::warn!(
@@ -579,7 +585,7 @@ fn without_forbidden(mut held: Credential) -> Credential {
     held
 }
 
-fn warn_of_nobody(path: Option<&Path>, credentials: &[Credential]) {
+fn warn_if_empty(path: Option<&Path>, credentials: &[Credential]) {
     if credentials.is_empty() {
         let from = path.map_or_else(|| "(no file)".to_owned(), |path| path.display().to_string());
         tracing::error!(

@@ -37,18 +37,18 @@ pub struct Seal(Vec<LessSafeKey>);
     "each session key must have at least {CHARS_MIN} characters, one key per line: generate one with \
      `openssl rand -hex 32`"
 )]
-pub struct TooShort;
+pub struct KeyTooShort;
 
 impl Seal {
     /// Parses the keys, one per line.
-    pub fn of(text: &Secret) -> Result<Self, TooShort> {
+    pub fn parse(text: &Secret) -> Result<Self, KeyTooShort> {
         let lines = text.reveal().lines().map(str::trim);
         let lines: Vec<_> = lines.filter(|line| !line.is_empty()).collect();
         if lines.is_empty() || lines.iter().any(|line| line.len() < CHARS_MIN) {
-            return Err(TooShort);
+            return Err(KeyTooShort);
         }
         let keys: Option<_> = lines.into_iter().map(key).collect();
-        keys.map(Self).ok_or(TooShort)
+        keys.map(Self).ok_or(KeyTooShort)
     }
 
     /// Encrypts a value. `random` must never be reused.

@@ -5,7 +5,7 @@
 pub struct Secret(String);
 
 impl Secret {
-    pub fn of(text: &str) -> Self {
+    pub fn new(text: &str) -> Self {
         Self(text.to_owned())
     }
 

@@ -12,12 +12,12 @@ use std::{
 use tokio::time::Instant;
 
 /// The minimum interval between checks for changes. A token removed from a file stays valid for up to this long.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A value loaded from a set of related files.
 pub struct Watched<T> {
     /// What the files contain, for the log message about a failed reload.
-    what: &'static str,
+    description: &'static str,
     paths: Vec<PathBuf>,
     state: Mutex<State<T>>,
 }
@@ -26,8 +26,8 @@ struct State<T> {
     value: Arc<T>,
     stamps: Stamps,
     /// The stamps of the files that were last reported as invalid, so that each error is logged only once.
-    refused: Option<Stamps>,
-    checked: Instant,
+    rejected: Option<Stamps>,
+    checked_at: Instant,
 }
 
 type Stamps = Vec<Option<Stamp>>;
@@ -45,12 +45,12 @@ impl<T> Watched<T> {
         // Take the stamps before reading, so that a concurrent change is detected.
         let stamps = stamps(&paths);
         Ok(Self {
-            what,
+            description: what,
             state: Mutex::new(State {
                 value: Arc::new(read()?),
                 stamps,
-                refused: None,
-                checked: Instant::now(),
+                rejected: None,
+                checked_at: Instant::now(),
             }),
             paths,
         })
@@ -59,13 +59,13 @@ impl<T> Watched<T> {
     /// Creates a constant value that is not backed by a file.
     pub fn fixed(value: T) -> Self {
         Self {
-            what: "",
+            description: "",
             paths: Vec::new(),
             state: Mutex::new(State {
                 value: Arc::new(value),
                 stamps: Vec::new(),
-                refused: None,
-                checked: Instant::now(),
+                rejected: None,
+                checked_at: Instant::now(),
             }),
         }
     }
@@ -74,22 +74,22 @@ impl<T> Watched<T> {
     /// kept, because a partially written file must not lock everyone out.
     pub fn current<E: Error>(&self, read: impl FnOnce(&T) -> Result<T, E>) -> Arc<T> {
         let mut state = self.state();
-        if !self.paths.is_empty() && state.checked.elapsed() >= CHECK_EVERY {
-            state.checked = Instant::now();
+        if !self.paths.is_empty() && state.checked_at.elapsed() >= CHECK_INTERVAL {
+            state.checked_at = Instant::now();
             let found = stamps(&self.paths);
             if found != state.stamps {
                 match read(&state.value) {
                     Ok(value) => {
                         state.value = Arc::new(value);
                         state.stamps = found;
-                        state.refused = None;
+                        state.rejected = None;
                     }
-                    Err(error) if state.refused.as_ref() != Some(&found) => {
-                        let (what, error) = (self.what, journal::chain(&error));
+                    Err(error) if state.rejected.as_ref() != Some(&found) => {
+                        let (what, error) = (self.description, journal::format_error_chain(&error));
                         tracing::error!(
                             "cannot reload {what}; keeping the previous version: {error}"
                         );
-                        state.refused = Some(found);
+                        state.rejected = Some(found);
                     }
                     Err(_) => {}
                 }

@@ -16,33 +16,33 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use self::nats::Nats;
 use crate::{
     context::{Context, Identity},
-    failure::{Failure, Refusal},
+    failure::{ApiRejection, Failure},
 };
 
 /// A client that has a token but has not looked up its principal and workspace yet.
 #[derive(Clone)]
-pub struct Bare {
+pub struct TokenClient {
     http: reqwest::Client,
-    commands: String,
-    queries: String,
+    commands_url: String,
+    queries_url: String,
     token: String,
 }
 
 /// The principal that a token belongs to, as reported by the control plane.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Me {
+pub struct CurrentPrincipal {
     pub id: PrincipalId,
     pub workspace: WorkspaceId,
     pub grants: Vec<String>,
 }
 
-impl Bare {
+impl TokenClient {
     pub fn new(http: reqwest::Client, commands: String, queries: String) -> Self {
         Self {
             http,
-            commands,
-            queries,
+            commands_url: commands,
+            queries_url: queries,
             token: String::new(),
         }
     }
@@ -57,17 +57,17 @@ impl Bare {
     }
 
     /// Looks up the principal that the token belongs to.
-    pub async fn me(&self) -> Result<Me, Failure> {
+    pub async fn current_principal(&self) -> Result<CurrentPrincipal, Failure> {
         self.get("/v1/me").await
     }
 
     /// Looks up the token's principal and returns a client for it.
-    pub async fn identified(self) -> Result<Api, Failure> {
-        let me = self.me().await?;
+    pub async fn identify(self) -> Result<Api, Failure> {
+        let me = self.current_principal().await?;
         Ok(Api {
             http: self.http,
-            commands: self.commands,
-            queries: self.queries,
+            commands_url: self.commands_url,
+            queries_url: self.queries_url,
             token: self.token,
             nats: None,
             principal: me.id,
@@ -76,10 +76,11 @@ impl Bare {
     }
 
     async fn get<O: DeserializeOwned>(&self, path: &str) -> Result<O, Failure> {
-        let url = format!("{}{path}", self.queries);
+        let url = format!("{}{path}", self.queries_url);
         let request = self.http.get(&url).bearer_auth(&self.token);
-        let response = request.timeout(ANSWER_WITHIN).send().await;
-        let response = accepted(response.map_err(|error| unreachable_at(&url, error))?).await?;
+        let response = request.timeout(REQUEST_TIMEOUT).send().await;
+        let response =
+            check_status(response.map_err(|error| unreachable_error(&url, error))?).await?;
         response.json().await.map_err(|error| {
             Failure::Other(
                 anyhow::Error::new(error).context(format!("invalid response from `{url}`")),
@@ -89,11 +90,11 @@ impl Bare {
 }
 
 /// The request timeout. The server may wait 10 s for a command's outcome before it reports the command as pending.
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The transport used to call operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
-pub enum Over {
+pub enum ApiTransport {
     #[default]
     Http,
     Nats,
@@ -103,8 +104,8 @@ pub enum Over {
 #[derive(Clone)]
 pub struct Api {
     http: reqwest::Client,
-    commands: String,
-    queries: String,
+    commands_url: String,
+    queries_url: String,
     token: String,
     nats: Option<Nats>,
     pub principal: PrincipalId,
@@ -112,20 +113,24 @@ pub struct Api {
 }
 
 impl Api {
-    pub fn new(context: &Context, identity: &str, over: Over) -> Result<Self, Failure> {
-        Self::of(context, context.identity(identity)?, over)
+    pub fn new(context: &Context, identity: &str, over: ApiTransport) -> Result<Self, Failure> {
+        Self::for_identity(context, context.identity(identity)?, over)
     }
 
-    pub fn of(context: &Context, identity: &Identity, over: Over) -> Result<Self, Failure> {
+    pub fn for_identity(
+        context: &Context,
+        identity: &Identity,
+        over: ApiTransport,
+    ) -> Result<Self, Failure> {
         let nats = match over {
-            Over::Http => None,
-            Over::Nats => Some(Nats::new(context, identity)?),
+            ApiTransport::Http => None,
+            ApiTransport::Nats => Some(Nats::new(context, identity)?),
         };
-        let (commands, queries) = addresses(context);
+        let (commands, queries) = base_urls(context);
         Ok(Self {
             http: client_for(context)?,
-            commands,
-            queries,
+            commands_url: commands,
+            queries_url: queries,
             token: identity.token.clone(),
             nats,
             principal: identity.id.clone(),
@@ -133,31 +138,31 @@ impl Api {
         })
     }
 
-    pub fn bare(context: &Context, token: &str) -> Result<Bare, Failure> {
-        let (commands, queries) = addresses(context);
-        Ok(Bare {
+    pub fn token_client(context: &Context, token: &str) -> Result<TokenClient, Failure> {
+        let (commands, queries) = base_urls(context);
+        Ok(TokenClient {
             http: client_for(context)?,
-            commands,
-            queries,
+            commands_url: commands,
+            queries_url: queries,
             token: token.to_owned(),
         })
     }
 
     /// Returns the URL of a console page.
-    pub fn page(&self, path: &str) -> String {
-        format!("{}{path}", self.commands)
+    pub fn console_url(&self, path: &str) -> String {
+        format!("{}{path}", self.commands_url)
     }
 
-    pub async fn ask<O: DeserializeOwned>(
+    pub async fn call<O: DeserializeOwned>(
         &self,
         operation: OperationName,
         input: &impl Serialize,
     ) -> Result<O, Failure> {
-        self.ask_once(operation, input, None).await
+        self.call_with_key(operation, input, None).await
     }
 
-    /// Like [`Self::ask`], with an idempotency key. Retries with the same key count as one request.
-    pub async fn ask_once<O: DeserializeOwned>(
+    /// Like [`Self::call`], with an idempotency key. Retries with the same key count as one request.
+    pub async fn call_with_key<O: DeserializeOwned>(
         &self,
         operation: OperationName,
         input: &impl Serialize,
@@ -167,7 +172,7 @@ impl Api {
         let name = entry.key.trim_start_matches("controlPlane.");
         let input = decimal::untag_bytes(serde_json::to_vec(input).map_err(anyhow::Error::new)?);
         if let Some(nats) = &self.nats {
-            let answer = nats.ask(name, input, key).await?;
+            let answer = nats.call(name, input, key).await?;
             return serde_json::from_slice(&decimal::tag(&answer)).map_err(|error| {
                 Failure::Other(
                     anyhow::Error::new(error).context(format!("invalid response from `{name}`")),
@@ -175,15 +180,15 @@ impl Api {
             });
         }
         let base = match entry.kind {
-            Kind::Command => &self.commands,
-            Kind::Query => &self.queries,
+            Kind::Command => &self.commands_url,
+            Kind::Query => &self.queries_url,
         };
         let url = format!("{base}/v1/{name}");
         let mut request = self
             .http
             .post(&url)
             .bearer_auth(&self.token)
-            .timeout(ANSWER_WITHIN)
+            .timeout(REQUEST_TIMEOUT)
             .header(header::CONTENT_TYPE, "application/json")
             .body(input);
         if let Some(key) = key {
@@ -192,8 +197,8 @@ impl Api {
         let response = request
             .send()
             .await
-            .map_err(|error| unreachable_at(&url, error))?;
-        let response = accepted(response).await?;
+            .map_err(|error| unreachable_error(&url, error))?;
+        let response = check_status(response).await?;
         let read = async {
             anyhow::Ok(serde_json::from_slice(&decimal::tag(
                 &response.bytes().await?,
@@ -210,7 +215,7 @@ impl Api {
         path: &str,
         last: Option<&str>,
     ) -> Result<Response, Failure> {
-        let url = format!("{}{path}", self.queries);
+        let url = format!("{}{path}", self.queries_url);
         let mut request = self
             .http
             .get(&url)
@@ -222,8 +227,8 @@ impl Api {
         let response = request
             .send()
             .await
-            .map_err(|error| unreachable_at(&url, error))?;
-        accepted(response).await
+            .map_err(|error| unreachable_error(&url, error))?;
+        check_status(response).await
     }
 }
 
@@ -234,7 +239,7 @@ pub fn client() -> Result<reqwest::Client, Failure> {
 }
 
 /// Returns the base URLs for commands and for queries.
-fn addresses(context: &Context) -> (String, String) {
+fn base_urls(context: &Context) -> (String, String) {
     let queries = context.queries_url.as_ref().unwrap_or(&context.url);
     let [commands, queries] = [&context.url, queries].map(|url| url.trim_end_matches('/'));
     (commands.to_owned(), queries.to_owned())
@@ -266,22 +271,22 @@ pub fn client_at(url: &str, tls: Tls) -> Result<reqwest::Client, Failure> {
     }
 }
 
-async fn accepted(response: Response) -> Result<Response, Failure> {
+async fn check_status(response: Response) -> Result<Response, Failure> {
     let status = response.status();
     if status.is_success() {
         return Ok(response);
     }
     let url = response.url().to_string();
     let body = response.bytes().await.unwrap_or_default();
-    Err(Failure::Refused(Box::new(refusal(
+    Err(Failure::Rejected(Box::new(parse_rejection(
         status.as_u16(),
         &url,
         &body,
     ))))
 }
 
-fn refusal(status: u16, url: &str, body: &[u8]) -> Refusal {
-    serde_json::from_slice(body).unwrap_or_else(|_| Refusal {
+fn parse_rejection(status: u16, url: &str, body: &[u8]) -> ApiRejection {
+    serde_json::from_slice(body).unwrap_or_else(|_| ApiRejection {
         title: format!("`{url}` returned status {status}"),
         status,
         detail:
@@ -294,7 +299,7 @@ fn refusal(status: u16, url: &str, body: &[u8]) -> Refusal {
     })
 }
 
-fn unreachable_at(url: &str, error: reqwest::Error) -> Failure {
+fn unreachable_error(url: &str, error: reqwest::Error) -> Failure {
     let error = error.without_url();
     if error.is_builder() {
         return Failure::Usage(format!(
@@ -322,7 +327,7 @@ fn unreachable_at(url: &str, error: reqwest::Error) -> Failure {
     let what = if error.is_timeout() {
         format!(
             "`{url}` did not respond within {} s",
-            ANSWER_WITHIN.as_secs()
+            REQUEST_TIMEOUT.as_secs()
         )
     } else {
         format!("the connection to `{url}` was interrupted")

@@ -23,7 +23,7 @@ pub async fn execution(
         include_payloads: None,
         at_least,
     };
-    api.ask(OperationName::ExecutionGet, &input).await
+    api.call(OperationName::ExecutionGet, &input).await
 }
 
 pub async fn policy(
@@ -32,7 +32,7 @@ pub async fn policy(
     at_least: Option<Positions>,
 ) -> Result<policy::GetOutput, Failure> {
     let input = policy::GetInput { hash, at_least };
-    api.ask(OperationName::PolicyGet, &input).await
+    api.call(OperationName::PolicyGet, &input).await
 }
 
 pub async fn activate_policy(api: &Api, bundle: Bundle) -> Result<policy::ActivateOutput, Failure> {
@@ -40,7 +40,7 @@ pub async fn activate_policy(api: &Api, bundle: Bundle) -> Result<policy::Activa
         bundle,
         activated_by: None,
     };
-    api.ask(OperationName::PolicyActivate, &input).await
+    api.call(OperationName::PolicyActivate, &input).await
 }
 
 pub fn skill_identity(manifest: &SkillManifest) -> Result<(SkillKey, SkillVersion), Failure> {
@@ -78,7 +78,7 @@ pub async fn request_install(
         metadata: None,
         lowering_reason,
     };
-    api.ask(OperationName::SkillInstall, &input).await
+    api.call(OperationName::SkillInstall, &input).await
 }
 
 pub async fn trace(
@@ -95,5 +95,5 @@ pub async fn trace(
         limit: None,
         at_least,
     };
-    api.ask(OperationName::TraceGet, &input).await
+    api.call(OperationName::TraceGet, &input).await
 }

@@ -100,7 +100,7 @@ impl NatsTls {
     }
 
     /// Returns the command-line options that pass these files to another command.
-    pub fn words(&self) -> Vec<String> {
+    pub fn cli_args(&self) -> Vec<String> {
         let files = [
             ("--nats-ca", &self.ca_file),
             ("--nats-cert", &self.cert_file),
@@ -171,7 +171,11 @@ impl Context {
     }
 
     /// Selects the identity to use: the one specified, the only one in the context, or the command's default.
-    pub fn asking(&self, named: Option<&str>, usually: &str) -> Result<&Identity, Failure> {
+    pub fn select_identity(
+        &self,
+        named: Option<&str>,
+        usually: &str,
+    ) -> Result<&Identity, Failure> {
         match (named, self.identities.len()) {
             (None, 1) => self.identities.values().next(),
             (_, _) => None,

@@ -2,7 +2,7 @@
 
 use std::{error::Error, process::ExitCode};
 
-use contracts::{plan::Finding, problem::Code, wording::plain};
+use contracts::{plan::Finding, problem::Code, wording::sanitize_text};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -17,7 +17,7 @@ Exit codes:
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
     #[error("{}", .0.title)]
-    Refused(Box<Refusal>),
+    Rejected(Box<ApiRejection>),
     /// The command did not achieve the requested result. Any details have already been printed.
     #[error("{0}")]
     Unsuccessful(String),
@@ -31,7 +31,7 @@ pub enum Failure {
     },
     /// The command could not determine a result.
     #[error("{0}")]
-    Undecided(#[source] Box<dyn Error + Send + Sync>),
+    Inconclusive(#[source] Box<dyn Error + Send + Sync>),
     #[error("interrupted")]
     Interrupted,
     #[error(transparent)]
@@ -42,7 +42,7 @@ pub enum Failure {
 /// send codes that this build does not recognize.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Refusal {
+pub struct ApiRejection {
     pub title: String,
     pub status: u16,
     pub detail: String,
@@ -68,20 +68,20 @@ impl Failure {
 
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
-            Self::Refused(_) | Self::Unsuccessful(_) | Self::Interrupted | Self::Other(_) => 1,
-            Self::Usage(_) | Self::Undecided(_) => 2,
+            Self::Rejected(_) | Self::Unsuccessful(_) | Self::Interrupted | Self::Other(_) => 1,
+            Self::Usage(_) | Self::Inconclusive(_) => 2,
             Self::Unreachable { .. } => 3,
         })
     }
 
     /// Returns true if the request may have taken effect despite the failure.
-    pub fn may_be_done(&self) -> bool {
+    pub fn is_outcome_unknown(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
-            Self::Refused(refusal) => refusal.status >= 500,
+            Self::Rejected(refusal) => refusal.status >= 500,
             Self::Unsuccessful(_)
             | Self::Usage(_)
-            | Self::Undecided(_)
+            | Self::Inconclusive(_)
             | Self::Interrupted
             | Self::Other(_) => false,
         }
@@ -93,8 +93,8 @@ impl Failure {
         let mut source = match self {
             // This variant is transparent, so its source chain starts one level down.
             Self::Other(error) => error.source(),
-            Self::Undecided(error) => error.source(),
-            Self::Refused(_)
+            Self::Inconclusive(error) => error.source(),
+            Self::Rejected(_)
             | Self::Unsuccessful(_)
             | Self::Usage(_)
             | Self::Unreachable { .. }
@@ -113,10 +113,10 @@ impl Failure {
 
     pub fn to_json(&self) -> serde_json::Value {
         match self {
-            Self::Refused(refusal) => json!({ "error": refusal.title, "problem": refusal }),
+            Self::Rejected(refusal) => json!({ "error": refusal.title, "problem": refusal }),
             Self::Unsuccessful(_)
             | Self::Usage(_)
-            | Self::Undecided(_)
+            | Self::Inconclusive(_)
             | Self::Unreachable { .. }
             | Self::Interrupted
             | Self::Other(_) => json!({ "error": self.chain() }),
@@ -124,16 +124,20 @@ impl Failure {
     }
 }
 
-impl Refusal {
+impl ApiRejection {
     /// Formats the detail, each finding and the advice on separate lines.
-    pub fn explained(&self) -> String {
-        let mut lines = vec![format!("  {} ({})", plain(&self.detail), plain(&self.code))];
+    pub fn describe(&self) -> String {
+        let mut lines = vec![format!(
+            "  {} ({})",
+            sanitize_text(&self.detail),
+            sanitize_text(&self.code)
+        )];
         // Skip findings about the whole input, such as a missing signature, that the detail already includes.
         let is_said = |finding: &Finding| {
             finding.path.is_empty() && self.detail.contains(finding.message.as_str())
         };
         let unsaid = self.findings.iter().filter(|finding| !is_said(finding));
-        lines.extend(found(unsaid).map(|line| format!("  {line}")));
+        lines.extend(format_findings(unsaid).map(|line| format!("  {line}")));
         let advice = self.code.parse::<Code>().ok().map(Code::advice);
         // The advice for invalid input refers to the findings, so omit it when there are none.
         let lacks_findings = self.code == Code::InvalidInput.as_str() && self.findings.is_empty();
@@ -141,7 +145,7 @@ impl Refusal {
             lines.push(format!("  {advice}"));
         }
         if let Some(trace) = &self.trace_id {
-            lines.push(format!("  trace {}", plain(trace)));
+            lines.push(format!("  trace {}", sanitize_text(trace)));
         }
         lines.push(String::new());
         lines.join("\n")
@@ -149,7 +153,7 @@ impl Refusal {
 }
 
 /// Formats one finding per line, with the paths aligned in a column.
-pub fn found<'a>(
+pub fn format_findings<'a>(
     findings: impl Iterator<Item = &'a Finding> + Clone,
 ) -> impl Iterator<Item = String> {
     let width = findings.clone().map(|finding| finding.path.chars().count());
@@ -160,7 +164,7 @@ pub fn found<'a>(
             code,
             message,
         } = finding;
-        let line = plain(&format!("{path:width$}  {code}: {message}"));
+        let line = sanitize_text(&format!("{path:width$}  {code}: {message}"));
         line.trim_start().to_owned()
     })
 }

@@ -18,15 +18,15 @@ use serde_json::{Map, Value};
 use crate::{api::Api, failure::Failure};
 
 /// The idle time after which a feed is considered disconnected. The server sends at least a comment every 15 s.
-const SILENCE_MAX: Duration = Duration::from_mins(1);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The maximum number of consecutive reconnects without receiving an event. They take about 13 s in total, which
 /// allows for a server restart.
-const REOPENED_MAX: u32 = 7;
-const REOPEN_AFTER_MIN: Duration = Duration::from_millis(100);
+const RECONNECTS_MAX: u32 = 7;
+const RECONNECT_DELAY_MIN: Duration = Duration::from_millis(100);
 
 /// The maximum delay before an endless feed reconnects.
-const REOPEN_AFTER_MAX: Duration = Duration::from_secs(5);
+const RECONNECT_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// The maximum size of an event in a feed. A stored payload can grow when encoded as JSON.
 const BLOCK_BYTES_MAX: usize = 2 * journal::object::OBJECT_BYTES_MAX;
@@ -52,20 +52,20 @@ impl CloudEvent {
     }
 
     /// Returns the event type, or `None` if this build does not recognize it.
-    pub fn known(&self) -> Option<EventName> {
+    pub fn event_name(&self) -> Option<EventName> {
         EventName::parse(self.name())
     }
 
-    pub fn text(&self, member: &str) -> Option<&str> {
+    pub fn string_field(&self, member: &str) -> Option<&str> {
         self.data.get(member)?.as_str()
     }
 
     /// Returns true if only a retry can follow this event.
-    pub fn is_end(&self) -> bool {
-        match self.known() {
+    pub fn is_terminal(&self) -> bool {
+        match self.event_name() {
             Some(EventName::ExecutionCompleted | EventName::ExecutionFailed) => true,
             Some(EventName::PlanRejected) => self.data.get("final") == Some(&Value::Bool(true)),
-            Some(EventName::CallerReported) => self.text("state") == Some("collected"),
+            Some(EventName::CallerReported) => self.string_field("state") == Some("collected"),
             Some(_) | None => false,
         }
     }
@@ -81,10 +81,10 @@ pub enum Item {
 
 /// Whether the last event ends the feed.
 #[derive(PartialEq)]
-enum End {
+enum EndState {
     No,
     /// The event finishes the execution unless it is retried.
-    Perhaps,
+    UnlessRetried,
     Yes,
 }
 
@@ -94,55 +94,55 @@ pub struct Feed<'a> {
     path: String,
     /// The maximum number of consecutive reconnects without an event. `None` for an endless feed, which always
     /// reconnects.
-    reopened_max: Option<u32>,
+    reconnects_max: Option<u32>,
     response: Option<reqwest::Response>,
-    unread: Vec<u8>,
+    buffer: Vec<u8>,
     ready: VecDeque<Item>,
-    last: Option<String>,
-    reopened: u32,
+    last_event_id: Option<String>,
+    reconnects: u32,
     /// True once the feed has connected. The server was recently reachable, so later failures may be transient.
-    opened: bool,
-    end: End,
+    has_connected: bool,
+    end: EndState,
     /// `tells` enables a message when the connection is lost. `told` is true once it has been printed.
-    tells: bool,
-    told: bool,
+    reports_disconnects: bool,
+    disconnect_reported: bool,
 }
 
 impl<'a> Feed<'a> {
     /// Returns a feed of an execution's events, until it finishes.
-    pub fn of(api: &'a Api, execution: ExecutionId) -> Self {
+    pub fn for_execution(api: &'a Api, execution: ExecutionId) -> Self {
         let path = format!("/v1/executions/{execution}/events");
-        Self::at(api, path, Some(REOPENED_MAX))
+        Self::with_path(api, path, Some(RECONNECTS_MAX))
     }
 
     /// Returns a feed of an execution's events and step progress, until it finishes.
     pub fn with_progress(api: &'a Api, execution: ExecutionId) -> Self {
         let path = format!("/v1/executions/{execution}/events?progress=true");
-        Self::at(api, path, Some(REOPENED_MAX))
+        Self::with_path(api, path, Some(RECONNECTS_MAX))
     }
 
     /// Returns an endless feed. If `tells` is set, it reports disconnects and reconnects on standard error.
     pub fn endless(api: &'a Api, path: String, tells: bool) -> Self {
         Self {
-            tells,
-            ..Self::at(api, path, None)
+            reports_disconnects: tells,
+            ..Self::with_path(api, path, None)
         }
     }
 
-    fn at(api: &'a Api, path: String, reopened_max: Option<u32>) -> Self {
+    fn with_path(api: &'a Api, path: String, reopened_max: Option<u32>) -> Self {
         Self {
             api,
             path,
-            reopened_max,
+            reconnects_max: reopened_max,
             response: None,
-            unread: Vec::new(),
+            buffer: Vec::new(),
             ready: VecDeque::new(),
-            last: None,
-            reopened: 0,
-            opened: false,
-            end: End::No,
-            tells: false,
-            told: false,
+            last_event_id: None,
+            reconnects: 0,
+            has_connected: false,
+            end: EndState::No,
+            reports_disconnects: false,
+            disconnect_reported: false,
         }
     }
 
@@ -164,25 +164,25 @@ impl<'a> Feed<'a> {
                 let Item::Event(event) = &item else {
                     return Ok(Some(item));
                 };
-                self.end = if self.reopened_max.is_none() || !event.is_end() {
-                    End::No
-                } else if event.known() == Some(EventName::ExecutionCompleted) {
-                    End::Yes
+                self.end = if self.reconnects_max.is_none() || !event.is_terminal() {
+                    EndState::No
+                } else if event.event_name() == Some(EventName::ExecutionCompleted) {
+                    EndState::Yes
                 } else {
-                    End::Perhaps
+                    EndState::UnlessRetried
                 };
-                self.reopened = 0;
+                self.reconnects = 0;
                 return Ok(Some(item));
             }
             match self.end {
-                End::No => {}
-                End::Perhaps => {
+                EndState::No => {}
+                EndState::UnlessRetried => {
                     // Reconnect to find out whether more events follow.
-                    self.end = End::No;
+                    self.end = EndState::No;
                     self.response = None;
-                    self.unread.clear();
+                    self.buffer.clear();
                 }
-                End::Yes => return Ok(None),
+                EndState::Yes => return Ok(None),
             }
             self.read().await?;
         }
@@ -190,87 +190,93 @@ impl<'a> Feed<'a> {
 
     /// Returns the log position of the last event.
     pub fn position(&self) -> Option<Positions> {
-        self.last.as_deref()?.parse().ok()
+        self.last_event_id.as_deref()?.parse().ok()
     }
 
     async fn read(&mut self) -> Result<(), Failure> {
         let mut response = match self.response.take() {
             Some(response) => response,
-            None => match self.api.open_feed(&self.path, self.last.as_deref()).await {
+            None => match self
+                .api
+                .open_feed(&self.path, self.last_event_id.as_deref())
+                .await
+            {
                 Ok(response) => response,
-                Err(failure) if self.opened && passes(&failure) => return self.broke().await,
+                Err(failure) if self.has_connected && is_transient(&failure) => {
+                    return self.back_off().await;
+                }
                 Err(failure) => return Err(failure),
             },
         };
-        self.opened = true;
-        if std::mem::take(&mut self.told) {
+        self.has_connected = true;
+        if std::mem::take(&mut self.disconnect_reported) {
             eprintln!("reconnected");
         }
         // This status means that there are no more events.
         if response.status() == StatusCode::NO_CONTENT {
-            self.end = End::Yes;
+            self.end = EndState::Yes;
             return Ok(());
         }
-        let silence = tokio::time::timeout(SILENCE_MAX, response.chunk()).await;
+        let silence = tokio::time::timeout(IDLE_TIMEOUT, response.chunk()).await;
         if let Ok(Ok(Some(bytes))) = silence {
-            self.unread.extend_from_slice(&bytes);
+            self.buffer.extend_from_slice(&bytes);
             self.response = Some(response);
             // Rescanning a large event for every chunk would take quadratic time.
-            if !bytes.contains(&b'\n') && self.unread.len() <= BLOCK_BYTES_MAX {
+            if !bytes.contains(&b'\n') && self.buffer.len() <= BLOCK_BYTES_MAX {
                 return Ok(());
             }
-            return self.take_blocks();
+            return self.parse_blocks();
         }
-        self.broke().await
+        self.back_off().await
     }
 
     /// Backs off before the feed resumes after the last complete event.
-    async fn broke(&mut self) -> Result<(), Failure> {
-        self.unread.clear();
-        self.reopened += 1;
-        if self.tells && self.reopened > 2 && !self.told {
+    async fn back_off(&mut self) -> Result<(), Failure> {
+        self.buffer.clear();
+        self.reconnects += 1;
+        if self.reports_disconnects && self.reconnects > 2 && !self.disconnect_reported {
             eprintln!("the control plane is not responding: reconnecting from the last position");
-            self.told = true;
+            self.disconnect_reported = true;
         }
-        if self.reopened_max.is_some_and(|max| self.reopened > max) {
+        if self.reconnects_max.is_some_and(|max| self.reconnects > max) {
             return Err(Failure::Unsuccessful(
                 "the live feed keeps disconnecting: try again later".to_owned(),
             ));
         }
-        let doubled = 2_u32.saturating_pow(self.reopened - 1);
-        let mut pause = REOPEN_AFTER_MIN.saturating_mul(doubled);
-        if self.reopened_max.is_none() {
-            pause = pause.min(REOPEN_AFTER_MAX);
+        let doubled = 2_u32.saturating_pow(self.reconnects - 1);
+        let mut pause = RECONNECT_DELAY_MIN.saturating_mul(doubled);
+        if self.reconnects_max.is_none() {
+            pause = pause.min(RECONNECT_DELAY_MAX);
         }
         tokio::time::sleep(pause).await;
         Ok(())
     }
 
     /// Parses all complete events. Each is terminated by an empty line.
-    fn take_blocks(&mut self) -> Result<(), Failure> {
-        while let Some(end) = find(&self.unread, b"\n\n") {
-            let block: Vec<u8> = self.unread.drain(..end + 2).collect();
+    fn parse_blocks(&mut self) -> Result<(), Failure> {
+        while let Some(end) = find(&self.buffer, b"\n\n") {
+            let block: Vec<u8> = self.buffer.drain(..end + 2).collect();
             let (id, event) = parse(&String::from_utf8_lossy(&block))?;
             if id.is_some() {
-                self.last = id;
+                self.last_event_id = id;
             }
             self.ready.extend(event);
         }
-        if self.unread.len() > BLOCK_BYTES_MAX {
-            return Err(unreadable("an event exceeds the size limit"));
+        if self.buffer.len() > BLOCK_BYTES_MAX {
+            return Err(read_error("an event exceeds the size limit"));
         }
         Ok(())
     }
 }
 
 /// Returns true if the failure is transient.
-fn passes(failure: &Failure) -> bool {
+fn is_transient(failure: &Failure) -> bool {
     match failure {
         Failure::Unreachable { .. } => true,
-        Failure::Refused(refusal) => matches!(refusal.status, 429 | 503),
+        Failure::Rejected(refusal) => matches!(refusal.status, 429 | 503),
         Failure::Unsuccessful(_)
         | Failure::Usage(_)
-        | Failure::Undecided(_)
+        | Failure::Inconclusive(_)
         | Failure::Interrupted
         | Failure::Other(_) => false,
     }
@@ -306,7 +312,7 @@ fn parse(block: &str) -> Result<(Option<String>, Option<Item>), Failure> {
     } else {
         serde_json::from_slice(&decimal::tag(data.as_bytes())).map(Item::Event)
     };
-    let item = item.map_err(|error| unreadable(&error.to_string()))?;
+    let item = item.map_err(|error| read_error(&error.to_string()))?;
     Ok((id, Some(item)))
 }
 
@@ -316,6 +322,6 @@ fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
         .position(|window| window == wanted)
 }
 
-fn unreadable(why: &str) -> Failure {
+fn read_error(why: &str) -> Failure {
     Failure::Other(anyhow::anyhow!("cannot read the live feed: {why}"))
 }

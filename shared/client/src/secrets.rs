@@ -24,6 +24,6 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 }
 
 /// Returns 32 random bytes in hexadecimal.
-pub fn random_text() -> String {
+pub fn random_secret() -> String {
     Digest::from_bytes(System.random_bytes()).to_string()
 }

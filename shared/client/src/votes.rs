@@ -1,6 +1,6 @@
 //! Finds the step that awaits approval, and submits a vote that is bound to the inputs the approver saw.
 
-use compiler::binding::{self, Forms};
+use compiler::binding::{self, BindingForms};
 use contracts::{
     canonical::Digest,
     event::EventName,
@@ -37,11 +37,11 @@ pub struct Ballot {
     /// The log position at which the step was pending.
     pub position: Option<Positions>,
     /// Absent if the credential is not allowed to see the inputs.
-    pub seen: Option<Seen>,
+    pub details: Option<StepDetails>,
 }
 
 /// Step details that are available only from the execution's trace.
-pub struct Seen {
+pub struct StepDetails {
     pub inputs: Value,
     /// The facts that the skill declares about the step, such as its effect. Absent if no verdict includes them.
     pub facts: Option<StepFacts>,
@@ -72,7 +72,7 @@ pub async fn find(
                 .as_ref()
                 .and_then(|it| it.message.as_deref());
             let cause = cause.map_or_else(String::new, |it| {
-                format!(" ({})", contracts::wording::plain(it))
+                format!(" ({})", contracts::wording::sanitize_text(it))
             });
             return Err(Failure::Unsuccessful(format!(
                 "no step is pending approval: the execution is {}{cause}",
@@ -99,7 +99,7 @@ pub async fn readable_entries(
 ) -> Result<Option<Vec<TraceEntry>>, Failure> {
     match calls::trace(api, execution, true, at_least).await {
         Ok(output) => Ok(Some(output.entries)),
-        Err(Failure::Refused(refusal)) if refusal.code == Code::Forbidden.as_str() => Ok(None),
+        Err(Failure::Rejected(refusal)) if refusal.code == Code::Forbidden.as_str() => Ok(None),
         Err(failure) => Err(failure),
     }
 }
@@ -122,17 +122,17 @@ pub fn ballot(
             step.status.as_str()
         )));
     };
-    let seen = entries.map(|entries| seen_in(entries, wanted, &approval.inputs_digest));
+    let seen = entries.map(|entries| find_step_details(entries, wanted, &approval.inputs_digest));
     Ok(Ballot {
         record: found.execution.clone(),
         step: step.clone(),
         approval,
         position: found.position.clone(),
-        seen: seen.transpose()?,
+        details: seen.transpose()?,
     })
 }
 
-pub async fn cast_for(
+pub async fn cast_approval(
     api: &Api,
     ballot: &Ballot,
     note: Option<String>,
@@ -146,10 +146,10 @@ pub async fn cast_for(
         inputs_digest: Some(ballot.approval.inputs_digest),
         block_id: Some(ballot.approval.block_id),
     };
-    api.ask(OperationName::ExecutionApprove, &input).await
+    api.call(OperationName::ExecutionApprove, &input).await
 }
 
-pub async fn cast_against(
+pub async fn cast_rejection(
     api: &Api,
     ballot: &Ballot,
     reason: String,
@@ -163,16 +163,20 @@ pub async fn cast_against(
         inputs_digest: Some(ballot.approval.inputs_digest),
         block_id: Some(ballot.approval.block_id),
     };
-    api.ask(OperationName::ExecutionReject, &input).await
+    api.call(OperationName::ExecutionReject, &input).await
 }
 
 /// Finds the inputs that the vote applies to, in the step's latest proposal or else in the plan. They are matched
 /// by digest, so that no other inputs can be shown.
-pub fn seen_in(entries: &[TraceEntry], step: &StepId, digest: &Digest) -> Result<Seen, Failure> {
+pub fn find_step_details(
+    entries: &[TraceEntry],
+    step: &StepId,
+    digest: &Digest,
+) -> Result<StepDetails, Failure> {
     let mut candidates = entries
         .iter()
         .rev()
-        .filter_map(|entry| inputs_in(entry, step));
+        .filter_map(|entry| extract_inputs(entry, step));
     let Some(inputs) = candidates.find(|inputs| is_digest_of(digest, inputs)) else {
         return Err(Failure::Unsuccessful(format!(
             "the trace of `{step}` has no inputs with the digest {digest}, so they cannot be reviewed and \
@@ -182,13 +186,13 @@ pub fn seen_in(entries: &[TraceEntry], step: &StepId, digest: &Digest) -> Result
     let facts = entries
         .iter()
         .rev()
-        .find_map(|entry| facts_in(entry, step))
+        .find_map(|entry| extract_facts(entry, step))
         .and_then(|facts| StepFacts::deserialize(facts).ok());
-    Ok(Seen { inputs, facts })
+    Ok(StepDetails { inputs, facts })
 }
 
 /// Extracts a step's facts from a trace entry that holds a step verdict or a plan verdict.
-pub fn facts_in<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
+pub fn extract_facts<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
     let facts = entry.payload.as_ref()?.get("facts")?;
     let name = EventName::parse(entry.event.as_deref()?)?;
     if name == EventName::StepJudged && entry.step_id.as_ref() == Some(step) {
@@ -200,7 +204,7 @@ pub fn facts_in<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
     None
 }
 
-pub fn inputs_in(entry: &TraceEntry, step: &StepId) -> Option<Value> {
+pub fn extract_inputs(entry: &TraceEntry, step: &StepId) -> Option<Value> {
     let payload = entry.payload.as_ref()?;
     let name = EventName::parse(entry.event.as_deref()?)?;
     if name == EventName::StepProposed && entry.step_id.as_ref() == Some(step) {
@@ -212,7 +216,10 @@ pub fn inputs_in(entry: &TraceEntry, step: &StepId) -> Option<Value> {
         let found = steps
             .iter()
             .find(|step| step.get("id").and_then(Value::as_str) == id);
-        return Some(binding::known_part(Forms::All, found?.get("with")?));
+        return Some(binding::resolve_constants(
+            BindingForms::All,
+            found?.get("with")?,
+        ));
     }
     None
 }

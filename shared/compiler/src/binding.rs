@@ -13,7 +13,7 @@
 //! enter the log.
 //!
 //! * [`resolving`]: resolves a step's inputs once the outputs are known
-//! * [`size`]: estimates the size of a value
+//! * [`json_size`]: estimates the size of a value
 
 pub mod resolving;
 pub mod size;
@@ -24,11 +24,11 @@ use serde_json::{Map, Value, json};
 
 use self::text::Template;
 use crate::schema::join;
-pub use size::weight;
+pub use size::memory_size;
 
 pub use self::{
-    resolving::{Given, Unresolved, resolve},
-    size::size,
+    resolving::{ResolveError, StepResult, resolve},
+    size::json_size,
 };
 
 /// A parsed binding.
@@ -45,13 +45,13 @@ pub enum Binding {
 /// A reference to a step output, a parameter or a list item.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Reference {
-    pub place: Place,
+    pub target: ReferenceTarget,
     /// The fallback for a missing value.
     pub default: Option<Value>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum ReferenceTarget {
     /// A JSON pointer into another step's output.
     Output { step: StepId, pointer: String },
     /// A JSON pointer into the playbook's parameters.
@@ -62,29 +62,29 @@ pub enum Place {
 
 /// A binding and its location in the enclosing value.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Bound {
+pub struct LocatedBinding {
     /// JSON pointer to the binding.
     pub path: String,
-    pub binding: Result<Binding, Malformed>,
+    pub binding: Result<Binding, MalformedBinding>,
 }
 
 /// An object that looks like a binding but is not a valid one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Malformed(String);
+pub struct MalformedBinding(String);
 
 /// The supported binding forms. Replay uses the older set for older events, so that a rejected draft is rejected
 /// again for the same reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Forms {
+pub enum BindingForms {
     /// Rules 1: `$from`, `$param` and `$secret`, without defaults.
-    First,
+    Legacy,
     /// Rules 2 and later.
     #[default]
     All,
 }
 
-const KNOWN: [&str; 6] = ["$from", "$item", "$literal", "$param", "$secret", "$text"];
+const BINDING_KEYS: [&str; 6] = ["$from", "$item", "$literal", "$param", "$secret", "$text"];
 
 impl Binding {
     /// Returns the references in this binding.
@@ -99,7 +99,7 @@ impl Binding {
     }
 
     /// Returns whether the binding is a constant.
-    pub fn is_known(&self) -> bool {
+    pub fn is_constant(&self) -> bool {
         match self {
             Self::Literal(_) => true,
             Self::Text(text) => text.references().next().is_none(),
@@ -108,34 +108,34 @@ impl Binding {
     }
 
     /// Returns the binding's value if it is a constant.
-    fn known(&self) -> Option<Value> {
+    fn constant_value(&self) -> Option<Value> {
         match self {
             Self::Literal(value) => Some(value.clone()),
-            Self::Text(text) => text.settled().map(Value::String),
+            Self::Text(text) => text.rendered().map(Value::String),
             Self::Value(_) | Self::Secret(_) => None,
         }
     }
 }
 
 /// Returns every binding in `value`, in document order.
-pub fn find(value: &Value) -> Vec<Bound> {
-    find_in(Forms::All, value)
+pub fn find(value: &Value) -> Vec<LocatedBinding> {
+    find_with_forms(BindingForms::All, value)
 }
 
 /// Like [`find`], but recognizes only the given `forms`.
-pub fn find_in(forms: Forms, value: &Value) -> Vec<Bound> {
+pub fn find_with_forms(forms: BindingForms, value: &Value) -> Vec<LocatedBinding> {
     let mut found = Vec::new();
     // Building the pointers is most of the work, and large inputs rarely contain a binding.
-    if holds_reference(value) {
+    if contains_reference(value) {
         collect(forms, value, "", &mut found);
     }
     found
 }
 
-fn collect(forms: Forms, value: &Value, path: &str, found: &mut Vec<Bound>) {
+fn collect(forms: BindingForms, value: &Value, path: &str, found: &mut Vec<LocatedBinding>) {
     match value {
         Value::Object(members) => match parse(forms, members) {
-            Some(binding) => found.push(Bound {
+            Some(binding) => found.push(LocatedBinding {
                 path: path.to_owned(),
                 binding,
             }),
@@ -155,40 +155,47 @@ fn collect(forms: Forms, value: &Value, path: &str, found: &mut Vec<Bound>) {
 }
 
 /// Returns `None` if the object is plain data.
-fn parse(forms: Forms, members: &Map<String, Value>) -> Option<Result<Binding, Malformed>> {
+fn parse(
+    forms: BindingForms,
+    members: &Map<String, Value>,
+) -> Option<Result<Binding, MalformedBinding>> {
     // Use the alphabetically first key, so that the result does not depend on field order.
     let key = members.keys().filter(|key| key.starts_with('$')).min()?;
     Some(read(forms, key, members))
 }
 
-fn read(forms: Forms, key: &str, members: &Map<String, Value>) -> Result<Binding, Malformed> {
-    let malformed = |text: String| Err(Malformed(text));
-    let may_be_absent = forms == Forms::All && matches!(key, "$from" | "$item" | "$param");
+fn read(
+    forms: BindingForms,
+    key: &str,
+    members: &Map<String, Value>,
+) -> Result<Binding, MalformedBinding> {
+    let malformed = |text: String| Err(MalformedBinding(text));
+    let may_be_absent = forms == BindingForms::All && matches!(key, "$from" | "$item" | "$param");
     let default = members.get("default").filter(|_| may_be_absent);
     if members.len() > 1 + usize::from(default.is_some()) {
         return malformed(format!(
             "`{key}` cannot be combined with other fields in the same object"
         ));
     }
-    if default.is_some_and(holds_reference) {
+    if default.is_some_and(contains_reference) {
         return malformed(
             "a default must be plain data: its field names cannot start with `$`".to_owned(),
         );
     }
     let reference = |place| {
         Ok(Binding::Value(Reference {
-            place,
+            target: place,
             default: default.cloned(),
         }))
     };
-    if forms == Forms::All && !KNOWN.contains(&key) {
+    if forms == BindingForms::All && !BINDING_KEYS.contains(&key) {
         return malformed(format!(
             "unknown binding `{key}`: use `$from`, `$param`, `$item`, `$text` or `$secret`, or wrap plain \
              data in `$literal`"
         ));
     }
     let value = members.get(key);
-    if let ("$literal", Forms::All, Some(value)) = (key, forms, value) {
+    if let ("$literal", BindingForms::All, Some(value)) = (key, forms, value) {
         return literal(value);
     }
     let Some(Value::String(target)) = value else {
@@ -202,19 +209,19 @@ fn read(forms: Forms, key: &str, members: &Map<String, Value>) -> Result<Binding
             )),
         },
         ("$param", _) if target.is_empty() || target.starts_with('/') => {
-            reference(Place::Param(target.clone()))
+            reference(ReferenceTarget::Param(target.clone()))
         }
-        ("$item", Forms::All) if target.is_empty() || target.starts_with('/') => {
-            reference(Place::Item(target.clone()))
+        ("$item", BindingForms::All) if target.is_empty() || target.starts_with('/') => {
+            reference(ReferenceTarget::Item(target.clone()))
         }
-        ("$param", _) | ("$item", Forms::All) => malformed(format!(
+        ("$param", _) | ("$item", BindingForms::All) => malformed(format!(
             "invalid JSON pointer `{target}`: expected a path such as `/orderId`"
         )),
         ("$secret", _) if !target.is_empty() && target.len() <= 128 => {
             Ok(Binding::Secret(target.clone()))
         }
         ("$secret", _) => malformed("a secret name must be 1 to 128 bytes long".to_owned()),
-        ("$text", Forms::All) => Template::parse(target).map(Binding::Text),
+        ("$text", BindingForms::All) => Template::parse(target).map(Binding::Text),
         (other, _) => malformed(format!(
             "unknown binding `{other}`: use `$from`, `$param` or `$secret`"
         )),
@@ -223,9 +230,9 @@ fn read(forms: Forms, key: &str, members: &Map<String, Value>) -> Result<Binding
 
 /// Parses a `$literal`, rejecting any `$secret` field in it. A worker cannot distinguish such data from a real
 /// secret reference, and policy would not know that the step receives a secret.
-fn literal(value: &Value) -> Result<Binding, Malformed> {
-    if holds_secret(value) {
-        return Err(Malformed(
+fn literal(value: &Value) -> Result<Binding, MalformedBinding> {
+    if contains_secret(value) {
+        return Err(MalformedBinding(
             "plain data cannot contain a `$secret` field: the worker would replace it with a secret"
                 .to_owned(),
         ));
@@ -233,11 +240,11 @@ fn literal(value: &Value) -> Result<Binding, Malformed> {
     Ok(Binding::Literal(value.clone()))
 }
 
-fn parse_from(target: &str) -> Option<Place> {
+fn parse_from(target: &str) -> Option<ReferenceTarget> {
     let (step, rest) = target.strip_prefix("/steps/")?.split_once('/')?;
     let pointer = rest.strip_prefix("output")?;
     (pointer.is_empty() || pointer.starts_with('/')).then_some(())?;
-    Some(Place::Output {
+    Some(ReferenceTarget::Output {
         step: step.parse().ok()?,
         pointer: pointer.to_owned(),
     })
@@ -246,18 +253,18 @@ fn parse_from(target: &str) -> Option<Place> {
 /// Replaces each binding in `value` with the result of `replace`, which receives the binding and its pointer. The
 /// binding is kept if `replace` returns `None`.
 pub fn substitute(
-    forms: Forms,
+    forms: BindingForms,
     value: &Value,
     mut replace: impl FnMut(&str, &Binding) -> Option<Value>,
 ) -> Value {
-    if !holds_reference(value) {
+    if !contains_reference(value) {
         return value.clone();
     }
     rewrite(forms, value, "", &mut replace)
 }
 
 fn rewrite(
-    forms: Forms,
+    forms: BindingForms,
     value: &Value,
     path: &str,
     replace: &mut impl FnMut(&str, &Binding) -> Option<Value>,
@@ -270,7 +277,7 @@ fn rewrite(
                 }
                 // The content of a malformed binding is indistinguishable from plain data, so do not descend into
                 // it.
-                Some(Err(_)) if forms == Forms::All => return value.clone(),
+                Some(Err(_)) if forms == BindingForms::All => return value.clone(),
                 Some(Err(_)) | None => {}
             }
             let rewritten = members
@@ -290,21 +297,23 @@ fn rewrite(
 
 /// Returns `value` with all constant bindings replaced by their values. Callers must not search the result for
 /// bindings, because unwrapped literals may look like bindings.
-pub fn known_part(forms: Forms, value: &Value) -> Value {
-    substitute(forms, value, |_, binding| binding.known())
+pub fn resolve_constants(forms: BindingForms, value: &Value) -> Value {
+    substitute(forms, value, |_, binding| binding.constant_value())
 }
 
 /// Returns the shortest equivalent form of `value`. `$literal` is kept only around data that looks like a binding,
 /// and `$text` only for templates that reference outputs.
-pub fn settled(forms: Forms, value: &Value) -> Value {
+pub fn simplify(forms: BindingForms, value: &Value) -> Value {
     substitute(forms, value, |_, binding| {
-        binding.known().filter(|known| !holds_reference(known))
+        binding
+            .constant_value()
+            .filter(|known| !contains_reference(known))
     })
 }
 
 /// Escapes plain data so that no part of it is parsed as a binding.
-pub fn plain(value: &Value) -> Value {
-    if holds_reference(value) {
+pub fn escape_data(value: &Value) -> Value {
+    if contains_reference(value) {
         json!({ "$literal": value })
     } else {
         value.clone()
@@ -312,21 +321,21 @@ pub fn plain(value: &Value) -> Value {
 }
 
 /// Returns whether any field name starts with `$`, at any depth.
-fn holds_reference(value: &Value) -> bool {
-    any_member(value, &|name| name.starts_with('$'))
+fn contains_reference(value: &Value) -> bool {
+    any_field(value, &|name| name.starts_with('$'))
 }
 
 /// Returns whether a field is named `$secret`, at any depth.
-pub fn holds_secret(value: &Value) -> bool {
-    any_member(value, &|name| name == "$secret")
+pub fn contains_secret(value: &Value) -> bool {
+    any_field(value, &|name| name == "$secret")
 }
 
-fn any_member(value: &Value, is_it: &impl Fn(&str) -> bool) -> bool {
+fn any_field(value: &Value, is_it: &impl Fn(&str) -> bool) -> bool {
     match value {
         Value::Object(members) => members
             .iter()
-            .any(|(name, item)| is_it(name) || any_member(item, is_it)),
-        Value::Array(items) => items.iter().any(|item| any_member(item, is_it)),
+            .any(|(name, item)| is_it(name) || any_field(item, is_it)),
+        Value::Array(items) => items.iter().any(|item| any_field(item, is_it)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
     }
 }

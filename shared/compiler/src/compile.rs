@@ -34,14 +34,14 @@ use contracts::{
 use serde::Serialize;
 use serde_json::Value;
 
-pub use self::playbook::playbook_of;
+pub use self::playbook::find_playbook;
 use self::{
-    lists::ByItem,
-    playbook::{Expanded, Params},
+    lists::ItemFindings,
+    playbook::{ExpandedPlaybook, Params},
 };
 use crate::{
-    binding::{self, Binding, Bound, Place},
-    condition::Parsed,
+    binding::{self, Binding, LocatedBinding, ReferenceTarget},
+    condition::ParsedCondition,
     draft::{self, DraftStep, Findings, Uses},
     rules::Rules,
     skills::{
@@ -80,7 +80,7 @@ pub enum Source<'a> {
 
 /// A compiled plan and the metadata recorded with it.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Compiled {
+pub struct CompiledPlan {
     pub plan: Plan,
     pub hash: Digest,
     /// Sorted, without duplicates.
@@ -91,14 +91,14 @@ pub struct Compiled {
 
 /// The result of a failed compilation.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Refused {
+pub struct CompileError {
     pub findings: Vec<Finding>,
     pub facts_digest: Digest,
 }
 
 /// The part of the catalog that the compiler read: the state of each skill that the draft references.
 #[derive(Debug, Default, Serialize)]
-struct Read {
+struct CatalogueReadSet {
     skills: BTreeMap<String, Option<(Pin, bool)>>,
 }
 
@@ -107,25 +107,25 @@ pub fn compile(
     source: Source<'_>,
     workspace: &WorkspaceId,
     skills: &dyn Skills,
-) -> Result<Compiled, Refused> {
-    compile_by(Rules::NEWEST, source, workspace, skills)
+) -> Result<CompiledPlan, CompileError> {
+    compile_with_rules(Rules::NEWEST, source, workspace, skills)
 }
 
 /// Like [`compile`], but uses the compiler version of `rules`.
-pub fn compile_by(
+pub fn compile_with_rules(
     rules: Rules,
     source: Source<'_>,
     workspace: &WorkspaceId,
     skills: &dyn Skills,
-) -> Result<Compiled, Refused> {
+) -> Result<CompiledPlan, CompileError> {
     let mut findings = Findings::default();
-    let Expanded {
+    let ExpandedPlaybook {
         draft,
         origin,
         mut reported,
         params,
     } = match source {
-        Source::Draft { draft, origin } => Expanded {
+        Source::Draft { draft, origin } => ExpandedPlaybook {
             draft: draft.clone(),
             origin,
             reported: BTreeSet::new(),
@@ -138,12 +138,12 @@ pub fn compile_by(
             params,
         } => playbook::expand(rules.forms(), skill, name, playbook, &params, &mut findings),
     };
-    let mut read = Read::default();
-    let steps = draft::read_by(rules, &draft, &mut findings);
+    let mut read = CatalogueReadSet::default();
+    let steps = draft::read_with_rules(rules, &draft, &mut findings);
     let steps = lists::expand(rules.forms(), steps, &mut reported, &mut findings);
     // An error shared by all items of a list is reported only for the first item.
     let mut told_before = Findings::default();
-    let resolved: Vec<Resolved<'_>> = steps
+    let resolved: Vec<ResolvedStep<'_>> = steps
         .iter()
         .map(|step| {
             let findings = if step.is_first() {
@@ -151,17 +151,17 @@ pub fn compile_by(
             } else {
                 &mut told_before
             };
-            Resolved {
+            ResolvedStep {
                 step,
                 action: action(step, workspace, skills, &mut read, findings),
-                bound: binding::find_in(rules.forms(), &step.with),
+                bindings: binding::find_with_forms(rules.forms(), &step.with),
                 condition: conditions::read(step, findings),
             }
         })
         .collect();
     check_needs(&steps, &mut findings);
     check_cycles(&resolved, &mut findings);
-    let mut by_item = ByItem::default();
+    let mut by_item = ItemFindings::default();
     let needs = compensation::Needs::of(&resolved);
     for step in &resolved {
         let check = |findings: &mut Findings| {
@@ -174,10 +174,10 @@ pub fn compile_by(
             None => check(&mut findings),
         }
     }
-    by_item.tell(&steps, &mut findings);
+    by_item.report(&steps, &mut findings);
     inputs::check_total(&resolved, rules, &mut findings);
     let facts_digest = facts_digest(&read);
-    let refused = |findings: Findings| Refused {
+    let refused = |findings: Findings| CompileError {
         findings: findings.into_sorted(),
         facts_digest,
     };
@@ -191,7 +191,7 @@ pub fn compile_by(
     let pins: BTreeSet<Pin> = steps.iter().map(|step| step.uses.clone()).collect();
     let plan = Plan { steps };
     match rules.canonical().digest(&plan) {
-        Ok(hash) => Ok(Compiled {
+        Ok(hash) => Ok(CompiledPlan {
             hash,
             plan,
             pins: pins.into_iter().collect(),
@@ -206,18 +206,18 @@ pub fn compile_by(
 }
 
 /// A draft step and everything known about it at compile time.
-struct Resolved<'a> {
+struct ResolvedStep<'a> {
     step: &'a DraftStep,
     /// The step's action, if it exists.
     action: Option<(&'a InstalledSkill, &'a ActionDefinition)>,
     /// The bindings in its inputs.
-    bound: Vec<Bound>,
-    condition: Option<Rc<Parsed>>,
+    bindings: Vec<LocatedBinding>,
+    condition: Option<Rc<ParsedCondition>>,
 }
 
 /// Finds a step whose output other steps can read. Compensation steps are excluded because they may never run.
-fn find<'a, 'b>(steps: &'a [Resolved<'b>], id: &StepId) -> Option<&'a Resolved<'b>> {
-    let mut steps = steps.iter().filter(|it| it.step.undoes.is_none());
+fn find<'a, 'b>(steps: &'a [ResolvedStep<'b>], id: &StepId) -> Option<&'a ResolvedStep<'b>> {
+    let mut steps = steps.iter().filter(|it| it.step.compensates.is_none());
     steps.find(|it| it.step.id == *id)
 }
 
@@ -225,7 +225,7 @@ fn action<'a>(
     step: &'a DraftStep,
     workspace: &WorkspaceId,
     skills: &'a dyn Skills,
-    read: &mut Read,
+    read: &mut CatalogueReadSet,
     findings: &mut Findings,
 ) -> Option<(&'a InstalledSkill, &'a ActionDefinition)> {
     let Some(Uses {
@@ -289,22 +289,22 @@ fn action<'a>(
 }
 
 /// The dependencies of a step.
-struct Before {
+struct Dependencies {
     /// Steps that must complete: those listed in `needs` or referenced without a default.
     needs: BTreeSet<StepId>,
     /// The remaining dependencies, which must either complete or be skipped.
     after: BTreeSet<StepId>,
 }
 
-fn before(resolved: &Resolved<'_>) -> Before {
+fn collect_dependencies(resolved: &ResolvedStep<'_>) -> Dependencies {
     let step = resolved.step;
     let named = |ids: &[(String, StepId)]| ids.iter().map(|(_, id)| id.clone()).collect();
     let (mut needs, mut after): (BTreeSet<_>, BTreeSet<_>) =
         (named(&step.needs), named(&step.after));
-    let bindings = resolved.bound.iter();
+    let bindings = resolved.bindings.iter();
     let bindings = bindings.filter_map(|bound| bound.binding.as_ref().ok());
     for reference in bindings.flat_map(Binding::references) {
-        let Place::Output { step, .. } = &reference.place else {
+        let ReferenceTarget::Output { step, .. } = &reference.target else {
             continue;
         };
         if reference.default.is_none() {
@@ -316,18 +316,18 @@ fn before(resolved: &Resolved<'_>) -> Before {
     if let Some(condition) = &resolved.condition {
         needs.extend(condition.steps.iter().cloned());
     }
-    if let Some(undone) = &step.undoes {
+    if let Some(undone) = &step.compensates {
         // By the time a compensation step starts, no other step can make progress, so it needs no ordering.
         needs.insert(undone.clone());
         after.clear();
     }
     after.retain(|id| !needs.contains(id));
-    Before { needs, after }
+    Dependencies { needs, after }
 }
 
 fn check_needs(steps: &[DraftStep], findings: &mut Findings) {
     // A compensation step cannot be a dependency, because it may never run.
-    let known = steps.iter().filter(|step| step.undoes.is_none());
+    let known = steps.iter().filter(|step| step.compensates.is_none());
     let known: BTreeSet<&StepId> = known.map(|step| &step.id).collect();
     for step in steps.iter().filter(|step| step.is_first()) {
         for (path, id) in &step.needs {
@@ -353,14 +353,14 @@ fn check_needs(steps: &[DraftStep], findings: &mut Findings) {
 }
 
 /// Adds one finding per dependency cycle. A step in an already reported cycle gets no separate finding.
-fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
-    let steps = steps.iter().filter(|it| it.step.undoes.is_none());
+fn check_cycles(steps: &[ResolvedStep<'_>], findings: &mut Findings) {
+    let steps = steps.iter().filter(|it| it.step.compensates.is_none());
     let known: BTreeSet<&StepId> = steps.clone().map(|resolved| &resolved.step.id).collect();
     let mut edges: BTreeMap<&StepId, BTreeSet<StepId>> = steps
         .clone()
         .map(|resolved| {
             let id = &resolved.step.id;
-            let Before { needs, after } = before(resolved);
+            let Dependencies { needs, after } = collect_dependencies(resolved);
             let before = needs.into_iter().chain(after);
             let before = before.filter(|need| need != id && known.contains(need));
             (id, before.collect())
@@ -368,7 +368,7 @@ fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
         .collect();
     // A step cannot be in a cycle if none of its dependencies is. This eliminates every step of a draft written in
     // dependency order.
-    for Resolved { step, .. } in steps.clone() {
+    for ResolvedStep { step, .. } in steps.clone() {
         if !edges
             .get(&step.id)
             .into_iter()
@@ -379,7 +379,7 @@ fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
         }
     }
     let mut reported: BTreeSet<StepId> = BTreeSet::new();
-    for Resolved { step, .. } in steps.filter(|resolved| resolved.step.is_first()) {
+    for ResolvedStep { step, .. } in steps.filter(|resolved| resolved.step.is_first()) {
         if reported.contains(&step.id) {
             continue;
         }
@@ -425,7 +425,7 @@ fn cycle_through(
 }
 
 fn plan_step(
-    resolved: &Resolved<'_>,
+    resolved: &ResolvedStep<'_>,
     params: Option<&Params<'_>>,
     rules: Rules,
     workspace: &WorkspaceId,
@@ -436,29 +436,29 @@ fn plan_step(
     let current = skills.successor(workspace, &skill.pin, &step.uses.as_ref()?.action);
     let current = current.filter(|_| rules.inherit_raised_effects());
     let is_repeatable = may_repeat(action) && current.is_none_or(may_repeat);
-    let with = binding::settled(rules.forms(), &step.with);
-    let Before { needs, after } = before(resolved);
+    let with = binding::simplify(rules.forms(), &step.with);
+    let Dependencies { needs, after } = collect_dependencies(resolved);
     Some(PlanStep {
         id: step.id.clone(),
         uses: skill.pin.clone(),
         action: step.uses.as_ref()?.action.clone(),
         needs: needs.into_iter().collect(),
         after: after.into_iter().collect(),
-        when: conditions::recorded(resolved, params, rules),
-        undoes: step.undoes.clone(),
+        when: conditions::build_condition(resolved, params, rules),
+        undoes: step.compensates.clone(),
         retry: step
             .retry
-            .or_else(|| action.retry.map(|retry| bounded(retry, rules)))
-            .unwrap_or_else(|| unasked_retry(action, rules)),
+            .or_else(|| action.retry.map(|retry| cap_retry(retry, rules)))
+            .unwrap_or_else(|| default_retry(action, rules)),
         timeout_ms: timeout_ms(step, &with, skill, action),
         with,
-        ask_before_repeat: rules.ask_before_repeat() && !is_repeatable,
+        ask_before_repeat: rules.confirm_before_repeat() && !is_repeatable,
     })
 }
 
 /// Caps a retry policy at the limits for drafts. A manifest installed by an earlier release may exceed them.
-fn bounded(retry: RetryPolicy, rules: Rules) -> RetryPolicy {
-    if !rules.bound_installed_retries() {
+fn cap_retry(retry: RetryPolicy, rules: Rules) -> RetryPolicy {
+    if !rules.cap_installed_retries() {
         return retry;
     }
     RetryPolicy {
@@ -470,15 +470,15 @@ fn bounded(retry: RetryPolicy, rules: Rules) -> RetryPolicy {
 
 /// Returns the default retry policy, used if neither the manifest nor the draft sets `retry`. Actions with an
 /// external, money or irreversible effect get a single attempt.
-fn unasked_retry(action: &ActionDefinition, rules: Rules) -> RetryPolicy {
-    if rules.ask_before_repeat() && is_final(action.effect) {
+fn default_retry(action: &ActionDefinition, rules: Rules) -> RetryPolicy {
+    if rules.confirm_before_repeat() && is_unsafe_to_repeat(action.effect) {
         RetryPolicy::once()
     } else {
         RetryPolicy::default()
     }
 }
 
-fn is_final(effect: Effect) -> bool {
+fn is_unsafe_to_repeat(effect: Effect) -> bool {
     match effect {
         Effect::Read | Effect::Write => false,
         Effect::External | Effect::Money | Effect::Irreversible => true,
@@ -493,7 +493,7 @@ fn is_final(effect: Effect) -> bool {
 fn may_repeat(action: &ActionDefinition) -> bool {
     let asked_for = || {
         let retry = action.retry.as_ref();
-        !is_final(action.effect) || retry.is_some_and(|retry| retry.max_attempts > 1)
+        !is_unsafe_to_repeat(action.effect) || retry.is_some_and(|retry| retry.max_attempts > 1)
     };
     action.effect == Effect::Read || action.remembers_keys.unwrap_or_else(asked_for)
 }

@@ -23,8 +23,8 @@ use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
 use contracts::{ids::StepId, plan::Condition};
 
-pub use self::syntax::{Malformed, Parsed};
-use crate::{binding::Given, rules::Rules};
+pub use self::syntax::{MalformedCondition, ParsedCondition};
+use crate::{binding::StepResult, rules::Rules};
 
 /// The evaluator version. It is incremented when a condition would evaluate differently on the same outputs, and
 /// older versions are kept for the plans that specify them. Version 1 treats a JSON number without a fractional
@@ -40,14 +40,14 @@ const PARSED_MAX: usize = 256;
 thread_local! {
     /// Parsed conditions, keyed by source text. Parsing depends only on the text, so the cache cannot affect a
     /// decision.
-    static PARSED: RefCell<HashMap<String, Rc<Parsed>>> = RefCell::default();
+    static PARSED: RefCell<HashMap<String, Rc<ParsedCondition>>> = RefCell::default();
 }
 
-pub fn parse(text: &str) -> Result<Rc<Parsed>, Malformed> {
+pub fn parse(text: &str) -> Result<Rc<ParsedCondition>, MalformedCondition> {
     if let Some(parsed) = PARSED.with_borrow(|kept| kept.get(text).cloned()) {
         return Ok(parsed);
     }
-    let parsed = Rc::new(Parsed::of(text)?);
+    let parsed = Rc::new(ParsedCondition::of(text)?);
     PARSED.with_borrow_mut(|kept| {
         if kept.len() >= PARSED_MAX {
             kept.clear();
@@ -58,18 +58,18 @@ pub fn parse(text: &str) -> Result<Rc<Parsed>, Malformed> {
 }
 
 /// Evaluates a condition, or returns an error message. All steps that it reads must have completed.
-pub fn holds<'a>(
+pub fn evaluate<'a>(
     condition: &Condition,
-    given: impl Fn(&StepId) -> Option<Given<'a>>,
+    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<bool, String> {
-    holds_by(Rules::NEWEST, condition, given)
+    evaluate_with_rules(Rules::NEWEST, condition, given)
 }
 
-/// Like [`holds`], under the given rules.
-pub fn holds_by<'a>(
+/// Like [`evaluate`], under the given rules.
+pub fn evaluate_with_rules<'a>(
     rules: Rules,
     condition: &Condition,
-    given: impl Fn(&StepId) -> Option<Given<'a>>,
+    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<bool, String> {
     if !(1..=ENGINE).contains(&condition.engine) {
         let engine = condition.engine;
@@ -78,7 +78,7 @@ pub fn holds_by<'a>(
         ));
     }
     let parsed = parse(&condition.cel).map_err(|error| error.to_string())?;
-    evaluation::holds(
+    evaluation::evaluate(
         &parsed.expression,
         condition,
         rules.exact_conditions(),

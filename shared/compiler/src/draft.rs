@@ -29,7 +29,7 @@ pub struct DraftStep {
     /// `None` if the value is invalid. The step is kept so that its dependents are still checked.
     pub uses: Option<Uses>,
     /// The step that this step compensates. If set, `path` points to the `compensate` field of that step.
-    pub undoes: Option<StepId>,
+    pub compensates: Option<StepId>,
     /// The steps that must complete first, each with a JSON pointer to its reference in the draft.
     pub needs: Vec<(String, StepId)>,
     /// The steps that must either complete or be skipped first.
@@ -102,9 +102,9 @@ impl Findings {
             return;
         }
         self.0.push(Finding {
-            path: short(path.into()),
+            path: truncate_text(path.into()),
             code: code.to_owned(),
-            message: short(message.into()),
+            message: truncate_text(message.into()),
         });
     }
 
@@ -120,7 +120,7 @@ impl Findings {
     }
 }
 
-fn short(text: String) -> String {
+fn truncate_text(text: String) -> String {
     match text.char_indices().nth(TEXT_CHARS_MAX) {
         Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
         None => text,
@@ -128,10 +128,10 @@ fn short(text: String) -> String {
 }
 
 /// Step fields that the language defines but older rules do not support. They are rejected, never ignored.
-const LATER: [&str; 3] = ["when", "compensate", "forEach"];
+const NEWER_FIELDS: [&str; 3] = ["when", "compensate", "forEach"];
 
 /// The fields of a step, and the subset supported by rules 1.
-const MEMBERS: [&str; 11] = [
+const STEP_FIELDS: [&str; 11] = [
     "id",
     "uses",
     "needs",
@@ -144,15 +144,19 @@ const MEMBERS: [&str; 11] = [
     "timeoutMs",
     "compensate",
 ];
-const FIRST_MEMBERS: [&str; 6] = ["id", "uses", "needs", "with", "retry", "timeoutMs"];
+const LEGACY_STEP_FIELDS: [&str; 6] = ["id", "uses", "needs", "with", "retry", "timeoutMs"];
 
 /// Returns the well-formed steps, and adds the errors in the others to `findings`.
 pub fn read(draft: &Value, findings: &mut Findings) -> Vec<DraftStep> {
-    read_by(Rules::NEWEST, draft, findings)
+    read_with_rules(Rules::NEWEST, draft, findings)
 }
 
 /// Like [`read`], but under the given rules.
-pub(crate) fn read_by(rules: Rules, draft: &Value, findings: &mut Findings) -> Vec<DraftStep> {
+pub(crate) fn read_with_rules(
+    rules: Rules,
+    draft: &Value,
+    findings: &mut Findings,
+) -> Vec<DraftStep> {
     let Value::Object(members) = draft else {
         findings.add(
             "",
@@ -208,11 +212,11 @@ pub(crate) fn read_by(rules: Rules, draft: &Value, findings: &mut Findings) -> V
         findings.add("/steps", "TOO_MANY_STEPS", message);
         return Vec::new();
     }
-    refuse_duplicates(&read, findings);
+    reject_duplicates(&read, findings);
     read
 }
 
-pub(crate) fn refuse_duplicates(steps: &[DraftStep], findings: &mut Findings) {
+pub(crate) fn reject_duplicates(steps: &[DraftStep], findings: &mut Findings) {
     let mut first: BTreeMap<&StepId, &str> = BTreeMap::new();
     for step in steps {
         if let Some(earlier) = first.get(&step.id) {
@@ -240,14 +244,14 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
         return None;
     };
     let known = if rules.conditions() {
-        MEMBERS.as_slice()
+        STEP_FIELDS.as_slice()
     } else {
-        FIRST_MEMBERS.as_slice()
+        LEGACY_STEP_FIELDS.as_slice()
     };
     for key in members.keys() {
         match key.as_str() {
             member if known.contains(&member) => {}
-            later if LATER.contains(&later) => findings.add(
+            later if NEWER_FIELDS.contains(&later) => findings.add(
                 join(path, key),
                 "NOT_SUPPORTED_YET",
                 format!("`{key}` is not supported by this version: remove it"),
@@ -280,7 +284,7 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
         path: path.to_owned(),
         id: id?,
         uses,
-        undoes: None,
+        compensates: None,
         needs,
         after,
         when,

@@ -2,8 +2,8 @@
 
 use contracts::{
     canonical::reading::{
-        Reader, Unreadable,
-        places::{Fault, Kind},
+        JsonParseError, Reader,
+        places::{ContentError, ContentErrorKind},
     },
     plan::Finding,
     problem::{Code, Problem},
@@ -14,12 +14,12 @@ use serde_path_to_error::{Path, Segment};
 
 use crate::schema::{
     self,
-    findings::{FINDINGS_MAX, INVALID_VALUE, faults, finding},
+    findings::{FINDINGS_MAX, INVALID_VALUE, finding, validate_document},
 };
 
 /// Parses a JSON object that is not an operation input, such as a token. Decimals are rounded to doubles.
 pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
-    object(read(Reader::FOREIGN, bytes)?)
+    object(read(Reader::THIRD_PARTY, bytes)?)
 }
 
 pub fn object(value: Value) -> Result<Map<String, Value>, Problem> {
@@ -32,19 +32,19 @@ pub fn object(value: Value) -> Result<Map<String, Value>, Problem> {
 }
 
 pub fn read(reader: Reader, bytes: &[u8]) -> Result<Value, Problem> {
-    reader.value(bytes).map_err(unreadable)
+    reader.value(bytes).map_err(problem_from_read_error)
 }
 
-pub fn unreadable(refused: Unreadable) -> Problem {
+pub fn problem_from_read_error(refused: JsonParseError) -> Problem {
     match refused {
-        Unreadable::NotJson { .. } => Problem::new(Code::InvalidJson, refused.to_string()),
-        Unreadable::TooDeep(_) => Problem::new(Code::TooDeep, refused.to_string()),
-        Unreadable::TooMany(_) => Problem::new(Code::BodyTooLarge, refused.to_string()),
-        Unreadable::Faulty(faults) => faulty(&faults),
+        JsonParseError::NotJson { .. } => Problem::new(Code::InvalidJson, refused.to_string()),
+        JsonParseError::TooDeep(_) => Problem::new(Code::TooDeep, refused.to_string()),
+        JsonParseError::TooManyValues(_) => Problem::new(Code::BodyTooLarge, refused.to_string()),
+        JsonParseError::InvalidContent(faults) => problem_from_errors(&faults),
     }
 }
 
-pub fn faulty(faults: &[Fault]) -> Problem {
+pub fn problem_from_errors(faults: &[ContentError]) -> Problem {
     let findings = faults.iter().map(|fault| {
         let Finding {
             path,
@@ -54,7 +54,8 @@ pub fn faulty(faults: &[Fault]) -> Problem {
         finding(path, &code, message)
     });
     let findings = findings.collect();
-    let is_twice = |fault: &Fault| matches!(fault.kind, Kind::Twice { .. });
+    let is_twice =
+        |fault: &ContentError| matches!(fault.kind, ContentErrorKind::DuplicateField { .. });
     if faults.iter().any(is_twice) {
         Problem::new(Code::InvalidJson, "the JSON contains a duplicate field")
             .with_findings(findings)
@@ -66,8 +67,11 @@ pub fn faulty(faults: &[Fault]) -> Problem {
 pub const DUPLICATE_MEMBER: &str = "DUPLICATE_MEMBER";
 
 /// Parses a value that is not an operation input, or reports all of its schema violations.
-pub fn fitting<T: DeserializeOwned>(schema: &Value, input: &Value) -> Result<T, Vec<Finding>> {
-    let findings = faults(schema, input);
+pub fn parse_with_schema<T: DeserializeOwned>(
+    schema: &Value,
+    input: &Value,
+) -> Result<T, Vec<Finding>> {
+    let findings = validate_document(schema, input);
     if !findings.is_empty() {
         return Err(findings);
     }

@@ -5,13 +5,13 @@
 
 use contracts::{
     canonical::{self, Digest},
-    events::RULES,
+    events::RULES_VERSION,
     facts::{facts_digest, value_digest},
     size::INPUT_BYTES_MAX,
 };
 use serde_json::Value;
 
-use crate::binding::Forms;
+use crate::binding::BindingForms;
 
 /// The version of the rules that a decision follows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,12 +27,12 @@ const EVENTS_MAX: u64 = 10_000;
 #[derive(Debug, Clone, Copy)]
 pub struct Sizes {
     /// The inputs of one step as written in a draft, as JSON.
-    pub written: usize,
+    pub draft_inputs: usize,
     /// The inputs of all steps of a plan, as JSON. The plan is stored in one event.
-    pub plan: usize,
+    pub plan_inputs: usize,
     /// The outputs that are bound into the inputs of one step, as JSON. A draft may bind one output
     /// a thousand times, and every copy is stored and sent.
-    pub bound: usize,
+    pub bound_outputs: usize,
     /// The memory for the inputs or the result of one step. Small values use up to 50 times their JSON size.
     pub step_memory: usize,
     /// The memory for the results and proposed inputs of a run. A process that drives, evaluates or displays the
@@ -43,14 +43,14 @@ pub struct Sizes {
 const MIB: usize = 1024 * 1024;
 
 /// The first compiler version that marks the steps whose repetition requires confirmation.
-pub const COMPILER_THAT_ASKS: u32 = 2;
+pub const FIRST_COMPILER_WITH_CONFIRMATION: u32 = 2;
 
 impl Rules {
-    pub const NEWEST: Self = Self(RULES);
+    pub const NEWEST: Self = Self(RULES_VERSION);
 
     /// Returns `None` for a version that this build does not support.
     pub const fn of(version: u32) -> Option<Self> {
-        if 1 <= version && version <= RULES {
+        if 1 <= version && version <= RULES_VERSION {
             Some(Self(version))
         } else {
             None
@@ -71,13 +71,17 @@ impl Rules {
     }
 
     /// Rules 2 and later require confirmation before repeating an irreversible step with an unknown outcome.
-    pub const fn ask_before_repeat(self) -> bool {
+    pub const fn confirm_before_repeat(self) -> bool {
         self.0 >= 2
     }
 
     /// Rules 2 and later support string templates, `$literal` and defaults.
-    pub const fn forms(self) -> Forms {
-        if self.0 < 2 { Forms::First } else { Forms::All }
+    pub const fn forms(self) -> BindingForms {
+        if self.0 < 2 {
+            BindingForms::Legacy
+        } else {
+            BindingForms::All
+        }
     }
 
     /// Rules 2 and later support the step fields `when` and `after`.
@@ -86,7 +90,7 @@ impl Rules {
     }
 
     /// Rules 2 and later cap a manifest's retry policy at the limits for drafts.
-    pub const fn bound_installed_retries(self) -> bool {
+    pub const fn cap_installed_retries(self) -> bool {
         self.0 >= 2
     }
 
@@ -105,17 +109,17 @@ impl Rules {
     pub const fn sizes(self) -> Sizes {
         if self.0 < 3 {
             Sizes {
-                written: MIB / 4,
-                plan: usize::MAX,
-                bound: MIB / 2,
+                draft_inputs: MIB / 4,
+                plan_inputs: usize::MAX,
+                bound_outputs: MIB / 2,
                 step_memory: 16 * MIB,
                 run_memory: 64 * MIB,
             }
         } else {
             Sizes {
-                written: INPUT_BYTES_MAX,
-                plan: 2 * INPUT_BYTES_MAX,
-                bound: INPUT_BYTES_MAX,
+                draft_inputs: INPUT_BYTES_MAX,
+                plan_inputs: 2 * INPUT_BYTES_MAX,
+                bound_outputs: INPUT_BYTES_MAX,
                 step_memory: 128 * MIB,
                 run_memory: 256 * MIB,
             }
@@ -124,7 +128,7 @@ impl Rules {
 
     /// Rules 3 and later accept 64-bit integers in plans.
     pub const fn canonical(self) -> canonical::Version {
-        canonical::Version::of_rules(self.0)
+        canonical::Version::for_rules(self.0)
     }
 
     /// Returns the inputs digest that verdicts and votes are bound to.
@@ -161,12 +165,12 @@ impl Rules {
     }
 
     /// Rules 3 and later require approval for the compensation of a corrected step.
-    pub const fn ask_before_undoing_corrected(self) -> bool {
+    pub const fn approve_compensation_of_corrected(self) -> bool {
         self.0 >= 3
     }
 
     /// Rules 3 and later require approval for any compensation while another write has an unknown outcome.
-    pub const fn ask_before_undoing_beside_unknown(self) -> bool {
+    pub const fn approve_compensation_while_unknown(self) -> bool {
         self.0 >= 3
     }
 
@@ -181,7 +185,7 @@ impl Rules {
     }
 
     /// Rules 3 and later reject a correction that misspells a field, even if the schema accepts any field.
-    pub const fn reject_misspelt_corrections(self) -> bool {
+    pub const fn reject_misspelled_corrections(self) -> bool {
         self.0 >= 3
     }
 

@@ -24,7 +24,7 @@ use serde_json::Value;
 
 /// A schema violation at one location in an instance.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Fault {
+pub struct SchemaViolation {
     /// JSON pointer into the instance.
     pub path: String,
     pub keyword: String,
@@ -37,7 +37,7 @@ pub struct Fault {
 pub struct InvalidSchema(pub String);
 
 /// Maximum number of violations reported for one instance.
-const FAULTS_MAX: usize = 50;
+const VIOLATIONS_MAX: usize = 50;
 
 /// The memory charged per pattern if all patterns of its schema are small.
 pub const SMALL_PATTERN_BYTES: usize = 128 * 1024;
@@ -63,17 +63,21 @@ pub const fn manifest_patterns_bytes_max(rules: u32) -> usize {
 /// The accepted schema dialect. Replay uses the older dialect for older events, so that a rejected schema is
 /// rejected again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Spelling {
+pub enum SchemaDialect {
     /// Rules 1: no lookaround in patterns, and only references that are pointers from the root.
     Strict,
     /// Rules 2 and later: also the forms that common schema generators produce.
     #[default]
-    Usual,
+    Extended,
 }
 
-impl Spelling {
+impl SchemaDialect {
     pub const fn of_rules(rules: u32) -> Self {
-        if rules < 2 { Self::Strict } else { Self::Usual }
+        if rules < 2 {
+            Self::Strict
+        } else {
+            Self::Extended
+        }
     }
 }
 
@@ -81,21 +85,21 @@ impl Spelling {
 /// depends on the network. `room` is the remaining memory for patterns, in bytes, and is reduced by this schema's
 /// patterns.
 pub fn check(schema: &Value, room: &mut usize) -> Result<(), InvalidSchema> {
-    check_spelt(Spelling::Usual, schema, room)
+    check_with_dialect(SchemaDialect::Extended, schema, room)
 }
 
 /// Like [`check`], but for the given dialect.
-pub fn check_spelt(
-    spelling: Spelling,
+pub fn check_with_dialect(
+    spelling: SchemaDialect,
     schema: &Value,
     room: &mut usize,
 ) -> Result<(), InvalidSchema> {
     if !matches!(schema, Value::Object(_) | Value::Bool(_)) {
         return Err(InvalidSchema("a JSON Schema must be an object".to_owned()));
     }
-    let patterns = cost::patterns(schema, spelling).map_err(InvalidSchema)?;
-    let looks_around =
-        spelling == Spelling::Usual && look_around::are_bounded(schema).map_err(InvalidSchema)?;
+    let patterns = cost::count_patterns(schema, spelling).map_err(InvalidSchema)?;
+    let looks_around = spelling == SchemaDialect::Extended
+        && look_around::needs_backtracking(schema).map_err(InvalidSchema)?;
     let mut fault = "the manifest has too many patterns, or they are too large".to_owned();
     for each in PATTERN_BYTES {
         let Some(left) = room
@@ -105,11 +109,11 @@ pub fn check_spelt(
             break;
         };
         let compiled = match spelling {
-            Spelling::Strict => compile(schema, each),
-            Spelling::Usual if looks_around => {
-                compile_trying(schema, each, look_around::tries(schema))
+            SchemaDialect::Strict => compile(schema, each),
+            SchemaDialect::Extended if looks_around => {
+                compile_backtracking(schema, each, look_around::backtrack_limit_for(schema))
             }
-            Spelling::Usual => compile(&references::spelt(schema), each),
+            SchemaDialect::Extended => compile(&references::with_encoded_references(schema), each),
         };
         match compiled {
             Ok(_) => {
@@ -132,7 +136,7 @@ fn compile(schema: &Value, pattern_bytes: usize) -> Result<Validator, InvalidSch
 }
 
 /// Compiles a schema whose patterns use lookaround. Matching backtracks at most `tries` times.
-fn compile_trying(
+fn compile_backtracking(
     schema: &Value,
     pattern_bytes: usize,
     tries: usize,
@@ -142,18 +146,21 @@ fn compile_trying(
         .backtrack_limit(tries);
     jsonschema::options()
         .with_pattern_options(patterns)
-        .build(&references::spelt(schema))
+        .build(&references::with_encoded_references(schema))
         .map_err(|error| InvalidSchema(error.to_string().chars().take(300).collect()))
 }
 
 /// Returns the schema violations in `instance`, sorted.
-pub fn faults(schema: &Value, instance: &Value) -> Result<Vec<Fault>, InvalidSchema> {
-    let instance = &*decimal::approximated(instance);
-    let validator = compiled(schema, instance)?;
-    let mut faults: Vec<Fault> = validator
+pub fn validate_instance(
+    schema: &Value,
+    instance: &Value,
+) -> Result<Vec<SchemaViolation>, InvalidSchema> {
+    let instance = &*decimal::approximate_tagged(instance);
+    let validator = cached_validator(schema, instance)?;
+    let mut faults: Vec<SchemaViolation> = validator
         .iter_errors(instance)
-        .take(FAULTS_MAX)
-        .map(|error| Fault {
+        .take(VIOLATIONS_MAX)
+        .map(|error| SchemaViolation {
             path: error.instance_path().to_string(),
             keyword: error.kind().keyword().to_owned(),
             // Mask the instance, which may contain confidential data.
@@ -170,22 +177,25 @@ const COMPILED_MAX: usize = 256;
 thread_local! {
     /// Compiled schemas, keyed by their JSON text. Compiling costs ten times as much as validating. The result
     /// depends only on the text, so the cache cannot affect a decision.
-    static COMPILED: RefCell<HashMap<String, Compiled>> = RefCell::default();
+    static COMPILED: RefCell<HashMap<String, CompiledSchema>> = RefCell::default();
 }
 
 /// A compiled schema.
-enum Compiled {
+enum CompiledSchema {
     Linear(Rc<Validator>),
     /// Validators, keyed by their backtracking limit.
-    Trying(BTreeMap<usize, Rc<Validator>>),
+    Backtracking(BTreeMap<usize, Rc<Validator>>),
 }
 
-impl Compiled {
+impl CompiledSchema {
     fn of(schema: &Value) -> Result<Self, InvalidSchema> {
-        if look_around::are_bounded(schema).map_err(InvalidSchema)? {
-            return Ok(Self::Trying(BTreeMap::new()));
+        if look_around::needs_backtracking(schema).map_err(InvalidSchema)? {
+            return Ok(Self::Backtracking(BTreeMap::new()));
         }
-        let validator = compile(&references::spelt(schema), PATTERN_BYTES[1])?;
+        let validator = compile(
+            &references::with_encoded_references(schema),
+            PATTERN_BYTES[1],
+        )?;
         Ok(Self::Linear(Rc::new(validator)))
     }
 
@@ -196,25 +206,25 @@ impl Compiled {
     ) -> Result<Rc<Validator>, InvalidSchema> {
         let kept = match self {
             Self::Linear(validator) => return Ok(Rc::clone(validator)),
-            Self::Trying(kept) => kept,
+            Self::Backtracking(kept) => kept,
         };
-        let tries = look_around::tries(instance);
+        let tries = look_around::backtrack_limit_for(instance);
         if let Some(validator) = kept.get(&tries) {
             return Ok(Rc::clone(validator));
         }
-        let validator = Rc::new(compile_trying(schema, PATTERN_BYTES[1], tries)?);
+        let validator = Rc::new(compile_backtracking(schema, PATTERN_BYTES[1], tries)?);
         kept.insert(tries, Rc::clone(&validator));
         Ok(validator)
     }
 }
 
-fn compiled(schema: &Value, instance: &Value) -> Result<Rc<Validator>, InvalidSchema> {
+fn cached_validator(schema: &Value, instance: &Value) -> Result<Rc<Validator>, InvalidSchema> {
     let text = schema.to_string();
     COMPILED.with_borrow_mut(|kept| {
         if let Some(compiled) = kept.get_mut(&text) {
             return compiled.for_instance(schema, instance);
         }
-        let mut compiled = Compiled::of(schema)?;
+        let mut compiled = CompiledSchema::of(schema)?;
         let validator = compiled.for_instance(schema, instance)?;
         if kept.len() >= COMPILED_MAX {
             kept.clear();
@@ -226,54 +236,54 @@ fn compiled(schema: &Value, instance: &Value) -> Result<Rc<Validator>, InvalidSc
 
 /// Returns the subschema for the value at `pointer`, as far as it can be determined from `properties`,
 /// `additionalProperties` and `items`.
-pub fn at<'a>(schema: &'a Value, pointer: &str) -> Described<'a> {
+pub fn subschema_at<'a>(schema: &'a Value, pointer: &str) -> SchemaLookup<'a> {
     let mut schema = schema;
     for token in tokens(pointer) {
-        match step(schema, &token) {
-            Described::As(next) => schema = next,
-            undescribed @ (Described::Open | Described::Absent) => return undescribed,
+        match child_schema(schema, &token) {
+            SchemaLookup::Found(next) => schema = next,
+            undescribed @ (SchemaLookup::Open | SchemaLookup::Absent) => return undescribed,
         }
     }
-    Described::As(schema)
+    SchemaLookup::Found(schema)
 }
 
 /// What a schema specifies about a path in its instances.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Described<'a> {
-    As(&'a Value),
+pub enum SchemaLookup<'a> {
+    Found(&'a Value),
     /// The schema does not constrain the path.
     Open,
     /// The path cannot exist in a valid instance.
     Absent,
 }
 
-fn step<'a>(schema: &'a Value, token: &str) -> Described<'a> {
+fn child_schema<'a>(schema: &'a Value, token: &str) -> SchemaLookup<'a> {
     let Value::Object(members) = schema else {
-        return Described::Open;
+        return SchemaLookup::Open;
     };
     if let Some(found) = members.get("properties").and_then(|all| all.get(token)) {
-        return Described::As(found);
+        return SchemaLookup::Found(found);
     }
     if token.bytes().all(|b| b.is_ascii_digit())
         && let Some(items) = members.get("items")
     {
-        return Described::As(items);
+        return SchemaLookup::Found(items);
     }
     match members.get("additionalProperties") {
-        Some(Value::Bool(false)) => Described::Absent,
-        Some(schema @ Value::Object(_)) => Described::As(schema),
+        Some(Value::Bool(false)) => SchemaLookup::Absent,
+        Some(schema @ Value::Object(_)) => SchemaLookup::Found(schema),
         _ => scalar_or_open(schema),
     }
 }
 
-fn scalar_or_open(schema: &Value) -> Described<'_> {
+fn scalar_or_open(schema: &Value) -> SchemaLookup<'_> {
     let types = types(schema);
     let may_hold_members =
         types.is_empty() || types.contains(&"object") || types.contains(&"array");
     if may_hold_members {
-        Described::Open
+        SchemaLookup::Open
     } else {
-        Described::Absent
+        SchemaLookup::Absent
     }
 }
 
@@ -322,7 +332,7 @@ fn fill(schema: &Value, value: &mut Value) {
 }
 
 /// Returns whether the producer's and the consumer's types overlap.
-pub fn may_fit(producer: &Value, consumer: &Value) -> bool {
+pub fn types_overlap(producer: &Value, consumer: &Value) -> bool {
     let (from, to) = (types(producer), types(consumer));
     from.is_empty()
         || to.is_empty()

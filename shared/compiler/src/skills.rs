@@ -37,7 +37,7 @@ pub trait Skills {
     fn has_version(&self, workspace: &WorkspaceId, key: &SkillKey) -> bool;
 
     /// Returns the skills available to a workspace, in order of precedence.
-    fn usable<'a>(
+    fn available_skills<'a>(
         &'a self,
         workspace: &'a WorkspaceId,
     ) -> Box<dyn Iterator<Item = &'a InstalledSkill> + 'a>;
@@ -72,7 +72,7 @@ pub enum Builtin {
 
 impl EntryPoint {
     /// Returns whether a step of this skill only waits, in which case no process owns it.
-    pub fn ends_by_itself(&self) -> bool {
+    pub fn is_wait_only(&self) -> bool {
         matches!(self, Self::Builtin(Builtin::Wait | Builtin::Signal))
     }
 }

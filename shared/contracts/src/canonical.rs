@@ -12,7 +12,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest as _, Sha256};
 
-use self::writing::Writing;
+use self::writing::CanonicalWriter;
 use crate::text;
 
 pub mod decimal;
@@ -41,7 +41,7 @@ pub enum Version {
 
 impl Version {
     /// Returns the encoding version for a rules version.
-    pub const fn of_rules(rules: u32) -> Self {
+    pub const fn for_rules(rules: u32) -> Self {
         if rules < 3 {
             Self::SafeIntegers
         } else {
@@ -51,7 +51,7 @@ impl Version {
 
     /// Returns the canonical JSON encoding of `value`.
     pub fn to_bytes<T: Serialize + ?Sized>(self, value: &T) -> Result<Vec<u8>, NotCanonical> {
-        let mut writing = Writing::new(self);
+        let mut writing = CanonicalWriter::new(self);
         // The formatter keeps the output in `out`, so nothing has to reach the writer.
         let mut serializer = serde_json::Serializer::with_formatter(io::sink(), &mut writing);
         match value.serialize(&mut serializer) {
@@ -178,13 +178,13 @@ pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, NotCanonica
 }
 
 /// Formats a finite number like ECMAScript's `Number::toString`.
-pub fn ecmascript(float: f64) -> String {
+pub fn format_ecmascript(float: f64) -> String {
     /// Integers with more digits than this are written with an exponent.
     const POSITIONAL_MAX: usize = 21;
     if float == 0.0 {
         return "0".to_owned();
     }
-    let scientific = shortest(float.abs());
+    let scientific = format_shortest(float.abs());
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
     let digits: String = mantissa.chars().filter(|c| *c != '.').collect();
@@ -210,7 +210,7 @@ pub fn ecmascript(float: f64) -> String {
 
 /// Returns the shortest representation that round-trips, in scientific notation. Ties are resolved by choosing the
 /// closest representation, and then the even one.
-fn shortest(float: f64) -> String {
+fn format_shortest(float: f64) -> String {
     let shortest = format!("{float:e}");
     // Rust rounds up between two equally close representations. With an explicit precision, it rounds to even.
     let digits = shortest

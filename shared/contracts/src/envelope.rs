@@ -70,7 +70,7 @@ pub enum InvalidHeaders {
     #[error("header `{0}` is missing")]
     Missing(&'static str),
     #[error("duplicate header `{0}`")]
-    Twice(String),
+    Duplicate(String),
     #[error("header name `{0}` must be printable lowercase ASCII")]
     NotLowerCase(String),
     #[error("invalid value `{value}` for header `{name}`")]
@@ -83,7 +83,7 @@ pub enum InvalidHeaders {
 
 /// Received headers in borrowed form, with the same order and guarantees as [`Headers`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fields<'a>(Vec<(&'a str, &'a str)>);
+pub struct BorrowedHeaders<'a>(Vec<(&'a str, &'a str)>);
 
 impl Headers {
     /// Parses headers as the broker delivers them, one pair per value. Drops the broker's own headers (`Nats-*`)
@@ -93,7 +93,8 @@ impl Headers {
     ) -> Result<Self, InvalidHeaders> {
         let pairs: Vec<_> = pairs.into_iter().collect();
         let pairs = pairs.iter();
-        let fields = Fields::from_wire(pairs.map(|(name, value)| (name.as_ref(), value.as_ref())))?;
+        let fields =
+            BorrowedHeaders::from_wire(pairs.map(|(name, value)| (name.as_ref(), value.as_ref())))?;
         let owned = |(name, value): (&str, &str)| (name.to_owned().into(), value.to_owned());
         Ok(Self(fields.iter().map(owned).collect()))
     }
@@ -109,12 +110,12 @@ impl Headers {
             .find_map(|(known, value)| (known == name).then_some(value))
     }
 
-    pub fn fields(&self) -> Fields<'_> {
-        Fields(self.iter().collect())
+    pub fn fields(&self) -> BorrowedHeaders<'_> {
+        BorrowedHeaders(self.iter().collect())
     }
 }
 
-impl<'a> Fields<'a> {
+impl<'a> BorrowedHeaders<'a> {
     /// Like [`Headers::from_wire`], but borrows.
     pub fn from_wire(
         pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -125,8 +126,8 @@ impl<'a> Fields<'a> {
                 continue;
             }
             check(name, value)?;
-            match place(&fields, name) {
-                Ok(_) => return Err(InvalidHeaders::Twice(name.to_owned())),
+            match search_sorted(&fields, name) {
+                Ok(_) => return Err(InvalidHeaders::Duplicate(name.to_owned())),
                 Err(place) => fields.insert(place, (name, value)),
             }
             if fields.len() > HEADERS_MAX {
@@ -149,16 +150,16 @@ impl<'a> Fields<'a> {
         self.get(name).ok_or(InvalidHeaders::Missing(name))
     }
 
-    fn parsed<T: FromStr>(&self, name: &'static str) -> Result<Option<T>, InvalidHeaders> {
+    fn parse_optional<T: FromStr>(&self, name: &'static str) -> Result<Option<T>, InvalidHeaders> {
         self.get(name)
-            .map(|value| value.parse().map_err(|_| unreadable(name, value)))
+            .map(|value| value.parse().map_err(|_| invalid_value(name, value)))
             .transpose()
     }
 }
 
 /// Returns the index of a name in a list sorted by name, or its insertion index. Names almost always arrive in
 /// order.
-fn place<N: AsRef<str>, V>(sorted: &[(N, V)], name: &str) -> Result<usize, usize> {
+fn search_sorted<N: AsRef<str>, V>(sorted: &[(N, V)], name: &str) -> Result<usize, usize> {
     match sorted.last() {
         Some((last, _)) if last.as_ref() >= name => {
             sorted.binary_search_by(|(known, _)| known.as_ref().cmp(name))
@@ -173,7 +174,7 @@ fn check(name: &str, value: &str) -> Result<(), InvalidHeaders> {
         return Err(InvalidHeaders::TooLong(printable(name)));
     }
     if name.is_empty()
-        || !of_all(name, |b| {
+        || !all_bytes(name, |b| {
             b.is_ascii_graphic() && !b.is_ascii_uppercase() && b != b':'
         })
     {
@@ -182,14 +183,14 @@ fn check(name: &str, value: &str) -> Result<(), InvalidHeaders> {
     if value.len() > HEADER_VALUE_BYTES_MAX {
         return Err(InvalidHeaders::TooLong(name.to_owned()));
     }
-    if !of_all(value, |b| !b.is_ascii_control()) {
-        return Err(unreadable(name, value));
+    if !all_bytes(value, |b| !b.is_ascii_control()) {
+        return Err(invalid_value(name, value));
     }
     Ok(())
 }
 
 /// Returns whether `holds` is true for every byte. The loop does not short-circuit, so that it can be vectorized.
-fn of_all(text: &str, holds: impl Fn(u8) -> bool) -> bool {
+fn all_bytes(text: &str, holds: impl Fn(u8) -> bool) -> bool {
     text.bytes().fold(true, |all, byte| all & holds(byte))
 }
 
@@ -203,7 +204,7 @@ fn printable(text: &str) -> String {
     text.chars().filter(|c| !c.is_control()).take(64).collect()
 }
 
-fn unreadable(name: &str, value: &str) -> InvalidHeaders {
+fn invalid_value(name: &str, value: &str) -> InvalidHeaders {
     InvalidHeaders::Value {
         name: name.to_owned(),
         value: printable(value),
@@ -240,7 +241,7 @@ impl Attributes {
         );
         for (name, value) in &self.extensions {
             let name = format!("ce-{name}");
-            if let Err(place) = place(&headers, &name) {
+            if let Err(place) = search_sorted(&headers, &name) {
                 headers.insert(place, (name.into(), percent_encode(value)));
             }
         }
@@ -248,13 +249,13 @@ impl Attributes {
     }
 
     pub fn from_headers(headers: &Headers) -> Result<Self, InvalidHeaders> {
-        Self::from_fields(&headers.fields())
+        Self::from_borrowed_headers(&headers.fields())
     }
 
-    pub fn from_fields(headers: &Fields<'_>) -> Result<Self, InvalidHeaders> {
+    pub fn from_borrowed_headers(headers: &BorrowedHeaders<'_>) -> Result<Self, InvalidHeaders> {
         let version = headers.required("ce-specversion")?;
         if version != SPEC_VERSION {
-            return Err(unreadable("ce-specversion", version));
+            return Err(invalid_value("ce-specversion", version));
         }
         // Drafts of the NATS binding use both names.
         let spellings = ["ce-datacontenttype", "content-type"];
@@ -262,27 +263,27 @@ impl Attributes {
             .into_iter()
             .filter_map(|name| Some((name, headers.get(name)?)));
         if let Some((name, value)) = given.clone().find(|(_, value)| *value != CONTENT_TYPE) {
-            return Err(unreadable(name, value));
+            return Err(invalid_value(name, value));
         }
         given
             .next()
             .ok_or(InvalidHeaders::Missing("ce-datacontenttype"))?;
         let text = |name: &'static str| {
             let value = headers.required(name)?;
-            percent_decode(value).ok_or_else(|| unreadable(name, value))
+            percent_decode(value).ok_or_else(|| invalid_value(name, value))
         };
         let event_type = headers.required("ce-type")?;
         let event = event_type
             .strip_prefix(ROOT)
             .and_then(|rest| EventName::parse(rest.strip_prefix('.')?))
-            .ok_or_else(|| unreadable("ce-type", event_type))?;
+            .ok_or_else(|| invalid_value("ce-type", event_type))?;
         let data_ref = headers
             .get("ce-dataref")
             .map(|value| {
                 value
                     .strip_prefix("sha256:")
                     .and_then(|digest| digest.parse().ok())
-                    .ok_or_else(|| unreadable("ce-dataref", value))
+                    .ok_or_else(|| invalid_value("ce-dataref", value))
             })
             .transpose()?;
         let known = [
@@ -301,18 +302,18 @@ impl Attributes {
             .filter(|(name, _)| !known.contains(name))
             .filter_map(|(name, value)| Some((name.strip_prefix("ce-")?, value)))
             .map(|(name, value)| {
-                let value = percent_decode(value).ok_or_else(|| unreadable(name, value))?;
+                let value = percent_decode(value).ok_or_else(|| invalid_value(name, value))?;
                 Ok((name.to_owned(), value))
             })
             .collect::<Result<_, InvalidHeaders>>()?;
         Ok(Self {
             id: headers
-                .parsed("ce-id")?
+                .parse_optional("ce-id")?
                 .ok_or(InvalidHeaders::Missing("ce-id"))?,
             event,
             source: text("ce-source")?,
             time: headers
-                .parsed("ce-time")?
+                .parse_optional("ce-time")?
                 .ok_or(InvalidHeaders::Missing("ce-time"))?,
             traceparent: headers
                 .get("traceparent")
@@ -322,8 +323,8 @@ impl Attributes {
                 .get("tracestate")
                 .map(|_| text("tracestate"))
                 .transpose()?,
-            causation: headers.parsed("ce-causationid")?,
-            prev_hash: headers.parsed("ce-prevhash")?,
+            causation: headers.parse_optional("ce-causationid")?,
+            prev_hash: headers.parse_optional("ce-prevhash")?,
             data_ref,
             extensions,
         })
@@ -336,7 +337,7 @@ impl Envelope {
     /// test vectors verify it.
     pub fn hash(&self) -> Digest {
         let subject = self.subject.text();
-        hash_of(&subject, self.headers.iter(), &self.stored_payload())
+        hash_message(&subject, self.headers.iter(), &self.stored_payload())
     }
 
     /// Returns the payload as stored in the stream. It is empty if `ce-dataref` references the payload, in which
@@ -352,7 +353,7 @@ impl Envelope {
 
 /// Like [`Envelope::hash`], for a message whose subject and headers this version may not know. The
 /// headers must be sorted by name, and the payload must be as it is stored.
-pub fn hash_of<'a>(
+pub fn hash_message<'a>(
     subject: &str,
     headers: impl IntoIterator<Item = (&'a str, &'a str)>,
     stored_payload: &[u8],
@@ -378,7 +379,7 @@ pub fn hash_of<'a>(
 /// bindings require.
 pub fn percent_encode(text: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_graphic() && byte != b'"' && byte != b'%';
-    if of_all(text, is_plain) {
+    if all_bytes(text, is_plain) {
         return text.to_owned();
     }
     let mut encoded = String::with_capacity(text.len());
@@ -395,7 +396,7 @@ pub fn percent_encode(text: &str) -> String {
 
 /// Decodes a percent-encoded string. Returns `None` for a malformed escape or invalid UTF-8.
 pub fn percent_decode(text: &str) -> Option<String> {
-    if of_all(text, |byte| byte != b'%') {
+    if all_bytes(text, |byte| byte != b'%') {
         return Some(text.to_owned());
     }
     let mut bytes = Vec::with_capacity(text.len());

@@ -49,7 +49,7 @@ impl Service {
     }
 
     /// Returns the events that this service may write. Its broker user is allowed to publish exactly these.
-    pub fn writes(self) -> impl Iterator<Item = EventName> {
+    pub fn writable_events(self) -> impl Iterator<Item = EventName> {
         EventName::ALL
             .into_iter()
             .filter(move |event| event.writers().contains(&self))
@@ -267,7 +267,7 @@ impl Event {
         clippy::wildcard_enum_match_arm,
         reason = "the other events originate externally or depend only on their own aggregate"
     )]
-    pub fn catalogue(&self) -> Option<u64> {
+    pub fn catalogue_position(&self) -> Option<u64> {
         match self {
             Self::PlanCompiled(event) => Some(event.catalogue),
             Self::PlanRejected(event) => event.catalogue,

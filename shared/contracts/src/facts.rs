@@ -38,12 +38,12 @@ pub struct Actor {
 impl Actor {
     /// Returns the principal that actually acted. Acting on behalf of another principal does not change who that
     /// is.
-    pub fn person(&self) -> &PrincipalId {
+    pub fn acting_principal(&self) -> &PrincipalId {
         self.via.as_ref().unwrap_or(&self.id)
     }
 
     /// Returns whether both actors are the same person, or one is acting on behalf of the other.
-    pub fn shares_a_person_with(&self, other: &Self) -> bool {
+    pub fn shares_principal_with(&self, other: &Self) -> bool {
         let names = |actor: &'_ Self| [Some(actor.id.clone()), actor.via.clone()];
         let theirs = names(other);
         names(self)
@@ -149,7 +149,7 @@ impl StepFacts {
     }
 
     /// Returns whether some facts change over time, so that a verdict based on them quickly becomes stale.
-    pub fn are_momentary(&self) -> bool {
+    pub fn are_time_dependent(&self) -> bool {
         self.time.is_some() || !self.limits.is_empty()
     }
 }
@@ -267,7 +267,7 @@ pub struct StepVerdict {
 
 impl StepVerdict {
     /// Returns whether two verdicts are equal apart from the wording of their reasons.
-    pub fn decides_like(&self, other: &Self) -> bool {
+    pub fn is_same_decision(&self, other: &Self) -> bool {
         let reasons = other.reasons.clone();
         *other
             == Self {
@@ -284,7 +284,8 @@ impl StepVerdict {
 pub fn facts_digest<T: Serialize>(facts: &T) -> Digest {
     Version::SafeIntegers.digest(facts).unwrap_or_else(|_| {
         let value = serde_json::to_value(facts).unwrap_or_default();
-        Digest::of_json(&("inexact", as_texts(value))).unwrap_or_else(|_| Digest::of(b"inexact"))
+        Digest::of_json(&("inexact", stringify_unsafe_numbers(value)))
+            .unwrap_or_else(|_| Digest::of(b"inexact"))
     })
 }
 
@@ -299,12 +300,14 @@ pub fn is_digest_of(digest: &Digest, inputs: &Value) -> bool {
     value_digest(inputs) == *digest || facts_digest(inputs) == *digest
 }
 
-fn as_texts(value: Value) -> Value {
+fn stringify_unsafe_numbers(value: Value) -> Value {
     match value {
-        Value::Array(items) => items.into_iter().map(as_texts).collect(),
+        Value::Array(items) => items.into_iter().map(stringify_unsafe_numbers).collect(),
         Value::Object(members) => {
             let members = members.into_iter();
-            members.map(|(key, item)| (key, as_texts(item))).collect()
+            members
+                .map(|(key, item)| (key, stringify_unsafe_numbers(item)))
+                .collect()
         }
         number @ Value::Number(_) if Version::SafeIntegers.to_bytes(&number).is_err() => {
             Value::String(number.to_string())

@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::{
     ids::{PrincipalId, SkillKey, StepId},
     time::Timestamp,
-    wording::plain,
+    wording::sanitize_text,
 };
 
 /// The maximum length of a publisher ID in a hold's scope, in characters.
@@ -20,11 +20,11 @@ pub const REASON_CHARS_MAX: usize = 1000;
 
 /// The maximum number of executions resumed per second after a hold is lifted. This exceeds the throughput of one
 /// machine, but is low enough that their timers do not starve others.
-pub const PER_SECOND_MAX: u32 = 1000;
+pub const RESUMES_PER_SECOND_MAX: u32 = 1000;
 
 /// The maximum propagation delay of a new hold, policy or disabled skill. After it, no executor starts a step
 /// without knowing about the change.
-pub const EFFECTIVE_WITHIN: Duration = Duration::from_secs(1);
+pub const PROPAGATION_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// The scope of a hold: `all`, `actor:<id>`, `publisher:<id>` or `skill:<key>`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -62,19 +62,21 @@ impl FromStr for HoldScope {
         let scope = match text.split_once(':') {
             None if text == "all" => Some(Self::All),
             Some(("actor", id)) => id.parse().ok().map(Self::Actor),
-            Some(("publisher", id)) => is_publisher(id).then(|| Self::Publisher(id.to_owned())),
+            Some(("publisher", id)) => {
+                is_valid_publisher(id).then(|| Self::Publisher(id.to_owned()))
+            }
             Some(("skill", key)) => key.parse().ok().map(Self::Skill),
             Some(_) | None => None,
         };
-        scope.ok_or_else(|| InvalidScope(plain(text).chars().take(64).collect()))
+        scope.ok_or_else(|| InvalidScope(sanitize_text(text).chars().take(64).collect()))
     }
 }
 
 /// Returns whether a publisher ID is valid in a scope. Manifests can contain arbitrary IDs, and operators must be
 /// able to see exactly what a hold covers.
-fn is_publisher(id: &str) -> bool {
+fn is_valid_publisher(id: &str) -> bool {
     let length = id.chars().count();
-    (1..=PUBLISHER_CHARS_MAX).contains(&length) && id.trim() == id && plain(id) == id
+    (1..=PUBLISHER_CHARS_MAX).contains(&length) && id.trim() == id && sanitize_text(id) == id
 }
 
 impl Serialize for HoldScope {

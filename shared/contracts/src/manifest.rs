@@ -229,20 +229,20 @@ pub enum Optional<T> {
     #[default]
     Absent,
     Null,
-    Given(T),
+    Present(T),
 }
 
 impl<T> Optional<T> {
     pub const fn given(&self) -> Option<&T> {
         match self {
-            Self::Given(value) => Some(value),
+            Self::Present(value) => Some(value),
             Self::Absent | Self::Null => None,
         }
     }
 
-    pub const fn given_mut(&mut self) -> Option<&mut T> {
+    pub const fn present_mut(&mut self) -> Option<&mut T> {
         match self {
-            Self::Given(value) => Some(value),
+            Self::Present(value) => Some(value),
             Self::Absent | Self::Null => None,
         }
     }
@@ -260,7 +260,7 @@ impl<T: Serialize> Serialize for Optional<T> {
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Optional<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(Option::deserialize(deserializer)?.map_or(Self::Null, Self::Given))
+        Ok(Option::deserialize(deserializer)?.map_or(Self::Null, Self::Present))
     }
 }
 

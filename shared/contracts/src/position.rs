@@ -26,7 +26,7 @@ impl StreamId {
     }
 
     /// Returns the stream with this name. It may not exist in a particular log.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn parse_name(name: &str) -> Option<Self> {
         let streams = (0..crate::subject::SHARDS).map(Self::Log);
         let mut streams = streams.chain([Self::Catalogue]);
         streams.find(|stream| stream.name() == name)
@@ -49,7 +49,7 @@ pub struct InvalidToken;
 
 impl Positions {
     /// Returns the position before the first event.
-    pub fn beginning() -> Self {
+    pub fn start() -> Self {
         Self::default()
     }
 
@@ -96,7 +96,7 @@ impl Positions {
 
 impl From<Position> for Positions {
     fn from(position: Position) -> Self {
-        let mut positions = Self::beginning();
+        let mut positions = Self::start();
         positions.advance(position);
         positions
     }
@@ -125,7 +125,7 @@ impl FromStr for Positions {
         if parts.next() != Some("v1") {
             return Err(InvalidToken);
         }
-        let mut positions = Self::beginning();
+        let mut positions = Self::start();
         for part in parts {
             let (stream, sequence) = part.split_once('-').ok_or(InvalidToken)?;
             let stream = match stream {

@@ -4,9 +4,12 @@ use uuid::Uuid;
 
 use crate::{
     canonical::Digest,
-    envelope::{Attributes, Envelope, Fields, INLINE_PAYLOAD_BYTES_MAX, InvalidHeaders, hash_of},
+    envelope::{
+        Attributes, BorrowedHeaders, Envelope, INLINE_PAYLOAD_BYTES_MAX, InvalidHeaders,
+        hash_message,
+    },
     event::{self, CodecError, Event, EventName, Service},
-    events::RULES,
+    events::RULES_VERSION,
     ids::{EventId, uuid_v5},
     subject::{AggregateId, Subject},
     time::Timestamp,
@@ -14,7 +17,7 @@ use crate::{
 
 /// A decoded event read from the log.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Recorded {
+pub struct RecordedEvent {
     pub subject: Subject,
     pub attributes: Attributes,
     /// The `eventHash` of the stored bytes.
@@ -41,37 +44,37 @@ pub struct Cause {
 
 /// The reason a stored message cannot be decoded as an event.
 #[derive(Debug, thiserror::Error)]
-pub enum Undecodable {
+pub enum EventDecodeError {
     #[error("invalid event headers")]
     Headers(#[from] InvalidHeaders),
     #[error("invalid event payload")]
     Payload(#[from] CodecError),
     #[error("the payload does not match the digest {expected} in `ce-dataref`")]
-    PayloadDiffers { expected: Digest },
+    PayloadMismatch { expected: Digest },
     /// The event was written by a newer binary. This is not a poison message.
     #[error(
-        "the event was written with rules version {rules}, but this build supports up to version {RULES}"
+        "the event was written with rules version {rules}, but this build supports up to version {RULES_VERSION}"
     )]
-    Newer { rules: u32 },
+    NewerRules { rules: u32 },
     #[error("`ce-type` is `{header}`, but the subject specifies `{subject}`")]
-    TypeDiffers { header: String, subject: String },
+    TypeMismatch { header: String, subject: String },
 }
 
-impl Recorded {
-    pub fn decode(envelope: &Envelope) -> Result<Self, Undecodable> {
+impl RecordedEvent {
+    pub fn decode(envelope: &Envelope) -> Result<Self, EventDecodeError> {
         let subject = envelope.subject.clone();
-        Self::of_fields(subject, &envelope.headers.fields(), &envelope.payload)
+        Self::decode_parts(subject, &envelope.headers.fields(), &envelope.payload)
     }
 
     /// Like [`Self::decode`], but takes the parts of a received message.
-    pub fn of_fields(
+    pub fn decode_parts(
         subject: Subject,
-        headers: &Fields<'_>,
+        headers: &BorrowedHeaders<'_>,
         payload: &[u8],
-    ) -> Result<Self, Undecodable> {
-        let attributes = Attributes::from_fields(headers)?;
+    ) -> Result<Self, EventDecodeError> {
+        let attributes = Attributes::from_borrowed_headers(headers)?;
         if attributes.event != subject.event {
-            return Err(Undecodable::TypeDiffers {
+            return Err(EventDecodeError::TypeMismatch {
                 header: attributes.event.to_string(),
                 subject: subject.event.to_string(),
             });
@@ -79,14 +82,14 @@ impl Recorded {
         // The hash covers only the reference, so verify the referenced payload here.
         let data_ref = attributes.data_ref;
         if let Some(expected) = data_ref.filter(|it| *it != Digest::of(payload)) {
-            return Err(Undecodable::PayloadDiffers { expected });
+            return Err(EventDecodeError::PayloadMismatch { expected });
         }
         let event = Event::decode(subject.event, payload)
-            .map_err(|error| newer(payload).unwrap_or_else(|| error.into()))?;
+            .map_err(|error| detect_newer_rules(payload).unwrap_or_else(|| error.into()))?;
         let stored: &[u8] = if data_ref.is_some() { &[] } else { payload };
         Ok(Self {
             event,
-            hash: hash_of(&subject.text(), headers.iter(), stored),
+            hash: hash_message(&subject.text(), headers.iter(), stored),
             subject,
             attributes,
         })
@@ -115,17 +118,17 @@ impl Recorded {
 
 /// Detects a payload written with a newer rules version. This build may not understand its content, but the `rules`
 /// field is always in the same place.
-fn newer(payload: &[u8]) -> Option<Undecodable> {
+fn detect_newer_rules(payload: &[u8]) -> Option<EventDecodeError> {
     #[derive(serde::Deserialize)]
     struct Written {
         rules: u32,
     }
     let Written { rules } = event::payload(payload).ok()?;
-    (rules > RULES).then_some(Undecodable::Newer { rules })
+    (rules > RULES_VERSION).then_some(EventDecodeError::NewerRules { rules })
 }
 
 /// Replaces the span ID in `traceparent` with the event's own span ID: the first 8 bytes of the event ID.
-fn own_span(traceparent: &str, id: EventId) -> String {
+fn with_event_span_id(traceparent: &str, id: EventId) -> String {
     let mut digits = Uuid::encode_buffer();
     let digits: &str = id.uuid().simple().encode_lower(&mut digits);
     let span = digits.get(..16).unwrap_or_default();
@@ -149,7 +152,7 @@ pub fn seal(
     writer: Service,
     cause: &Cause,
     time: Timestamp,
-) -> Result<(Envelope, Recorded), CodecError> {
+) -> Result<(Envelope, RecordedEvent), CodecError> {
     let version = head.map_or(1, |head| head.version + 1);
     let payload = event.encode()?;
     let attributes = Attributes::sealed(aggregate, head, event.name(), writer, cause, time);
@@ -163,7 +166,7 @@ pub fn seal(
         headers: attributes.to_headers(),
         payload: payload.into(),
     };
-    let recorded = Recorded {
+    let recorded = RecordedEvent {
         hash: envelope.hash(),
         subject: envelope.subject.clone(),
         attributes,
@@ -192,7 +195,7 @@ impl Attributes {
             traceparent: cause
                 .traceparent
                 .as_deref()
-                .map(|trace| own_span(trace, id)),
+                .map(|trace| with_event_span_id(trace, id)),
             tracestate: cause.tracestate.clone(),
             causation: cause.id,
             prev_hash: head.map(|head| head.hash),

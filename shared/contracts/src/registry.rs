@@ -15,12 +15,12 @@ mod schema;
 mod section;
 
 pub use self::{
-    capabilities::{CAPABILITIES, Capability, Provided, Requirement, Surface},
-    feeds::{FEED_ERRORS, Feed, FeedName, Parameter, Place},
+    capabilities::{CAPABILITIES, Capability, ProvidedItem, Requirement, Surface},
+    feeds::{FEED_ERRORS, Feed, FeedName, Parameter, ParameterLocation},
     grant::{Grant, UnknownGrant},
     operations::{
-        COMMON_ERRORS, InputVisitor, Kind, NOT_SERVED, NotServed, Operation, OperationName,
-        Variation,
+        COMMON_ERRORS, GrantVariation, InputVisitor, Kind, Operation, OperationName, UNIMPLEMENTED,
+        UnimplementedOperation,
     },
     resources::{RESOURCES, Resource},
     role::{Role, UnknownRole},

@@ -27,7 +27,7 @@ pub const CATCH_UP_MS_MIN: u64 = 60_000;
 pub const CATCH_UP_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
 
 /// The default catch-up window. A nightly run that was missed during an outage still runs on the same day.
-pub const CATCH_UP_MS: u64 = 24 * 60 * 60 * 1000;
+pub const CATCH_UP_MS_DEFAULT: u64 = 24 * 60 * 60 * 1000;
 
 /// The maximum time limit for a run, in milliseconds: one year.
 pub const DEADLINE_AFTER_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1000;

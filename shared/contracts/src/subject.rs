@@ -128,9 +128,9 @@ impl fmt::Display for Shard {
 /// The identity of an aggregate: a workspace, a kind and an ID. It is cheap to clone, and caches the common prefix
 /// of its subjects so that they are cheap to build.
 #[derive(Clone)]
-pub struct AggregateId(Arc<Named>);
+pub struct AggregateId(Arc<AggregateIdInner>);
 
-struct Named {
+struct AggregateIdInner {
     workspace: WorkspaceId,
     kind: AggregateKind,
     /// The unencoded ID.
@@ -150,7 +150,7 @@ impl AggregateId {
             &encode_token(&id),
         ];
         let prefix = prefix.join(".");
-        Self(Arc::new(Named {
+        Self(Arc::new(AggregateIdInner {
             workspace,
             kind,
             id,

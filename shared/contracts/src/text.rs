@@ -12,14 +12,14 @@ use serde::{
 };
 
 /// The buffer size, chosen for the longest frequently written string: a pin.
-const BYTES: usize = 192;
+const BUFFER_BYTES: usize = 192;
 
-struct Short {
-    bytes: [u8; BYTES],
+struct StackBuffer {
+    bytes: [u8; BUFFER_BYTES],
     len: usize,
 }
 
-impl Write for Short {
+impl Write for StackBuffer {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         let end = self.len + text.len();
         let place = self.bytes.get_mut(self.len..end).ok_or(fmt::Error)?;
@@ -31,8 +31,8 @@ impl Write for Short {
 
 /// Serializes a value as a string, allocating only if it is long.
 pub(crate) fn serialize<T: Display, S: Serializer>(value: &T, to: S) -> Result<S::Ok, S::Error> {
-    let mut short = Short {
-        bytes: [0; BYTES],
+    let mut short = StackBuffer {
+        bytes: [0; BUFFER_BYTES],
         len: 0,
     };
     let written = write!(short, "{value}").ok();

@@ -24,7 +24,7 @@ impl Timestamp {
     const MAX_MS: i64 = 253_402_300_799_999;
 
     /// Parses the format that this type produces. Returns `None` for any other format.
-    fn parse_own(text: &str) -> Option<Self> {
+    fn parse_canonical(text: &str) -> Option<Self> {
         let text: &[u8; 24] = text.as_bytes().try_into().ok()?;
         let marks = [
             (4, b'-'),
@@ -111,7 +111,7 @@ impl FromStr for Timestamp {
     type Err = InvalidTimestamp;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        if let Some(own) = Self::parse_own(text) {
+        if let Some(own) = Self::parse_canonical(text) {
             return Ok(own);
         }
         let refused = || InvalidTimestamp(text.chars().take(40).collect());

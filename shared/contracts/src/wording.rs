@@ -29,7 +29,7 @@ pub fn minor_digits(currency: &str) -> usize {
 }
 
 /// Formats an amount for display. For example, 2450 minor units of EUR become 24.50 EUR.
-pub fn money(Amount { minor, currency }: &Amount) -> String {
+pub fn format_money(Amount { minor, currency }: &Amount) -> String {
     let digits = minor_digits(currency);
     let sign = if *minor < 0 { "-" } else { "" };
     let written = format!("{:0>width$}", minor.unsigned_abs(), width = digits + 1);
@@ -40,7 +40,7 @@ pub fn money(Amount { minor, currency }: &Amount) -> String {
 
 /// Makes untrusted text safe to display. Invisible and cursor-control characters are escaped, because approvers
 /// must see exactly what they approve.
-pub fn plain(text: &str) -> String {
+pub fn sanitize_text(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
         if is_hidden(c) {
@@ -52,14 +52,14 @@ pub fn plain(text: &str) -> String {
     shown
 }
 
-/// Quotes a request value for use in a reason, so that [`without_quoted`] can find where it ends.
-pub fn quoted(value: &str) -> String {
+/// Quotes a request value for use in a reason, so that [`redact_quoted`] can find where it ends.
+pub fn quote_value(value: &str) -> String {
     format!("“{}”", value.replace(['“', '”'], "\""))
 }
 
 /// Redacts the request values quoted in a reason, because they may be personal data. Such a quotation follows a
 /// colon, `spell`, or `for` and the name of an input. A worker's error message is kept.
-pub fn without_quoted(reason: &str) -> String {
+pub fn redact_quoted(reason: &str) -> String {
     let (mut kept, mut rest) = (String::new(), reason);
     while let Some((before, after)) = rest.split_once('“') {
         let mut words = before.split_whitespace().rev();

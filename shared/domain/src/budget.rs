@@ -13,9 +13,9 @@ use std::{
 use contracts::{
     canonical::Digest,
     event::Event,
-    events::{RULES, verifier::BudgetUpdated},
+    events::{RULES_VERSION, verifier::BudgetUpdated},
     limit::{BudgetChange, Reservation, Tally},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     time::Timestamp,
 };
 
@@ -49,7 +49,7 @@ pub fn total(event: &BudgetUpdated) -> Tally {
 
 impl Budget {
     #[must_use]
-    pub fn evolve(mut self, recorded: &Recorded) -> Self {
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         if let Event::BudgetUpdated(event) = &recorded.event {
             self.push(Arc::clone(event));
         }
@@ -101,7 +101,7 @@ impl Budget {
         if self.find(share).is_some() {
             return None;
         }
-        let (reserved, imported) = self.parts();
+        let (reserved, imported) = self.reserved_and_imported();
         let change = BudgetChange::Reserved(share.clone());
         Some(self.update(label, change, (reserved.plus(&share.share), imported), now))
     }
@@ -114,7 +114,7 @@ impl Budget {
         now: Timestamp,
     ) -> Option<Event> {
         self.find(share)?;
-        let (reserved, imported) = self.parts();
+        let (reserved, imported) = self.reserved_and_imported();
         let change = BudgetChange::Released(share.clone());
         Some(self.update(label, change, (reserved.minus(&share.share), imported), now))
     }
@@ -127,7 +127,7 @@ impl Budget {
         (id, tally): (Digest, &Tally),
         now: Timestamp,
     ) -> Option<Event> {
-        let (reserved, mut imported) = self.parts();
+        let (reserved, mut imported) = self.reserved_and_imported();
         if tally.count <= imported.get(&id).map_or(0, |it| it.count) {
             return None;
         }
@@ -155,7 +155,7 @@ impl Budget {
         }
     }
 
-    fn parts(&self) -> (Tally, BTreeMap<Digest, Tally>) {
+    fn reserved_and_imported(&self) -> (Tally, BTreeMap<Digest, Tally>) {
         let last = self.recent.back();
         last.map(|it| (it.reserved.clone(), it.imported.clone()))
             .unwrap_or_default()
@@ -175,7 +175,7 @@ impl Budget {
             reserved,
             imported,
             updated_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         });
         self.push(Arc::clone(&event));
         event.into()

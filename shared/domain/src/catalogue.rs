@@ -18,12 +18,12 @@ use contracts::{
     hold::Hold,
     ids::{ActionName, InstallationId, Pin, ScheduleId, SkillKey, SkillVersion, WorkspaceId},
     manifest::{ActionDefinition, SkillManifest},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 use semver::Version;
 
-use crate::{hold::Placed, notices::Notices};
+use crate::{hold::ActiveHolds, notices::Notices};
 
 /// The skills, policies and holds as of [`Catalogue::sequence`]. Cloning is cheap because the documents
 /// are shared.
@@ -34,8 +34,8 @@ pub struct Catalogue {
     builtins: BTreeMap<SkillKey, Arc<InstalledSkill>>,
     policies: BTreeMap<WorkspaceId, Policies>,
     /// Installation requests awaiting the verifier's decision.
-    requested: BTreeMap<(WorkspaceId, InstallationId), Requested>,
-    holds: BTreeMap<WorkspaceId, Placed>,
+    pending_installations: BTreeMap<(WorkspaceId, InstallationId), PendingInstallation>,
+    holds: BTreeMap<WorkspaceId, ActiveHolds>,
     notices: BTreeMap<WorkspaceId, Notices>,
     /// The IDs of enabled schedules. Deciders do not need to know what a schedule submits.
     schedules: BTreeMap<WorkspaceId, BTreeSet<ScheduleId>>,
@@ -44,7 +44,7 @@ pub struct Catalogue {
 type Versions = BTreeMap<Version, Arc<InstalledSkill>>;
 
 #[derive(Debug, Clone)]
-struct Requested {
+struct PendingInstallation {
     manifest: Arc<SkillManifest>,
     /// Whether the skill was disabled while the request was pending. The later command wins.
     disabled: bool,
@@ -76,11 +76,11 @@ impl compiler::skills::Skills for Catalogue {
         self.versions(workspace, key).next().is_some()
     }
 
-    fn usable<'a>(
+    fn available_skills<'a>(
         &'a self,
         workspace: &'a WorkspaceId,
     ) -> Box<dyn Iterator<Item = &'a InstalledSkill> + 'a> {
-        Box::new(Self::usable(self, workspace))
+        Box::new(Self::available_skills(self, workspace))
     }
 
     fn successor(
@@ -107,7 +107,7 @@ impl Catalogue {
             skills: BTreeMap::new(),
             builtins: builtins(),
             policies: BTreeMap::new(),
-            requested: BTreeMap::new(),
+            pending_installations: BTreeMap::new(),
             holds: BTreeMap::new(),
             notices: BTreeMap::new(),
             schedules: BTreeMap::new(),
@@ -120,20 +120,20 @@ impl Catalogue {
     }
 
     /// Advances to `sequence`. The events in between belong to other workspaces.
-    pub fn pass(&mut self, sequence: u64) {
+    pub fn advance_to(&mut self, sequence: u64) {
         self.sequence = self.sequence.max(sequence);
     }
 
     /// Applies the event at `sequence` of the catalog stream.
     #[expect(clippy::too_many_lines, reason = "one arm for each kind of event")]
-    pub fn apply(&mut self, sequence: u64, recorded: &Recorded) {
-        self.pass(sequence);
+    pub fn apply(&mut self, sequence: u64, recorded: &RecordedEvent) {
+        self.advance_to(sequence);
         let workspace = recorded.subject.aggregate.workspace();
         match &recorded.event {
             Event::SkillInstallRequested(event) => {
-                self.requested.insert(
+                self.pending_installations.insert(
                     (workspace.clone(), event.installation_id),
-                    Requested {
+                    PendingInstallation {
                         manifest: Arc::new(event.manifest.clone()),
                         disabled: false,
                     },
@@ -141,7 +141,7 @@ impl Catalogue {
             }
             Event::SkillInstalled(event) => {
                 let request = (workspace.clone(), event.installation_id);
-                if let Some(requested) = self.requested.remove(&request) {
+                if let Some(requested) = self.pending_installations.remove(&request) {
                     self.install(
                         workspace,
                         &requested,
@@ -151,12 +151,12 @@ impl Catalogue {
                 }
             }
             Event::SkillRejected(event) => {
-                self.requested
+                self.pending_installations
                     .remove(&(workspace.clone(), event.installation_id));
             }
             Event::SkillDisabled(event) => {
                 self.disable(workspace, &event.skill_key, event.version.as_ref());
-                for ((owner, _), requested) in &mut self.requested {
+                for ((owner, _), requested) in &mut self.pending_installations {
                     let skill = &requested.manifest.skill;
                     let named = event.version.as_ref();
                     requested.disabled |= owner == workspace
@@ -249,11 +249,12 @@ impl Catalogue {
     fn install(
         &mut self,
         workspace: &WorkspaceId,
-        requested: &Requested,
+        requested: &PendingInstallation,
         digest: Option<Digest>,
         at: Timestamp,
     ) {
-        let Some((version, mut skill)) = installed(&requested.manifest, digest, at) else {
+        let Some((version, mut skill)) = build_installed_skill(&requested.manifest, digest, at)
+        else {
             // Unreachable in practice: the verifier installs only manifests that parse.
             return;
         };
@@ -281,27 +282,35 @@ impl Catalogue {
 
     /// Returns the holds that apply in a workspace, broadest first.
     pub fn holds(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &Arc<Hold>> {
-        self.placed(workspace).flat_map(Placed::iter)
+        self.applicable_holds(workspace).flat_map(ActiveHolds::iter)
     }
 
-    fn placed(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &Placed> {
+    fn applicable_holds(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &ActiveHolds> {
         let own = self.holds.get(workspace).filter(|_| !workspace.is_global());
         self.holds.get(WorkspaceId::GLOBAL).into_iter().chain(own)
     }
 
     /// Returns the workspaces covered by a hold placed in `workspace`. A global hold covers only workspaces with a
     /// policy, because nothing runs in the others.
-    pub fn held_from<'a>(&'a self, workspace: &'a WorkspaceId) -> BTreeSet<&'a WorkspaceId> {
+    pub fn workspaces_covered_from<'a>(
+        &'a self,
+        workspace: &'a WorkspaceId,
+    ) -> BTreeSet<&'a WorkspaceId> {
         let all = workspace.is_global().then(|| self.policies.keys());
         all.into_iter().flatten().chain([workspace]).collect()
     }
 
     /// Returns the first hold that covers a step using this skill, in an execution requested by `asker`.
-    pub fn hold_on(&self, workspace: &WorkspaceId, asker: &Actor, pin: &Pin) -> Option<&Arc<Hold>> {
-        self.placed(workspace).find_map(|placed| {
+    pub fn covering_hold(
+        &self,
+        workspace: &WorkspaceId,
+        asker: &Actor,
+        pin: &Pin,
+    ) -> Option<&Arc<Hold>> {
+        self.applicable_holds(workspace).find_map(|placed| {
             let skill = self.skill(workspace, pin);
             let publisher = skill.map(|skill| skill.publisher.as_str());
-            placed.on(asker, &pin.key, publisher)
+            placed.covering(asker, &pin.key, publisher)
         })
     }
 
@@ -364,21 +373,21 @@ impl Catalogue {
         &'a self,
         workspace: &'a WorkspaceId,
     ) -> impl Iterator<Item = &'a InstalledSkill> {
-        self.installed_by(workspace.as_str())
+        self.installed_in(workspace.as_str())
             .chain(self.builtins.values().map(Arc::as_ref))
     }
 
     /// Returns the skills available to a workspace: its own, then shared, then built-in skills.
-    pub fn usable<'a>(
+    pub fn available_skills<'a>(
         &'a self,
         workspace: &'a WorkspaceId,
     ) -> impl Iterator<Item = &'a InstalledSkill> {
-        self.installed_by(workspace.as_str())
-            .chain(self.installed_by(WorkspaceId::GLOBAL))
+        self.installed_in(workspace.as_str())
+            .chain(self.installed_in(WorkspaceId::GLOBAL))
             .chain(self.builtins.values().map(Arc::as_ref))
     }
 
-    fn installed_by<'a>(
+    fn installed_in<'a>(
         &'a self,
         workspace: &str,
     ) -> impl Iterator<Item = &'a InstalledSkill> + use<'a> {
@@ -396,7 +405,10 @@ impl Catalogue {
         pin: &Pin,
         action: &ActionName,
     ) -> Option<&ActionDefinition> {
-        self.newer(workspace, pin)?.metadata.actions.get(action)
+        self.newer_version(workspace, pin)?
+            .metadata
+            .actions
+            .get(action)
     }
 
     /// Returns the sequence at which an action's [successor](Self::successor) was installed, if its policy facts
@@ -407,7 +419,7 @@ impl Catalogue {
         pin: &Pin,
         action: &ActionName,
     ) -> Option<u64> {
-        let newer = self.newer(workspace, pin)?;
+        let newer = self.newer_version(workspace, pin)?;
         let (new, (_, old)) = (
             newer.metadata.actions.get(action)?,
             self.action(workspace, pin, action)?,
@@ -417,7 +429,7 @@ impl Catalogue {
         (!is_same).then_some(newer.sequence)
     }
 
-    fn newer(&self, workspace: &WorkspaceId, pin: &Pin) -> Option<&InstalledSkill> {
+    fn newer_version(&self, workspace: &WorkspaceId, pin: &Pin) -> Option<&InstalledSkill> {
         let newer = self.versions(workspace, &pin.key);
         newer
             .take_while(|skill| skill.pin != *pin)
@@ -445,7 +457,7 @@ impl Catalogue {
     }
 }
 
-fn installed(
+fn build_installed_skill(
     manifest: &SkillManifest,
     digest: Option<Digest>,
     at: Timestamp,

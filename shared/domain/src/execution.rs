@@ -40,6 +40,9 @@ pub use self::{
     influence::Influence,
     planning::DRAFTS_MAX,
     reservation::Reservations,
-    state::{Caller, Corruption, Execution, Judged, Known, Retried, Run, Stage, Stop, Verified},
-    step::{Attempt, Block, Doubt, Judgement, Step, StepState, idempotency_key},
+    state::{
+        Caller, Corruption, EvaluatedPlan, Execution, ExecutionState, RetriedRun, Run, Stage, Stop,
+        VerifiedPlan,
+    },
+    step::{Attempt, Block, Step, StepEvaluation, StepState, UnknownOutcome, idempotency_key},
 };

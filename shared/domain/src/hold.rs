@@ -6,13 +6,13 @@ use compiler::rules::Rules;
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{HoldLifted, HoldPlaced},
     },
     facts::Actor,
     hold::{Hold, HoldScope},
     ids::{SkillKey, WorkspaceId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     time::Timestamp,
 };
 
@@ -23,7 +23,7 @@ use crate::skill;
 pub struct Holds {
     pub head: Option<Head>,
     /// The active hold.
-    pub placed: Option<Hold>,
+    pub active: Option<Hold>,
     /// The event that last lifted a hold.
     pub lifted: Option<Arc<HoldLifted>>,
 }
@@ -35,11 +35,11 @@ pub struct NotPlaced(pub HoldScope);
 
 impl Holds {
     #[must_use]
-    pub fn evolve(mut self, recorded: &Recorded) -> Self {
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         if let Event::HoldPlaced(event) = &recorded.event {
-            self.placed = Some(placed(recorded.subject.aggregate.workspace(), event));
+            self.active = Some(build_hold(recorded.subject.aggregate.workspace(), event));
         } else if let Event::HoldLifted(event) = &recorded.event {
-            self.placed = None;
+            self.active = None;
             self.lifted = Some(Arc::clone(event));
         }
         self.head = Some(recorded.head());
@@ -47,7 +47,7 @@ impl Holds {
     }
 }
 
-fn placed(workspace: &WorkspaceId, event: &HoldPlaced) -> Hold {
+fn build_hold(workspace: &WorkspaceId, event: &HoldPlaced) -> Hold {
     Hold {
         scope: event.scope.clone(),
         placed_by: event.by.id.clone(),
@@ -65,7 +65,7 @@ pub fn place(
     reason: Option<&str>,
     now: Timestamp,
 ) -> Vec<Event> {
-    if holds.placed.is_some() {
+    if holds.active.is_some() {
         return Vec::new();
     }
     vec![
@@ -74,7 +74,7 @@ pub fn place(
             by: by.clone(),
             reason: reason.map(str::to_owned),
             placed_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ]
@@ -89,7 +89,7 @@ pub fn lift(
     per_second: Option<u32>,
     now: Timestamp,
 ) -> Result<Vec<Event>, NotPlaced> {
-    if holds.placed.is_none() {
+    if holds.active.is_none() {
         return Err(NotPlaced(scope.clone()));
     }
     Ok(vec![
@@ -99,7 +99,7 @@ pub fn lift(
             reason: reason.map(str::to_owned),
             per_second,
             lifted_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])
@@ -107,7 +107,7 @@ pub fn lift(
 
 /// The active holds of a workspace.
 #[derive(Debug, Clone, Default)]
-pub struct Placed(BTreeMap<HoldScope, Entry>);
+pub struct ActiveHolds(BTreeMap<HoldScope, Entry>);
 
 #[derive(Debug, Clone)]
 struct Entry {
@@ -115,9 +115,9 @@ struct Entry {
     covers_parts: bool,
 }
 
-impl Placed {
+impl ActiveHolds {
     pub fn place(&mut self, workspace: &WorkspaceId, event: &HoldPlaced) {
-        let hold = Arc::new(placed(workspace, event));
+        let hold = Arc::new(build_hold(workspace, event));
         let covers_parts = Rules::of(event.rules).is_none_or(Rules::hold_parts);
         self.0
             .entry(event.scope.clone())
@@ -134,7 +134,7 @@ impl Placed {
     }
 
     /// Returns the first hold that covers a step using this skill, in an execution requested by `asker`.
-    pub fn on(
+    pub fn covering(
         &self,
         asker: &Actor,
         skill: &SkillKey,

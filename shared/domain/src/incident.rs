@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     event::Event,
-    events::{RULES, host::IncidentRaised, intake::IncidentResolved},
+    events::{RULES_VERSION, host::IncidentRaised, intake::IncidentResolved},
     facts::Actor,
     ids::IncidentId,
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     time::Timestamp,
 };
 
@@ -35,7 +35,7 @@ pub struct NotFound(pub IncidentId);
 
 impl Incidents {
     #[must_use]
-    pub fn evolve(mut self, recorded: &Recorded) -> Self {
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         if let Event::IncidentRaised(raised) = &recorded.event {
             let incident = Incident {
                 raised: Arc::clone(raised),
@@ -78,7 +78,7 @@ pub fn resolve(
             by: by.clone(),
             reason: reason.map(str::to_owned),
             resolved_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])

@@ -5,35 +5,35 @@ use std::{collections::BTreeMap, sync::Arc};
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{NoticeTestRequested, NoticesSet},
         notifier::NoticesReported,
     },
     facts::Actor,
     ids::DestinationName,
     notice::{Destination, DestinationState, Happening, NoticeRule},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     time::Timestamp,
 };
 
 const MINUTE_MS: u64 = 60 * 1000;
 
 /// Default number of minutes before an expiry at which a reminder is sent.
-const MINUTES_BEFORE: u32 = 60;
+const REMINDER_MINUTES_DEFAULT: u32 = 60;
 
 /// The notification rules of one workspace, folded from its events.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Notices {
     pub head: Option<Head>,
     pub set: Option<Arc<NoticesSet>>,
-    told: BTreeMap<(Happening, DestinationName), Told>,
+    subscriptions: BTreeMap<(Happening, DestinationName), TriggerSubscription>,
     /// The last reported status of each destination.
     pub destinations: BTreeMap<DestinationName, Destination>,
 }
 
 /// A destination's subscription to a trigger.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Told {
+struct TriggerSubscription {
     /// The start of the subscription. Unrelated rule changes do not reset it.
     since: Timestamp,
     minutes_before: Option<u32>,
@@ -45,10 +45,10 @@ impl Notices {
         clippy::wildcard_enum_match_arm,
         reason = "notification subjects contain only these events; the broker rejects others"
     )]
-    pub fn evolve(mut self, recorded: &Recorded) -> Self {
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         match &recorded.event {
             Event::NoticesSet(event) => {
-                self.told = told(&self.told, event);
+                self.subscriptions = build_subscriptions(&self.subscriptions, event);
                 self.set = Some(Arc::clone(event));
             }
             Event::NoticesReported(event) => {
@@ -68,57 +68,57 @@ impl Notices {
     }
 
     /// Returns the destinations subscribed to a trigger that occurred at `at`.
-    pub fn told(
+    pub fn subscribers(
         &self,
         happening: Happening,
         at: Timestamp,
     ) -> impl Iterator<Item = &DestinationName> {
-        let told = self.told.iter();
+        let told = self.subscriptions.iter();
         told.filter(move |((of, _), told)| *of == happening && told.since <= at)
             .map(|((_, destination), _)| destination)
     }
 
-    pub fn is_told(&self, happening: Happening, destination: &DestinationName) -> bool {
+    pub fn is_subscribed(&self, happening: Happening, destination: &DestinationName) -> bool {
         let pair = (happening, destination.clone());
-        self.told.contains_key(&pair)
+        self.subscriptions.contains_key(&pair)
     }
 
     /// Returns when to remind a destination of an approval request that is open from `opened` to `expires`. No
     /// reminder is sent in the first half of that period.
-    pub fn reminds_at(
+    pub fn reminder_at(
         &self,
         destination: &DestinationName,
         opened: Timestamp,
         expires: Timestamp,
     ) -> Timestamp {
         let pair = (Happening::ApprovalExpires, destination.clone());
-        let told = self.told.get(&pair);
+        let told = self.subscriptions.get(&pair);
         let minutes = told.and_then(|told| told.minutes_before);
-        let before = u64::from(minutes.unwrap_or(MINUTES_BEFORE)) * MINUTE_MS;
+        let before = u64::from(minutes.unwrap_or(REMINDER_MINUTES_DEFAULT)) * MINUTE_MS;
         let whole = expires.since_ms(opened);
         opened.plus_ms(whole - before.min(whole / 2))
     }
 
     /// Returns the distinct destinations that the rules reference.
-    pub fn named(&self) -> Vec<&DestinationName> {
-        let mut named: Vec<_> = self.told.keys().map(|(_, name)| name).collect();
+    pub fn referenced_destinations(&self) -> Vec<&DestinationName> {
+        let mut named: Vec<_> = self.subscriptions.keys().map(|(_, name)| name).collect();
         named.sort_unstable();
         named.dedup();
         named
     }
 }
 
-fn told(
-    before: &BTreeMap<(Happening, DestinationName), Told>,
+fn build_subscriptions(
+    before: &BTreeMap<(Happening, DestinationName), TriggerSubscription>,
     set: &NoticesSet,
-) -> BTreeMap<(Happening, DestinationName), Told> {
-    let mut told: BTreeMap<_, Told> = BTreeMap::new();
+) -> BTreeMap<(Happening, DestinationName), TriggerSubscription> {
+    let mut told: BTreeMap<_, TriggerSubscription> = BTreeMap::new();
     for rule in &set.notices {
         for happening in &rule.on {
             for destination in &rule.to {
                 let pair = (*happening, destination.clone());
                 let since = before.get(&pair).map_or(set.set_at, |told| told.since);
-                let entry = told.entry(pair).or_insert(Told {
+                let entry = told.entry(pair).or_insert(TriggerSubscription {
                     since,
                     minutes_before: None,
                 });
@@ -136,7 +136,7 @@ pub fn set(rules: &[NoticeRule], by: &Actor, now: Timestamp) -> Event {
         notices: rules.to_vec(),
         by: by.clone(),
         set_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
@@ -147,7 +147,7 @@ pub fn test(destination: &DestinationName, by: &Actor, now: Timestamp) -> Event 
         destination: destination.clone(),
         by: by.clone(),
         requested_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
@@ -170,7 +170,7 @@ pub fn report(
             answers,
             destinations,
             reported_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into()
     })

@@ -7,12 +7,12 @@ use contracts::{
     canonical::{Digest, NotCanonical},
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::PolicyActivationRequested,
         verifier::{PolicyActivated, PolicyRefused},
     },
     facts::Actor,
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     time::Timestamp,
 };
 
@@ -30,17 +30,17 @@ pub struct Request {
     /// The version of the request event.
     pub version: u64,
     pub event: Arc<PolicyActivationRequested>,
-    pub answer: Option<ActivationOutcome>,
+    pub outcome: Option<ActivationOutcome>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum ActivationOutcome {
     Activated(Arc<PolicyActivated>),
-    Refused(Arc<PolicyRefused>),
+    Rejected(Arc<PolicyRefused>),
 }
 
 impl Policy {
-    pub fn fold<'a>(events: impl IntoIterator<Item = &'a Recorded>) -> Self {
+    pub fn fold<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> Self {
         events.into_iter().fold(Self::default(), Self::evolve)
     }
 
@@ -49,7 +49,7 @@ impl Policy {
         clippy::wildcard_enum_match_arm,
         reason = "a policy's subjects contain only these events; the broker rejects others"
     )]
-    pub fn evolve(mut self, recorded: &Recorded) -> Self {
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         match &recorded.event {
             Event::PolicyActivationRequested(event) => {
                 self.requests.insert(
@@ -57,19 +57,19 @@ impl Policy {
                     Request {
                         version: recorded.version(),
                         event: Arc::clone(event),
-                        answer: None,
+                        outcome: None,
                     },
                 );
             }
             Event::PolicyActivated(event) => {
                 self.active = Some(event.hash);
                 if let Some(request) = self.requests.get_mut(&event.hash) {
-                    request.answer = Some(ActivationOutcome::Activated(Arc::clone(event)));
+                    request.outcome = Some(ActivationOutcome::Activated(Arc::clone(event)));
                 }
             }
             Event::PolicyRefused(event) => {
                 if let Some(request) = self.requests.get_mut(&event.hash) {
-                    request.answer = Some(ActivationOutcome::Refused(Arc::clone(event)));
+                    request.outcome = Some(ActivationOutcome::Rejected(Arc::clone(event)));
                 }
             }
             _ => {}
@@ -79,11 +79,11 @@ impl Policy {
     }
 
     /// Returns the requests that the verifier has not decided yet, oldest first.
-    pub fn unanswered(&self) -> Vec<&Request> {
+    pub fn pending_requests(&self) -> Vec<&Request> {
         let mut waiting: Vec<&Request> = self
             .requests
             .values()
-            .filter(|request| request.answer.is_none())
+            .filter(|request| request.outcome.is_none())
             .collect();
         waiting.sort_by_key(|request| request.version);
         waiting
@@ -99,7 +99,7 @@ pub fn request_activation(
 ) -> Result<(Vec<Event>, Digest), NotCanonical> {
     let hash = bundle.hash()?;
     // The last request wins, so a bundle is requested again if another one was requested after it.
-    let waiting = policy.unanswered();
+    let waiting = policy.pending_requests();
     let stands = match waiting.last() {
         Some(last) => last.event.hash == hash,
         None => policy.active == Some(hash),
@@ -112,13 +112,13 @@ pub fn request_activation(
         bundle: bundle.clone(),
         by: by.clone(),
         requested_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     Ok((vec![event.into()], hash))
 }
 
 /// Returns the verifier's decision on a request. The bundle is activated if there are no findings.
-pub fn answer(
+pub fn decide_activation(
     request: &PolicyActivationRequested,
     findings: Vec<BundleFinding>,
     engine_version: &str,
@@ -130,7 +130,7 @@ pub fn answer(
             findings,
             engine_version: engine_version.to_owned(),
             activated_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into()
     } else {
@@ -139,7 +139,7 @@ pub fn answer(
             findings,
             engine_version: engine_version.to_owned(),
             refused_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into()
     }

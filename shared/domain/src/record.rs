@@ -21,12 +21,12 @@ use contracts::{
         Corrected, Doubt, ExecutionRecord, Failure, Resolved, StepStatus, StepSummary,
     },
     plan::{Finding, Mode, PlanStep, RiskTier, Status, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 
 use crate::execution::{
-    Block, Execution, Known, Stage, Step, StepState, Stop, intake, running, steps,
+    Block, Execution, ExecutionState, Stage, Step, StepState, Stop, intake, running, steps,
 };
 
 pub mod explained;
@@ -43,20 +43,20 @@ pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
 
 /// Returns the record for a whole history, or `None` if it does not start with a valid execution event. Events
 /// after an illegal one are ignored.
-pub fn of(events: &[Recorded]) -> Option<ExecutionRecord> {
+pub fn from_events(events: &[RecordedEvent]) -> Option<ExecutionRecord> {
     match Execution::fold(events) {
         Execution::NeverReceived => None,
-        Execution::Known(known) => Some(record(&known)),
+        Execution::Valid(known) => Some(record(&known)),
         Execution::Corrupt(corruption) => {
             let legal = events
                 .iter()
                 .take_while(|event| event.version() < corruption.version);
-            let sound = record(Execution::fold(legal).known()?);
+            let sound = record(Execution::fold(legal).valid_state()?);
             let illegal = events
                 .iter()
                 .find(|event| event.version() == corruption.version);
-            let at = illegal.map_or(sound.updated_at, Recorded::time);
-            Some(broken(
+            let at = illegal.map_or(sound.updated_at, RecordedEvent::time);
+            Some(corrupt_record(
                 sound,
                 corruption.version,
                 at,
@@ -68,7 +68,7 @@ pub fn of(events: &[Recorded]) -> Option<ExecutionRecord> {
 
 /// Returns the record of an execution whose history is illegal from `version` on. It shows the
 /// state before that version.
-pub fn broken(
+pub fn corrupt_record(
     sound: ExecutionRecord,
     version: u64,
     at: Timestamp,
@@ -90,17 +90,19 @@ pub fn broken(
 }
 
 /// Returns the record of an execution with a legal history.
-pub fn record(known: &Known) -> ExecutionRecord {
+pub fn record(known: &ExecutionState) -> ExecutionRecord {
     let intent = &known.intent;
     let compiled = known.compiled();
-    let standing = standing(known);
+    let standing = strictest_verdict(known);
     ExecutionRecord {
         execution_id: known.id,
         status: known.status(),
         created_at: intent.received_at,
         updated_at: known.updated_at(),
         may_have_been_done: {
-            let steps: Vec<_> = in_doubt(known).map(|(id, _)| id.clone()).collect();
+            let steps: Vec<_> = steps_with_unknown_outcome(known)
+                .map(|(id, _)| id.clone())
+                .collect();
             (!steps.is_empty()).then_some(steps)
         },
         intent_id: Some(intent.intent_id),
@@ -119,20 +121,20 @@ pub fn record(known: &Known) -> ExecutionRecord {
         plan_hash: compiled.map(|compiled| compiled.deterministic_hash),
         verdict: standing.map(|(verdict, _)| verdict),
         policy_version: known
-            .judged()
+            .evaluated_plan()
             .and_then(|judged| judged.verdict.policy_version),
         steps: compiled.map(|compiled| {
             let steps = compiled.plan.steps.iter();
-            steps.map(|step| summary(known, step)).collect()
+            steps.map(|step| summarize_step(known, step)).collect()
         }),
-        not_undone: undone::never(known),
-        unfinished_compensations: undone::unfinished(known),
+        not_undone: undone::steps_without_compensation(known),
+        unfinished_compensations: undone::unfinished_compensations(known),
         waiting_for: {
-            let waits: Vec<_> = waiting::of(known).into_iter().collect();
+            let waits: Vec<_> = waiting::waiting_for(known).into_iter().collect();
             (!waits.is_empty()).then_some(waits)
         },
         paused: None,
-        held: held(known),
+        held: held_steps(known),
         comments: (!known.comments.is_empty()).then(|| review::comments(known).collect()),
         caller_disconnected_at: known.caller_disconnected_at(),
         collected_at: known.collected_at(),
@@ -140,8 +142,8 @@ pub fn record(known: &Known) -> ExecutionRecord {
         stopping: known
             .stop
             .as_ref()
-            .filter(|_| !known.is_ended())
-            .map(stopped_by),
+            .filter(|_| !known.is_finished())
+            .map(failure_from_stop),
         may_retry: may_retry(known),
         failure: failure(known),
         findings: findings(known).map(<[Finding]>::to_vec),
@@ -150,8 +152,8 @@ pub fn record(known: &Known) -> ExecutionRecord {
 }
 
 /// Returns the strictest of the current step verdicts.
-fn standing(known: &Known) -> Option<(Verdict, RiskTier)> {
-    let judged = known.judged()?;
+fn strictest_verdict(known: &ExecutionState) -> Option<(Verdict, RiskTier)> {
+    let judged = known.evaluated_plan()?;
     let verdicts = judged
         .verdict
         .steps
@@ -163,7 +165,8 @@ fn standing(known: &Known) -> Option<(Verdict, RiskTier)> {
         .unwrap_or((judged.verdict.verdict, judged.verdict.risk_tier));
     // Mode `assist` and corrections require approval even for steps that policy would allow.
     let mut steps = known.steps().into_iter().flatten();
-    let assisted = mode(known) == Mode::Assist || steps.any(|(_, it)| it.kept_approval.is_some());
+    let assisted =
+        mode(known) == Mode::Assist || steps.any(|(_, it)| it.retained_approval.is_some());
     let verdict = if assisted {
         verdict.max(Verdict::Assist)
     } else {
@@ -173,17 +176,17 @@ fn standing(known: &Known) -> Option<(Verdict, RiskTier)> {
 }
 
 /// Returns the current policy verdict on a step: the verdict on its last proposal, or else the plan's verdict.
-fn verdict<'a>(known: &'a Known, id: &StepId) -> Option<&'a StepVerdict> {
+fn verdict<'a>(known: &'a ExecutionState, id: &StepId) -> Option<&'a StepVerdict> {
     let judgement = known
         .steps()
-        .and_then(|steps| steps.get(id)?.judgement.as_ref());
+        .and_then(|steps| steps.get(id)?.evaluation.as_ref());
     match judgement {
         Some(judgement) => Some(&judgement.event.verdict),
-        None => known.judged()?.verdict.steps.get(id),
+        None => known.evaluated_plan()?.verdict.steps.get(id),
     }
 }
 
-fn mode(known: &Known) -> Mode {
+fn mode(known: &ExecutionState) -> Mode {
     match &known.stage {
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => run.mode,
         Stage::Completed { mode, .. } => *mode,
@@ -191,23 +194,27 @@ fn mode(known: &Known) -> Mode {
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Rejected { .. }
         | Stage::Failed { run: None, .. } => known.intent.mode,
     }
 }
 
-fn failure(known: &Known) -> Option<Failure> {
+fn failure(known: &ExecutionState) -> Option<Failure> {
     match &known.stage {
         Stage::Failed { stop, .. } => Some(Failure {
             code: stop.code.as_str().to_owned(),
             message: {
                 // The message alone must report an unknown outcome and a missing compensation.
-                let doubt = in_doubt(known)
+                let doubt = steps_with_unknown_outcome(known)
                     .next()
                     .map(|(id, doubt)| format!("step `{id}` {doubt}"));
-                let parts = [doubt, undone::in_vain(known), Some(stop.message.clone())];
+                let parts = [
+                    doubt,
+                    undone::describe_failed_compensation(known),
+                    Some(stop.message.clone()),
+                ];
                 Some(parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
             },
             step_id: stop.step.clone(),
@@ -215,7 +222,7 @@ fn failure(known: &Known) -> Option<Failure> {
         Stage::Rejected {
             cause, findings, ..
         } => {
-            let (code, message) = refusal(*cause);
+            let (code, message) = describe_rejection(*cause);
             let first = findings.first().map(|finding| finding.message.clone());
             Some(Failure {
                 code: code.to_owned(),
@@ -226,7 +233,7 @@ fn failure(known: &Known) -> Option<Failure> {
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Running(_)
@@ -235,7 +242,7 @@ fn failure(known: &Known) -> Option<Failure> {
 }
 
 /// Returns the holds that block steps. None are reported while the run is paused.
-fn held(known: &Known) -> Option<Vec<HeldSteps>> {
+fn held_steps(known: &ExecutionState) -> Option<Vec<HeldSteps>> {
     let Stage::Running(run) = &known.stage else {
         return None;
     };
@@ -243,7 +250,11 @@ fn held(known: &Known) -> Option<Vec<HeldSteps>> {
         return None;
     }
     let mut steps: BTreeMap<&Hold, Vec<StepId>> = BTreeMap::new();
-    for (id, step) in run.steps.iter().filter(|(_, step)| known.moves(step)) {
+    for (id, step) in run
+        .steps
+        .iter()
+        .filter(|(_, step)| known.may_progress(step))
+    {
         if let Some(hold) = step.awaited_hold() {
             steps.entry(hold).or_default().push(id.clone());
         }
@@ -257,7 +268,7 @@ fn held(known: &Known) -> Option<Vec<HeldSteps>> {
 }
 
 /// Returns the deadline for a draft or a manual start.
-fn due_at(known: &Known) -> Option<Timestamp> {
+fn due_at(known: &ExecutionState) -> Option<Timestamp> {
     match &known.stage {
         Stage::AwaitingDraft { expires_at, .. } => Some(*expires_at),
         Stage::Verified(verified) if verified.mode(&known.intent).is_none() => {
@@ -265,7 +276,7 @@ fn due_at(known: &Known) -> Option<Timestamp> {
         }
         Stage::Received
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Running(_)
@@ -275,7 +286,7 @@ fn due_at(known: &Known) -> Option<Timestamp> {
     }
 }
 
-fn stopped_by(stop: &Stop) -> Failure {
+fn failure_from_stop(stop: &Stop) -> Failure {
     Failure {
         code: stop.code.as_str().to_owned(),
         message: Some(stop.message.clone()),
@@ -284,41 +295,41 @@ fn stopped_by(stop: &Stop) -> Failure {
 }
 
 /// Returns whether a failed execution can be retried. Mirrors [`crate::execution::intake::retry`].
-fn may_retry(known: &Known) -> Option<bool> {
+fn may_retry(known: &ExecutionState) -> Option<bool> {
     let Stage::Failed { stop, run, .. } = &known.stage else {
         return None;
     };
     let has_room = known.head.version < known.rules.events_max();
-    let goes_on = run.as_ref().is_some_and(|run| !run.has_undone());
+    let goes_on = run.as_ref().is_some_and(|run| !run.has_compensated());
     let resumes_rollback = !intake::retried_compensations(known, None).is_empty();
     Some(((goes_on && stop.code.may_retry()) || resumes_rollback) && has_room)
 }
 
-fn resolved(said: &StepResolved) -> Resolved {
+fn summarize_resolution(said: &StepResolved) -> Resolved {
     Resolved {
         resolution: said.resolution,
-        by: said.by.person().clone(),
+        by: said.by.acting_principal().clone(),
         at: said.resolved_at,
         reason: said.reason.clone(),
         run_id: said.run_id,
     }
 }
 
-fn corrected(correction: &StepCorrected) -> Corrected {
+fn summarize_correction(correction: &StepCorrected) -> Corrected {
     Corrected {
-        by: correction.by.person().clone(),
+        by: correction.by.acting_principal().clone(),
         at: correction.corrected_at,
         reason: correction.reason.clone(),
     }
 }
 
 /// Returns the steps with an unknown outcome, each with an explanation.
-fn in_doubt(known: &Known) -> impl Iterator<Item = (&StepId, String)> {
+fn steps_with_unknown_outcome(known: &ExecutionState) -> impl Iterator<Item = (&StepId, String)> {
     let steps = known.steps().into_iter().flatten();
-    steps.filter_map(|(id, step)| Some((id, step.unknown_outcome()?)))
+    steps.filter_map(|(id, step)| Some((id, step.describe_unknown_outcome()?)))
 }
 
-const fn refusal(cause: RejectionCause) -> (&'static str, &'static str) {
+const fn describe_rejection(cause: RejectionCause) -> (&'static str, &'static str) {
     match cause {
         RejectionCause::Compile => ("compile", "the draft does not compile"),
         RejectionCause::DraftTimeout => ("draft_timeout", "no draft was submitted in time"),
@@ -326,9 +337,9 @@ const fn refusal(cause: RejectionCause) -> (&'static str, &'static str) {
     }
 }
 
-fn findings(known: &Known) -> Option<&[Finding]> {
+fn findings(known: &ExecutionState) -> Option<&[Finding]> {
     match &known.stage {
-        Stage::Rejected { findings, .. } | Stage::DraftRefused { findings, .. } => Some(findings),
+        Stage::Rejected { findings, .. } | Stage::DraftRejected { findings, .. } => Some(findings),
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
@@ -341,12 +352,16 @@ fn findings(known: &Known) -> Option<&[Finding]> {
 }
 
 /// Returns the summary of a step that has no state yet.
-fn planned(known: &Known, plan_step: &PlanStep, verdict: Option<&StepVerdict>) -> StepSummary {
+fn summarize_planned_step(
+    known: &ExecutionState,
+    plan_step: &PlanStep,
+    verdict: Option<&StepVerdict>,
+) -> StepSummary {
     StepSummary {
         id: plan_step.id.clone(),
         uses: plan_step.uses.clone(),
         action: plan_step.action.clone(),
-        status: if known.stop.is_some() || known.is_ended() {
+        status: if known.stop.is_some() || known.is_finished() {
             StepStatus::Skipped
         } else {
             StepStatus::Pending
@@ -383,28 +398,29 @@ fn planned(known: &Known, plan_step: &PlanStep, verdict: Option<&StepVerdict>) -
     }
 }
 
-fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
+fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> StepSummary {
     let verdict = verdict(known, &plan_step.id);
     let step = known.steps().and_then(|steps| steps.get(&plan_step.id));
-    let mut summary = planned(known, plan_step, verdict);
+    let mut summary = summarize_planned_step(known, plan_step, verdict);
     let Some(step) = step else {
         return summary;
     };
     summary.attempts = step.attempts;
-    summary.may_have_been_done = doubt(step);
+    summary.may_have_been_done = summarize_unknown_outcome(step);
     let resolvable = known.check_resolution(&plan_step.id, Resolution::NotDone, known.rules);
     summary.may_resolve = resolvable.is_ok().then_some(true);
-    summary.resolved = step.resolved.as_deref().map(resolved);
-    summary.corrected = step.corrected.as_deref().map(corrected);
+    summary.resolved = step.resolved.as_deref().map(summarize_resolution);
+    summary.corrected = step.corrected.as_deref().map(summarize_correction);
     summary.earlier_effects = Some(step.earlier_effects.clone()).filter(|it| !it.is_empty());
     summary.inputs_digest = inputs_digest(step);
-    summary.approval = review::awaited_votes(known, step).map(|block| approval(known, block));
+    summary.approval =
+        review::block_awaiting_votes(known, step).map(|block| approval(known, block));
     match &step.state {
-        _ if step.undone => summary.status = StepStatus::Compensated,
+        _ if step.compensated => summary.status = StepStatus::Compensated,
         StepState::Pending | StepState::Proposed { .. } | StepState::RetryWait { .. }
-            if stopped(known, step) =>
+            if is_stopped(known, step) =>
         {
-            if let Some((code, message)) = why_not(known, &plan_step.id, step) {
+            if let Some((code, message)) = unfinished_step_error(known, &plan_step.id, step) {
                 summary.status = StepStatus::Failed;
                 summary.error_code = Some(code);
                 summary.error_message = message;
@@ -425,9 +441,9 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         StepState::Proposed { .. } => summary.status = StepStatus::Proposed,
         StepState::Started(attempt) => {
             summary.status = StepStatus::Started;
-            let is_wait = steps::ends_by_itself(plan_step);
-            let over = is_wait.then(|| steps::wait_over(known, plan_step, attempt));
-            summary.awaited_signal = known.effective_of(plan_step).signal_name();
+            let is_wait = steps::is_wait_only(plan_step);
+            let over = is_wait.then(|| steps::wait_ends_at(known, plan_step, attempt));
+            summary.awaited_signal = known.effective_for(plan_step).signal_name();
             summary.due_at = Some(over.unwrap_or(attempt.timeout_at));
         }
         StepState::Accepted { expires_at, .. } => {
@@ -446,7 +462,7 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         StepState::Completed { deviations, .. } => {
             summary.status = StepStatus::Completed;
             let facts = known
-                .judged()
+                .evaluated_plan()
                 .and_then(|it| it.verdict.facts.steps.get(&plan_step.id));
             summary.completed_read = facts
                 .is_some_and(|it| it.effect == Effect::Read)
@@ -463,12 +479,12 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
             summary.skipped_because = Some(reason.to_string());
         }
     }
-    say_doubt(&mut summary);
+    prefix_unknown_outcome(&mut summary);
     summary
 }
 
 /// Prefixes the error message with the unknown outcome, so that the message alone makes it clear.
-fn say_doubt(summary: &mut StepSummary) {
+fn prefix_unknown_outcome(summary: &mut StepSummary) {
     if let Some(doubt) = &summary.may_have_been_done {
         let later = summary.error_message.take();
         let later = later.map_or_else(String::new, |message| format!("; {message}"));
@@ -477,18 +493,22 @@ fn say_doubt(summary: &mut StepSummary) {
 }
 
 /// Returns whether a step can no longer start without a retry.
-fn stopped(known: &Known, step: &Step) -> bool {
-    known.is_ended() || (known.stop.is_some() && !known.moves(step))
+fn is_stopped(known: &ExecutionState, step: &Step) -> bool {
+    known.is_finished() || (known.stop.is_some() && !known.may_progress(step))
 }
 
 /// Returns the error for a step that was unfinished when its run stopped, or `None` if the run never reached it.
-fn why_not(known: &Known, id: &StepId, step: &Step) -> Option<(String, Option<String>)> {
+fn unfinished_step_error(
+    known: &ExecutionState,
+    id: &StepId,
+    step: &Step,
+) -> Option<(String, Option<String>)> {
     let ended_by = match &known.stage {
         Stage::Failed { stop, .. } => Some(stop),
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Running(_)
@@ -502,23 +522,27 @@ fn why_not(known: &Known, id: &StepId, step: &Step) -> Option<(String, Option<St
     Some((failure.error_code.clone(), failure.error_message.clone()))
 }
 
-fn doubt(step: &Step) -> Option<Doubt> {
+fn summarize_unknown_outcome(step: &Step) -> Option<Doubt> {
     Some(Doubt {
-        attempts: step.doubts.keys().copied().collect(),
-        since: step.doubts.values().map(|doubt| doubt.since).min()?,
-        message: step.unknown_outcome()?,
+        attempts: step.unknown_outcomes.keys().copied().collect(),
+        since: step
+            .unknown_outcomes
+            .values()
+            .map(|doubt| doubt.since)
+            .min()?,
+        message: step.describe_unknown_outcome()?,
     })
 }
 
-fn is_permitted(known: &Known, step: &Step, verdict: Option<&StepVerdict>) -> bool {
+fn is_permitted(known: &ExecutionState, step: &Step, verdict: Option<&StepVerdict>) -> bool {
     let Stage::Running(run) = &known.stage else {
         return false;
     };
-    let is_final = step.judgement.is_some() || verdict.is_some_and(|verdict| !verdict.dynamic);
+    let is_final = step.evaluation.is_some() || verdict.is_some_and(|verdict| !verdict.dynamic);
     let autonomous = run.mode == Mode::Autonomous
         && verdict.is_some_and(|verdict| verdict.verdict == Verdict::Autonomous);
-    let approved = step.block.as_ref().is_some_and(Block::is_passed);
-    known.moves(step) && is_final && (autonomous || approved)
+    let approved = step.block.as_ref().is_some_and(Block::has_quorum);
+    known.may_progress(step) && is_final && (autonomous || approved)
 }
 
 fn inputs_digest(step: &Step) -> Option<contracts::canonical::Digest> {
@@ -532,7 +556,7 @@ fn inputs_digest(step: &Step) -> Option<contracts::canonical::Digest> {
         | StepState::Completed { .. }
         | StepState::Failed { .. }
         | StepState::Skipped { .. } => of_block().or_else(|| {
-            let judgement = step.judgement.as_ref();
+            let judgement = step.evaluation.as_ref();
             judgement.map(|judgement| judgement.event.inputs_digest)
         }),
     }

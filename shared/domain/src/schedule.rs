@@ -12,12 +12,12 @@ use std::sync::Arc;
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{ScheduleCreated, ScheduleDisabled},
     },
     facts::Actor,
     ids::{EventId, PrincipalId, ScheduleId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     time::Timestamp,
 };
 
@@ -57,7 +57,7 @@ pub enum Rejection {
 
 impl Schedule {
     #[must_use]
-    pub fn evolve(mut self, recorded: &Recorded) -> Self {
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         if let Event::ScheduleCreated(created) = &recorded.event {
             let definition = Definition {
                 created: Arc::clone(created),
@@ -76,7 +76,7 @@ impl Schedule {
     }
 
     #[must_use]
-    pub fn fold<'a>(events: impl IntoIterator<Item = &'a Recorded>) -> Self {
+    pub fn fold<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> Self {
         events.into_iter().fold(Self::default(), Self::evolve)
     }
 
@@ -131,7 +131,7 @@ pub fn disable(
                 by: by.clone(),
                 reason: reason.map(str::to_owned),
                 disabled_at: now,
-                rules: RULES,
+                rules: RULES_VERSION,
             }
             .into(),
         ]),

@@ -6,14 +6,14 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{SkillDisabled, SkillInstallRequested},
         verifier::{SkillInstalled, SkillRejected},
     },
     facts::{Actor, facts_digest},
     ids::{InstallationId, SkillKey, SkillVersion, uuid_v5},
     manifest::{SkillManifest, VerificationReport},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     time::Timestamp,
 };
 use uuid::Uuid;
@@ -24,7 +24,7 @@ pub struct Skill {
     pub head: Option<Head>,
     pub installations: BTreeMap<InstallationId, Installation>,
     /// The current installation of each version.
-    pub installed: BTreeMap<String, Standing>,
+    pub installed: BTreeMap<String, CurrentInstallation>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -32,7 +32,7 @@ pub struct Installation {
     /// The version of the event that requested the installation.
     pub version: u64,
     pub request: Arc<SkillInstallRequested>,
-    pub answer: Option<InstallOutcome>,
+    pub outcome: Option<InstallOutcome>,
     /// Set if the version was disabled while the request was pending. The later command wins.
     pub disabled: Option<Arc<SkillDisabled>>,
 }
@@ -44,7 +44,7 @@ pub enum InstallOutcome {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct Standing {
+pub struct CurrentInstallation {
     pub installation: InstallationId,
     pub content: Digest,
     pub disabled: Option<Arc<SkillDisabled>>,
@@ -80,7 +80,7 @@ impl Rejection {
 }
 
 impl Skill {
-    pub fn fold<'a>(events: impl IntoIterator<Item = &'a Recorded>) -> Self {
+    pub fn fold<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> Self {
         events.into_iter().fold(Self::default(), Self::evolve)
     }
 
@@ -90,7 +90,7 @@ impl Skill {
         clippy::wildcard_enum_match_arm,
         reason = "a skill's subjects contain only these events; the broker rejects others"
     )]
-    pub fn evolve(mut self, recorded: &Recorded) -> Self {
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         match &recorded.event {
             Event::SkillInstallRequested(request) => {
                 self.installations.insert(
@@ -98,7 +98,7 @@ impl Skill {
                     Installation {
                         version: recorded.version(),
                         request: Arc::clone(request),
-                        answer: None,
+                        outcome: None,
                         disabled: None,
                     },
                 );
@@ -107,25 +107,26 @@ impl Skill {
                 if let Some(installation) = self.installations.get_mut(&installed.installation_id) {
                     self.installed.insert(
                         installed.version.to_string(),
-                        Standing {
+                        CurrentInstallation {
                             installation: installed.installation_id,
-                            content: content(&installation.request.manifest),
+                            content: content_digest(&installation.request.manifest),
                             disabled: installation.disabled.clone(),
                         },
                     );
-                    installation.answer = Some(InstallOutcome::Installed(Arc::clone(installed)));
+                    installation.outcome = Some(InstallOutcome::Installed(Arc::clone(installed)));
                 }
             }
             Event::SkillRejected(rejected) => {
                 if let Some(installation) = self.installations.get_mut(&rejected.installation_id) {
-                    installation.answer = Some(InstallOutcome::Rejected(Arc::clone(rejected)));
+                    installation.outcome = Some(InstallOutcome::Rejected(Arc::clone(rejected)));
                 }
             }
             Event::SkillDisabled(disabled) => {
                 for installation in self.installations.values_mut() {
                     let version = &installation.request.version;
                     let named = disabled.version.as_ref();
-                    if installation.answer.is_none() && named.is_none_or(|named| named == version) {
+                    if installation.outcome.is_none() && named.is_none_or(|named| named == version)
+                    {
                         installation
                             .disabled
                             .get_or_insert_with(|| Arc::clone(disabled));
@@ -147,15 +148,15 @@ impl Skill {
     }
 
     /// Returns the requests that the verifier has not decided yet, oldest first.
-    pub fn unanswered(&self) -> impl Iterator<Item = &SkillInstallRequested> {
-        self.in_order()
+    pub fn pending_requests(&self) -> impl Iterator<Item = &SkillInstallRequested> {
+        self.installations_in_order()
             .into_iter()
-            .filter(|installation| installation.answer.is_none())
+            .filter(|installation| installation.outcome.is_none())
             .map(|installation| installation.request.as_ref())
     }
 
     /// Returns all requested installations, oldest first.
-    pub fn in_order(&self) -> Vec<&Installation> {
+    pub fn installations_in_order(&self) -> Vec<&Installation> {
         let mut installations: Vec<_> = self.installations.values().collect();
         installations.sort_by_key(|installation| installation.version);
         installations
@@ -178,7 +179,7 @@ pub fn part_number(key: &SkillKey, part: &str) -> Option<usize> {
 
 /// A submitted installation request.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Install {
+pub struct InstallRequest {
     pub key: SkillKey,
     pub version: SkillVersion,
     pub artifact_digest: String,
@@ -189,7 +190,7 @@ pub struct Install {
 }
 
 /// Returns the digest of a manifest's content, excluding its signature.
-fn content(manifest: &SkillManifest) -> Digest {
+fn content_digest(manifest: &SkillManifest) -> Digest {
     let unsigned = SkillManifest {
         signature: None,
         ..manifest.clone()
@@ -201,17 +202,17 @@ fn content(manifest: &SkillManifest) -> Digest {
 /// or pending is not requested again, but rejected content is.
 pub fn request_install(
     skill: &Skill,
-    install: &Install,
+    install: &InstallRequest,
     now: Timestamp,
 ) -> Result<(Vec<Event>, InstallationId), Rejection> {
-    let digest = content(&install.manifest);
+    let digest = content_digest(&install.manifest);
     let of_version = |installation: &&Installation| {
-        installation.answer.is_none() && installation.request.version == install.version
+        installation.outcome.is_none() && installation.request.version == install.version
     };
     let mut asked = skill.installations.values().filter(of_version);
     let standing = skill.installed.get(install.version.as_str());
     let other_content = standing.is_some_and(|standing| standing.content != digest)
-        || asked.any(|installation| content(&installation.request.manifest) != digest);
+        || asked.any(|installation| content_digest(&installation.request.manifest) != digest);
     if other_content {
         return Err(Rejection::VersionConflict {
             key: install.key.clone(),
@@ -233,7 +234,7 @@ pub fn request_install(
     let pending = skill
         .installations
         .values()
-        .filter(|installation| installation.answer.is_none())
+        .filter(|installation| installation.outcome.is_none())
         .find(same);
     if let Some(asked) = stands.or(pending) {
         return Ok((Vec::new(), asked.request.installation_id));
@@ -248,12 +249,12 @@ pub fn request_install(
         lowering_reason: install.lowering_reason.clone(),
         by: install.by.clone(),
         requested_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     Ok((vec![event.into()], id))
 }
 
-fn installation_id(skill: &Skill, install: &Install, content: &Digest) -> InstallationId {
+fn installation_id(skill: &Skill, install: &InstallRequest, content: &Digest) -> InstallationId {
     /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x3b5a_97b4_6e2f_4c02_9d15_77c3_0a4e_6b88);
     let number = skill.installations.len();
@@ -270,7 +271,7 @@ pub fn disable(
     reason: Option<&str>,
     now: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
-    let named: Vec<&Standing> = skill
+    let named: Vec<&CurrentInstallation> = skill
         .installed
         .iter()
         .filter(|(installed, _)| version.is_none_or(|version| version.as_str() == *installed))
@@ -295,7 +296,7 @@ pub fn disable(
             by: by.clone(),
             reason: reason.map(str::to_owned),
             disabled_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])
@@ -303,7 +304,7 @@ pub fn disable(
 
 /// The verifier's findings about a request.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Checked {
+pub struct VerificationResult {
     pub report: VerificationReport,
     pub manifest_digest: Option<Digest>,
     pub trust_digest: Digest,
@@ -312,16 +313,16 @@ pub struct Checked {
 }
 
 /// Returns the verifier's decision on `request`, or nothing if it was already decided.
-pub fn answer(
+pub fn decide_installation(
     skill: &Skill,
     request: &SkillInstallRequested,
-    checked: Checked,
+    checked: VerificationResult,
     now: Timestamp,
 ) -> Vec<Event> {
     let answered = skill
         .installations
         .get(&request.installation_id)
-        .is_none_or(|installation| installation.answer.is_some());
+        .is_none_or(|installation| installation.outcome.is_some());
     if answered {
         return Vec::new();
     }
@@ -339,7 +340,7 @@ pub fn answer(
                 trust_digest: checked.trust_digest,
                 report: checked.report,
                 catalogue: checked.catalogue,
-                rules: RULES,
+                rules: RULES_VERSION,
             }
             .into(),
         ];
@@ -363,7 +364,7 @@ pub fn answer(
             trust_digest: checked.trust_digest,
             report: checked.report,
             catalogue: checked.catalogue,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ]

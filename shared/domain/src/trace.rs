@@ -7,7 +7,7 @@ use contracts::{
     ids::StepId,
     operations::trace::{Stage, TraceEntry},
     plan::Status,
-    record::Recorded,
+    record::RecordedEvent,
 };
 use serde_json::{Map, Value};
 
@@ -15,18 +15,18 @@ use crate::execution::Execution;
 
 mod cloud_event;
 
-pub use cloud_event::{NoCloudEvent, cloud_event, cloud_event_json};
+pub use cloud_event::{CloudEventError, cloud_event, cloud_event_json};
 
 /// The part of a payload that a reader may see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Payloads {
     /// Only the fields that never contain personal data.
     Masked,
-    Whole,
+    Full,
 }
 
 /// Returns the trace of a whole history.
-pub fn entries(events: &[Recorded], payloads: Payloads) -> Vec<TraceEntry> {
+pub fn entries(events: &[RecordedEvent], payloads: Payloads) -> Vec<TraceEntry> {
     let mut state = Execution::NeverReceived;
     events
         .iter()
@@ -41,10 +41,10 @@ pub fn entries(events: &[Recorded], payloads: Payloads) -> Vec<TraceEntry> {
         .collect()
 }
 
-fn entry(recorded: &Recorded, status: Status, payloads: Payloads) -> TraceEntry {
+fn entry(recorded: &RecordedEvent, status: Status, payloads: Payloads) -> TraceEntry {
     let name = recorded.event.name();
     let payload = payload(&recorded.event);
-    let mut metadata = select(&payload, shown(name));
+    let mut metadata = select(&payload, unmasked_fields(name));
     if let Some(causation) = recorded.attributes.causation {
         metadata.insert("causationId".to_owned(), causation.to_string().into());
     }
@@ -60,11 +60,11 @@ fn entry(recorded: &Recorded, status: Status, payloads: Payloads) -> TraceEntry 
         service: Some(service(recorded).to_owned()),
         step_id: step_of(&recorded.event).cloned(),
         hash: Some(recorded.hash),
-        payload: (payloads == Payloads::Whole).then_some(payload),
+        payload: (payloads == Payloads::Full).then_some(payload),
     }
 }
 
-fn service(recorded: &Recorded) -> &str {
+fn service(recorded: &RecordedEvent) -> &str {
     let source = recorded.attributes.source.as_str();
     source.strip_prefix("/control-plane/").unwrap_or(source)
 }
@@ -78,10 +78,10 @@ fn payload(event: &Event) -> Map<String, Value> {
 }
 
 /// Returns the payload as shown to a reader without the grant to see all of it.
-fn masked(event: &Event) -> Map<String, Value> {
+fn masked_payload(event: &Event) -> Map<String, Value> {
     const ALWAYS: &[&str] = &["executionId", "stepId", "by", "actor", "rules"];
     let payload = payload(event);
-    let mut masked = select(&payload, shown(event.name()));
+    let mut masked = select(&payload, unmasked_fields(event.name()));
     masked.extend(select(&payload, ALWAYS));
     masked
 }
@@ -96,7 +96,7 @@ fn select(payload: &Map<String, Value>, members: &[&str]) -> Map<String, Value> 
 /// Returns the payload fields that distinguish events and never contain user or skill data: no text, draft, input,
 /// output, note or free-form reason.
 #[expect(clippy::too_many_lines, reason = "one table, a row per event")]
-const fn shown(event: EventName) -> &'static [&'static str] {
+const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
     match event {
         EventName::IntentReceived => &[
             "intentId",

@@ -38,7 +38,7 @@ pub use contracts::registry::routing::PREFIX;
 
 /// An `application/problem+json` response to a request that was not performed.
 #[derive(Debug)]
-pub struct Refused {
+pub struct HttpRejection {
     problem: Box<Problem>,
     retry_after: Option<Duration>,
     allow: Option<&'static str>,
@@ -46,7 +46,7 @@ pub struct Refused {
     invalid_token: Option<String>,
 }
 
-impl Refused {
+impl HttpRejection {
     /// Sets how long the caller should wait before retrying.
     #[must_use]
     pub fn retry_after(self, wait: Duration) -> Self {
@@ -81,7 +81,7 @@ impl Refused {
     }
 }
 
-impl From<Problem> for Refused {
+impl From<Problem> for HttpRejection {
     fn from(problem: Problem) -> Self {
         let passing = matches!(
             problem.code,
@@ -99,23 +99,23 @@ impl From<Problem> for Refused {
     }
 }
 
-impl From<Unauthenticated> for Refused {
+impl From<Unauthenticated> for HttpRejection {
     fn from(error: Unauthenticated) -> Self {
         Self {
-            invalid_token: error.is_of_token().then(|| error.to_string()),
-            retry_after: error.again_after(),
+            invalid_token: error.is_token_rejected().then(|| error.to_string()),
+            retry_after: error.retry_after(),
             ..Problem::from(error).into()
         }
     }
 }
 
-impl From<Code> for Refused {
+impl From<Code> for HttpRejection {
     fn from(code: Code) -> Self {
         Problem::of(code).into()
     }
 }
 
-impl IntoResponse for Refused {
+impl IntoResponse for HttpRejection {
     fn into_response(self) -> Response {
         let status =
             StatusCode::from_u16(self.problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -157,24 +157,24 @@ fn challenge(invalid_token: Option<&str>) -> HeaderValue {
 }
 
 /// Resolves a path to its operation.
-pub fn operation(method: &Method, path: &str) -> Result<OperationName, Refused> {
+pub fn operation(method: &Method, path: &str) -> Result<OperationName, HttpRejection> {
     let name = path.strip_prefix(PREFIX).unwrap_or_default();
-    routing::operation(name).ok_or_else(|| nothing_at(method, path))
+    routing::operation(name).ok_or_else(|| unmatched_route(method, path))
 }
 
 /// Handles paths that match no route.
 #[expect(clippy::unused_async, reason = "handlers must be async")]
-pub async fn fallback(method: Method, uri: Uri) -> Refused {
+pub async fn fallback(method: Method, uri: Uri) -> HttpRejection {
     tracing::debug!(%method, path = uri.path(), "no route for path");
-    nothing_at(&method, uri.path())
+    unmatched_route(&method, uri.path())
 }
 
 /// Builds the error for a request that matches no route. Behind a shared address, requests are routed to services
 /// by method, so a request with the wrong method may reach a service that does not implement the operation.
-fn nothing_at(method: &Method, path: &str) -> Refused {
+fn unmatched_route(method: &Method, path: &str) -> HttpRejection {
     let other = routing::resource(path).map(Resource::method);
     if let Some(other) = other.filter(|other| method != *other) {
-        return Refused::method_not_allowed(other);
+        return HttpRejection::method_not_allowed(other);
     }
     let shown: String = path.chars().take(100).collect();
     Problem::new(
@@ -185,7 +185,7 @@ fn nothing_at(method: &Method, path: &str) -> Refused {
 }
 
 /// Returns the value of a header if it occurs exactly once.
-pub fn single<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue> {
+pub fn single_header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue> {
     let mut values = headers.get_all(name).iter();
     let first = values.next()?;
     values.next().is_none().then_some(first)
@@ -193,6 +193,6 @@ pub fn single<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue>
 
 /// Returns the caller's `traceparent` if it is well-formed.
 pub fn traceparent(headers: &HeaderMap) -> Option<&str> {
-    let text = single(headers, "traceparent")?.to_str().ok()?;
+    let text = single_header(headers, "traceparent")?.to_str().ok()?;
     telemetry::trace::is_well_formed(text).then_some(text)
 }

@@ -28,14 +28,14 @@ use contracts::{
 };
 use futures::future::join_all;
 use host::process::Host;
-use journal::chain;
+use journal::format_error_chain;
 use journal::{
     Journal, Unavailable,
     jetstream::{ConnectOptions, JetStreamJournal},
-    permissions::ACROSS_ACCOUNTS,
+    permissions::CROSS_ACCOUNT_PREFIX,
     request::{Incoming, MESSAGE_BYTES_MAX, Reply, Requests},
 };
-use telemetry::metrics::requests::{Interface, TurnedAway};
+use telemetry::metrics::requests::{Interface, RejectionReason};
 use tokio::{
     task::JoinSet,
     time::{Duration, Instant, sleep, timeout},
@@ -45,8 +45,8 @@ use tower::ServiceExt as _;
 use self::discovery::{Endpoint, Statistics};
 use crate::http::{
     PREFIX,
-    door::{Door, Vouched},
-    refusal::Refusing,
+    door::{Authenticator, Preauthenticated},
+    refusal::RejectionContext,
 };
 
 /// The header that contains the HTTP status of a response.
@@ -56,16 +56,16 @@ const ERROR: &str = "Nats-Service-Error";
 const ERROR_CODE: &str = "Nats-Service-Error-Code";
 
 /// The delay before reconnecting after the connection is lost.
-const AGAIN_AFTER: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// The grace period for in-flight requests at shutdown, the same as for HTTP.
-const DRAIN_WITHIN: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The space reserved for response headers. Ample for the few that are sent.
 const HEADERS_BYTES_MAX: usize = 8 * 1024;
 
 /// The request headers that are read. None of them is a credential.
-static HEADERS_READ: [HeaderName; 5] = [
+static REQUEST_HEADERS: [HeaderName; 5] = [
     header::CONTENT_TYPE,
     header::CONTENT_ENCODING,
     HeaderName::from_static("idempotency-key"),
@@ -74,7 +74,7 @@ static HEADERS_READ: [HeaderName; 5] = [
 ];
 
 /// The HTTP response headers that are forwarded over NATS.
-const HEADERS_KEPT: [HeaderName; 4] = [
+const FORWARDED_HEADERS: [HeaderName; 4] = [
     header::CONTENT_TYPE,
     header::ETAG,
     header::LOCATION,
@@ -88,7 +88,7 @@ const HEADERS_KEPT: [HeaderName; 4] = [
 pub async fn run(
     options: Option<ConnectOptions>,
     host: Arc<Host>,
-    door: Arc<Door>,
+    door: Arc<Authenticator>,
     routes: Router,
     kind: Kind,
 ) -> anyhow::Result<()> {
@@ -104,7 +104,7 @@ pub async fn run(
         }
         tokio::select! {
             () = host.shutdown.cancelled() => return Ok(()),
-            () = sleep(AGAIN_AFTER) => {}
+            () = sleep(RECONNECT_DELAY) => {}
         }
     }
 }
@@ -112,13 +112,13 @@ pub async fn run(
 async fn serve(
     options: &ConnectOptions,
     host: &Arc<Host>,
-    door: &Arc<Door>,
+    door: &Arc<Authenticator>,
     routes: &Router,
     kind: Kind,
 ) -> anyhow::Result<()> {
     let journal = JetStreamJournal::connect(options).await?;
     anyhow::ensure!(
-        journal.has_users(),
+        journal.requires_auth(),
         "the broker does not require authentication, so a subject cannot identify the caller"
     );
     let journal: Arc<dyn Journal> = Arc::new(journal);
@@ -139,7 +139,7 @@ async fn serve(
 pub async fn open(
     host: Arc<Host>,
     journal: Arc<dyn Journal>,
-    door: Arc<Door>,
+    door: Arc<Authenticator>,
     routes: Router,
     kind: Kind,
 ) -> Result<impl Future<Output = ()> + use<>, Unavailable> {
@@ -152,16 +152,16 @@ pub async fn open(
     let statistics = Arc::new(Statistics::new(&host, endpoints));
     let api = Arc::new(Api {
         host: Arc::clone(&host),
-        door,
+        authenticator: door,
         routes,
         statistics: Arc::clone(&statistics),
     });
     let mut serving = Vec::new();
     for (number, endpoint) in statistics.endpoints().iter().enumerate() {
         let requests = journal.serve(&endpoint.subject, queue).await?;
-        serving.push(Arc::clone(&api).answer_all(number, requests));
+        serving.push(Arc::clone(&api).handle_requests(number, requests));
     }
-    let answering = discovery::answer_all(&host, journal.as_ref(), &statistics).await?;
+    let answering = discovery::serve_discovery(&host, journal.as_ref(), &statistics).await?;
     tracing::info!(endpoints = serving.len(), "serving operations over NATS");
     Ok(async move {
         tokio::select! {
@@ -173,7 +173,7 @@ pub async fn open(
 
 struct Api {
     host: Arc<Host>,
-    door: Arc<Door>,
+    authenticator: Arc<Authenticator>,
     routes: Router,
     statistics: Arc<Statistics>,
 }
@@ -181,7 +181,7 @@ struct Api {
 impl Api {
     /// Handles requests until shutdown or until the connection closes. Admission control limits the number of
     /// concurrent requests.
-    async fn answer_all(self: Arc<Self>, endpoint: usize, mut requests: Box<dyn Requests>) {
+    async fn handle_requests(self: Arc<Self>, endpoint: usize, mut requests: Box<dyn Requests>) {
         let mut answering = JoinSet::new();
         loop {
             let request = tokio::select! {
@@ -192,30 +192,30 @@ impl Api {
             };
             let Some(request) = request else { break };
             let api = Arc::clone(&self);
-            answering.spawn(async move { api.answer(endpoint, request).await });
+            answering.spawn(async move { api.handle_request(endpoint, request).await });
         }
         // Also handle requests that have already arrived, because no other process received them.
         requests.drain().await;
         let ended = async {
             while let Some(request) = requests.next().await {
                 let api = Arc::clone(&self);
-                answering.spawn(async move { api.answer(endpoint, request).await });
+                answering.spawn(async move { api.handle_request(endpoint, request).await });
             }
             while answering.join_next().await.is_some() {}
         };
-        if timeout(DRAIN_WITHIN, ended).await.is_err() {
+        if timeout(DRAIN_TIMEOUT, ended).await.is_err() {
             tracing::info!("aborting requests that did not finish within the grace period");
         }
     }
 
-    async fn answer(&self, endpoint: usize, mut request: Incoming) {
+    async fn handle_request(&self, endpoint: usize, mut request: Incoming) {
         let began = Instant::now();
         // INVARIANT: only callers in a separate NATS account are served. The broker authenticates that account and
         // routes the response across to it. A request from within the services' account could specify any reply
         // subject, so the broker's own responses could reach other services as requests, and responses sent here
         // could be stored in the log.
         let to = request.reply.as_deref().unwrap_or_default();
-        if !to.starts_with(ACROSS_ACCOUNTS) {
+        if !to.starts_with(CROSS_ACCOUNT_PREFIX) {
             tracing::warn!(
                 subject = request.subject,
                 reply = to,
@@ -223,9 +223,9 @@ impl Api {
             );
             return;
         }
-        let answer = match self.asked(&mut request) {
+        let answer = match self.build_http_request(&mut request) {
             Ok(asked) => {
-                let refusing = Refusing::of(&asked);
+                let refusing = RejectionContext::of(&asked);
                 match self.routes.clone().oneshot(asked).await {
                     Ok(response) => reply(response, &refusing).await,
                     Err(never) => match never {},
@@ -233,42 +233,47 @@ impl Api {
             }
             Err(problem) => {
                 let status = StatusCode::from_u16(problem.status).unwrap_or_default();
-                let why = TurnedAway::of(status).unwrap_or(TurnedAway::Other);
+                let why = RejectionReason::of(status).unwrap_or(RejectionReason::Other);
                 let requests = &self.host.metrics.requests;
-                requests.turned_away(Interface::Nats, why);
-                refusal(&problem)
+                requests.record_rejection(Interface::Nats, why);
+                rejection_reply(&problem)
             }
         };
         let error = answer.header(ERROR).map(str::to_owned);
-        self.statistics.count(endpoint, began.elapsed(), error);
+        self.statistics.record(endpoint, began.elapsed(), error);
         if let Err(error) = request.respond(answer).await {
-            tracing::debug!(reason = chain(&error), "cannot send the response");
+            tracing::debug!(
+                reason = format_error_chain(&error),
+                "cannot send the response"
+            );
         }
     }
 
     /// Converts a message to an HTTP request from the principal named in its subject.
-    fn asked(&self, request: &mut Incoming) -> Result<Request<Body>, Problem> {
+    fn build_http_request(&self, request: &mut Incoming) -> Result<Request<Body>, Problem> {
         let nothing = || Problem::new(Code::NotFound, "the subject does not match any operation");
-        let (workspace, principal, operation) = parts(&request.subject).ok_or_else(nothing)?;
+        let (workspace, principal, operation) =
+            split_subject(&request.subject).ok_or_else(nothing)?;
         let mut asked = Request::post(format!("{PREFIX}{operation}"))
             .body(Body::empty())
             .map_err(|_| nothing())?;
         let read = headers(request);
-        *asked.headers_mut() = read.map_err(|problem| Refusing::of(&asked).complete(problem))?;
+        *asked.headers_mut() =
+            read.map_err(|problem| RejectionContext::of(&asked).annotate_problem(problem))?;
         *asked.body_mut() = Body::from(mem::take(&mut request.payload));
-        let vouched = self.door.named(&workspace, &principal).ok_or_else(|| {
+        let vouched = self.authenticator.find_by_identity(&workspace, &principal).ok_or_else(|| {
             let detail = format!(
                 "`{principal}` has no valid credential in workspace `{workspace}`: contact your administrator"
             );
-            Refusing::of(&asked).complete(Problem::new(Code::Unauthenticated, detail))
+            RejectionContext::of(&asked).annotate_problem(Problem::new(Code::Unauthenticated, detail))
         })?;
-        asked.extensions_mut().insert(Vouched(vouched));
+        asked.extensions_mut().insert(Preauthenticated(vouched));
         Ok(asked)
     }
 }
 
 /// Splits a subject into workspace, principal and operation.
-fn parts(subject: &str) -> Option<(WorkspaceId, PrincipalId, &str)> {
+fn split_subject(subject: &str) -> Option<(WorkspaceId, PrincipalId, &str)> {
     let rest = subject.strip_prefix(API_ROOT)?.strip_prefix('.')?;
     let (workspace, rest) = rest.split_once('.')?;
     let (principal, operation) = rest.split_once('.')?;
@@ -284,7 +289,7 @@ fn headers(request: &mut Incoming) -> Result<HeaderMap, Problem> {
     }
     let mut headers = HeaderMap::new();
     for (name, value) in mem::take(&mut request.headers) {
-        let kept = HEADERS_READ
+        let kept = REQUEST_HEADERS
             .iter()
             .find(|kept| name.eq_ignore_ascii_case(kept.as_str()));
         let Some(kept) = kept else { continue };
@@ -300,32 +305,32 @@ fn headers(request: &mut Incoming) -> Result<HeaderMap, Problem> {
     Ok(headers)
 }
 
-async fn reply(response: Response<Body>, refusing: &Refusing) -> Reply {
+async fn reply(response: Response<Body>, refusing: &RejectionContext) -> Reply {
     let (parts, body) = response.into_parts();
     let room = MESSAGE_BYTES_MAX - HEADERS_BYTES_MAX;
     let Ok(payload) = to_bytes(body, room).await else {
-        return refusal(&refusing.complete(Problem::of(Code::AnswerTooLarge)));
+        return rejection_reply(&refusing.annotate_problem(Problem::of(Code::AnswerTooLarge)));
     };
     let mut headers = vec![(STATUS.to_owned(), parts.status.as_u16().to_string())];
-    for name in HEADERS_KEPT {
+    for name in FORWARDED_HEADERS {
         let value = parts.headers.get(&name).and_then(|it| it.to_str().ok());
         headers.extend(value.map(|value| (name.to_string(), value.to_owned())));
     }
     if !parts.status.is_success() {
         let problem = serde_json::from_slice::<Problem>(&payload).ok();
-        let text = problem.map_or_else(|| "refused".to_owned(), |it| said(&it));
+        let text = problem.map_or_else(|| "refused".to_owned(), |it| summarize_problem(&it));
         headers.push((ERROR.to_owned(), text));
         headers.push((ERROR_CODE.to_owned(), parts.status.as_u16().to_string()));
     }
     Reply { headers, payload }
 }
 
-fn refusal(problem: &Problem) -> Reply {
+fn rejection_reply(problem: &Problem) -> Reply {
     let status = problem.status.to_string();
     let headers = [
         (STATUS, status.clone()),
         (header::CONTENT_TYPE.as_str(), MEDIA_TYPE.to_owned()),
-        (ERROR, said(problem)),
+        (ERROR, summarize_problem(problem)),
         (ERROR_CODE, status),
     ];
     Reply {
@@ -335,6 +340,6 @@ fn refusal(problem: &Problem) -> Reply {
 }
 
 /// Returns a one-line summary for clients that display only the error header.
-fn said(problem: &Problem) -> String {
+fn summarize_problem(problem: &Problem) -> String {
     format!("{}: {}", problem.code, problem.title)
 }

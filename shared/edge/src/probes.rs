@@ -15,12 +15,12 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::get,
 };
-use host::health::{Health, Why};
-use journal::{Journal, fault::Fault};
+use host::health::{Health, UnreadyReason};
+use journal::{Journal, fault::HealthError};
 use serde_json::{Value, json};
 use telemetry::metrics::Metrics;
 
-use self::shared::SharedAnswer;
+use self::shared::CachedQuery;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -29,7 +29,7 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 pub struct Readiness {
     health: Health,
     pub journal: Arc<dyn Journal>,
-    log: Arc<SharedAnswer<Option<Fault>>>,
+    log: Arc<CachedQuery<Option<HealthError>>>,
 }
 
 impl Readiness {
@@ -42,13 +42,13 @@ impl Readiness {
     }
 
     /// Returns the reasons why the process is not ready, by topic. An empty map means that it is ready.
-    pub async fn reasons(&self) -> BTreeMap<&'static str, Why> {
+    pub async fn reasons(&self) -> BTreeMap<&'static str, UnreadyReason> {
         let fault = if self.journal.is_connected() {
-            self.log.answer(self.journal.fault()).await
+            self.log.get_or_fetch(self.journal.health_error()).await
         } else {
-            Some(Fault::Unreachable)
+            Some(HealthError::Unreachable)
         };
-        let mut reasons = self.health.standing();
+        let mut reasons = self.health.current_reasons();
         if let Some(fault) = fault {
             reasons.insert("log", fault.into());
         }
@@ -85,19 +85,19 @@ async fn ready(State(readiness): State<Readiness>) -> (StatusCode, Json<Value>) 
 /// built-in names and the names of broker servers.
 pub fn metrics(metrics: Arc<Metrics>, readiness: Readiness) -> Router {
     Router::new()
-        .route("/metrics", get(numbers))
+        .route("/metrics", get(render_metrics))
         .with_state((metrics, readiness))
 }
 
-async fn numbers(State((metrics, readiness)): State<(Arc<Metrics>, Readiness)>) -> Response {
+async fn render_metrics(State((metrics, readiness)): State<(Arc<Metrics>, Readiness)>) -> Response {
     // Trigger a refresh of the broker's storage metrics. The new values appear in the next scrape, so this one
     // does not have to wait.
-    metrics.archiving.store_asked.notify_one();
+    metrics.archiving.store_refresh.notify_one();
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static(OPEN_METRICS)),
         (CACHE_CONTROL, HeaderValue::from_static("no-store")),
     ];
     let is_ready = readiness.reasons().await.is_empty();
-    let text = metrics.text(is_ready, readiness.journal.as_ref());
+    let text = metrics.render(is_ready, readiness.journal.as_ref());
     (headers, text).into_response()
 }

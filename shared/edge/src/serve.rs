@@ -12,17 +12,17 @@ use anyhow::Context as _;
 use axum::{Router, middleware};
 use contracts::event::Service;
 use host::{clock::System, freshness, process::Host};
-use journal::chain;
+use journal::format_error_chain;
 use journal::{Journal, jetstream::JetStreamJournal};
 use telemetry::logging::{self, LogFormat};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use self::ending::{Ending, Signals};
+use self::ending::{ShutdownState, Signals};
 use crate::{
     config::{Config, ConfigError, names, origins::Origins},
     http::{
-        server::{self, Bounds},
+        server::{self, ConnectionLimits},
         tls::Tls,
     },
     probes::{self, Readiness},
@@ -30,7 +30,7 @@ use crate::{
 
 /// The grace period for in-flight requests after load balancers have drained. Longer than the 10 s after which a
 /// command is reported as pending.
-const LAST_ANSWERS_WITHIN: Duration = Duration::from_secs(12);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Runs a service until shutdown and returns its exit code. This is the `main` of every service.
 ///
@@ -41,7 +41,7 @@ where
     W: FnOnce(Arc<Host>, Config) -> F,
     F: Future<Output = anyhow::Result<Work>>,
 {
-    if let Some(answered) = usage::answer(service, std::env::args().skip(1)) {
+    if let Some(answered) = usage::handle_arguments(service, std::env::args().skip(1)) {
         return answered;
     }
     match try_run(service, work).await {
@@ -73,7 +73,7 @@ where
     logging::start(&config.log, config.log_format);
     // HTTPS clients need a default provider. This call fails only if one is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let tls = encryption(service, &config)?;
+    let tls = load_tls(service, &config)?;
     let shutdown = CancellationToken::new();
     let mut signals = Signals::listen().context("cannot listen for signals")?;
 
@@ -91,18 +91,18 @@ where
     );
     host.fold_age_max = freshness::fold_age_max(config.archive.live);
     let metrics = Arc::clone(&host.metrics);
-    connected.tell_of_groups(move |events, fate| metrics.log.grouped(events, fate));
+    connected.observe_group_commits(move |events, fate| metrics.log.record_group(events, fate));
     host.tracer = logging::tracer(&host.process(), &config.traces, &host.metrics);
     let host = Arc::new(host);
-    let ending = Arc::new(Ending::new(Arc::clone(&host)));
+    let ending = Arc::new(ShutdownState::new(Arc::clone(&host)));
     let takes_callers = matches!(service, Service::Intake | Service::Projector);
     let grace = if takes_callers {
-        config.stop_after
+        config.shutdown_delay
     } else {
         Duration::ZERO
     };
     let heeding = Arc::clone(&ending);
-    tokio::spawn(async move { heeding.heed(signals, grace).await });
+    tokio::spawn(async move { heeding.shut_down_on_signal(signals, grace).await });
     let listen = config.listen;
     let address_file = config.address_file.clone();
     let Work { routes, mut task } = work(Arc::clone(&host), config).await?;
@@ -112,7 +112,7 @@ where
         .merge(probes::metrics(Arc::clone(&host.metrics), readiness))
         .layer(middleware::from_fn_with_state(
             Arc::clone(&ending),
-            ending::attend,
+            ending::shutdown_middleware,
         ));
     let routes = match origins.layer().filter(|_| takes_callers) {
         Some(layer) => routes.layer(layer),
@@ -125,12 +125,12 @@ where
     let address = listener.local_addr()?;
     tracing::info!(%service, %address, incarnation = %host.incarnation, "running");
     if let Some(path) = address_file {
-        tell_address(&path, address)
+        write_address_file(&path, address)
             .with_context(|| format!("cannot write `{}`", path.display()))?;
     }
-    let mut bounds = Bounds::default();
+    let mut bounds = ConnectionLimits::default();
     if !grace.is_zero() {
-        bounds.drain_within = LAST_ANSWERS_WITHIN;
+        bounds.drain_timeout = DRAIN_TIMEOUT;
     }
     let closed = CancellationToken::new();
     let callers = server::serve(listener, tls, routes, closed.clone(), bounds);
@@ -146,7 +146,7 @@ where
         }
     };
     shutdown.cancel();
-    ending.last_words().await;
+    ending.wait_for_final_scrape().await;
     closed.cancel();
     // Wait for in-flight requests to finish, up to the grace period.
     let answered = callers.await;
@@ -164,7 +164,7 @@ where
 /// Loads the TLS certificate for incoming connections. A service that accepts credentials fails to start if it
 /// would receive them unencrypted from other hosts, unless the configuration states that traffic is encrypted
 /// elsewhere.
-fn encryption(service: Service, config: &Config) -> anyhow::Result<Option<Arc<Tls>>> {
+fn load_tls(service: Service, config: &Config) -> anyhow::Result<Option<Arc<Tls>>> {
     if let Some(files) = &config.tls {
         return Ok(Some(Arc::new(Tls::load(files.clone())?)));
     }
@@ -198,11 +198,11 @@ async fn connect(service: Service, config: &Config) -> anyhow::Result<JetStreamJ
     }
     JetStreamJournal::connect(&options)
         .await
-        .map_err(|error| anyhow::anyhow!(chain(&error)))
+        .map_err(|error| anyhow::anyhow!(format_error_chain(&error)))
 }
 
 /// Writes the address file atomically, so that a reader never sees a partial address.
-pub fn tell_address(path: &std::path::Path, address: SocketAddr) -> std::io::Result<()> {
+pub fn write_address_file(path: &std::path::Path, address: SocketAddr) -> std::io::Result<()> {
     let part = path.with_extension("part");
     std::fs::write(&part, address.to_string())?;
     std::fs::rename(part, path)

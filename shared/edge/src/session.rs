@@ -25,10 +25,10 @@ use axum::{
     routing::get,
 };
 use compiler::{
-    input::{fitting, invalid, one_finding},
+    input::{invalid, one_finding, parse_with_schema},
     schema::findings::INVALID_VALUE,
 };
-use contracts::registry::routing::{SESSION, SIGN_IN, SIGN_IN_ANSWER};
+use contracts::registry::routing::{SESSION, SIGN_IN, SIGN_IN_CALLBACK};
 use schemars::{JsonSchema, schema_for};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -36,9 +36,9 @@ use serde_json::{Value, json};
 use crate::{
     config::Config,
     http::{
-        Refused, body,
-        door::{Caller, Door},
-        single,
+        HttpRejection, body,
+        door::{Authenticator, Caller},
+        single_header,
     },
 };
 
@@ -46,26 +46,27 @@ use crate::{
 #[derive(Debug, Clone, Copy)]
 pub struct Encryption {
     /// Whether this process terminates TLS.
-    here: bool,
+    terminates_tls: bool,
     /// Whether a proxy in front of this process terminates TLS.
-    before: bool,
+    behind_tls_proxy: bool,
 }
 
 impl Encryption {
     pub fn of(config: &Config) -> Self {
         Self {
-            here: config.tls.is_some(),
-            before: config.plaintext,
+            terminates_tls: config.tls.is_some(),
+            behind_tls_proxy: config.plaintext,
         }
     }
 
     /// Returns `true` if the request was encrypted. A proxy may report the protocol in `X-Forwarded-Proto`. A
     /// browser that forges this header affects only its own cookie.
-    fn is_of(self, headers: &HeaderMap) -> bool {
-        let named = single(headers, "x-forwarded-proto").and_then(|value| value.to_str().ok());
+    fn is_encrypted(self, headers: &HeaderMap) -> bool {
+        let named =
+            single_header(headers, "x-forwarded-proto").and_then(|value| value.to_str().ok());
         let named = named.and_then(|text| text.split(',').next());
-        self.here
-            || named.map_or(self.before, |protocol| {
+        self.terminates_tls
+            || named.map_or(self.behind_tls_proxy, |protocol| {
                 protocol.trim().eq_ignore_ascii_case("https")
             })
     }
@@ -78,14 +79,14 @@ struct SignIn {
 }
 
 struct Sessions {
-    door: Arc<Door>,
+    authenticator: Arc<Authenticator>,
     encryption: Encryption,
 }
 
 /// Returns the sign-in and sign-out routes.
-pub fn routes(door: Arc<Door>, encryption: Encryption) -> Router {
+pub fn routes(door: Arc<Authenticator>, encryption: Encryption) -> Router {
     let methods = async |State(sessions): State<Arc<Sessions>>, headers: HeaderMap| {
-        let providers = at_provider::offered(sessions.door.principals());
+        let providers = at_provider::sign_in_providers(sessions.authenticator.principals());
         let body = match cookie::SIGN_IN_FAILURE.value(&headers) {
             _ if providers.is_empty() => json!({ "methods": ["token"] }),
             Some(failure) => {
@@ -95,53 +96,59 @@ pub fn routes(door: Arc<Door>, encryption: Encryption) -> Router {
         };
         ([(CACHE_CONTROL, "no-store")], Json(body))
     };
-    let others = async || Refused::method_not_allowed("GET, POST, DELETE");
+    let others = async || HttpRejection::method_not_allowed("GET, POST, DELETE");
     let served = get(methods).post(sign_in).delete(sign_out).fallback(others);
     Router::new()
         .route(SESSION, served)
-        .route(SIGN_IN, get(at_provider::begin).fallback(only_get))
-        .route(SIGN_IN_ANSWER, get(at_provider::finish).fallback(only_get))
-        .with_state(Arc::new(Sessions { door, encryption }))
+        .route(SIGN_IN, get(at_provider::start).fallback(only_get))
+        .route(
+            SIGN_IN_CALLBACK,
+            get(at_provider::finish).fallback(only_get),
+        )
+        .with_state(Arc::new(Sessions {
+            authenticator: door,
+            encryption,
+        }))
 }
 
-async fn only_get() -> Refused {
-    Refused::method_not_allowed("GET")
+async fn only_get() -> HttpRejection {
+    HttpRejection::method_not_allowed("GET")
 }
 
 /// Authenticates a token as for any other request and sets the session cookie.
 async fn sign_in(
     State(sessions): State<Arc<Sessions>>,
     request: Request,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpRejection> {
     let (mut parts, body) = request.into_parts();
-    forgery::refuse_other_origins(&parts.headers)?;
-    let input = Value::Object(body::of_stranger(&parts.headers, body).await?);
+    forgery::reject_cross_origin(&parts.headers)?;
+    let input = Value::Object(body::read_unauthenticated(&parts.headers, body).await?);
     let schema = schema_for!(SignIn).to_value();
-    let SignIn { token } = fitting(&schema, &input).map_err(invalid)?;
+    let SignIn { token } = parse_with_schema(&schema, &input).map_err(invalid)?;
     // Pasted tokens often include surrounding whitespace.
     let token = token.trim();
     let header = HeaderValue::try_from(format!("Bearer {token}"));
     let header = header.ok().filter(|_| !token.contains(' '));
     let header = header.ok_or(Unauthenticated::Unknown)?;
     parts.headers.insert(AUTHORIZATION, header);
-    sessions.door.admit(&Caller::of(&parts)).await?;
-    let session = sessions.door.session(token).await?;
-    let cookie = cookie::of(&session, sessions.encryption.is_of(&parts.headers));
+    sessions.authenticator.admit(&Caller::of(&parts)).await?;
+    let session = sessions.authenticator.create_session(token).await?;
+    let cookie = cookie::session_header(&session, sessions.encryption.is_encrypted(&parts.headers));
     let cookie = cookie.map_err(|error| one_finding("/token", INVALID_VALUE, error.to_string()))?;
-    Ok(changed([cookie]))
+    Ok(set_cookies_response([cookie]))
 }
 
 async fn sign_out(
     State(sessions): State<Arc<Sessions>>,
     request: Request,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpRejection> {
     forgery::check(request.method(), request.headers())?;
-    Ok(changed(
-        cookie::SESSION.removals(sessions.encryption.is_of(request.headers())),
-    ))
+    Ok(set_cookies_response(cookie::SESSION.removal_headers(
+        sessions.encryption.is_encrypted(request.headers()),
+    )))
 }
 
-fn changed(cookies: impl IntoIterator<Item = HeaderValue>) -> Response {
+fn set_cookies_response(cookies: impl IntoIterator<Item = HeaderValue>) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();
     let headers = response.headers_mut();
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));

@@ -4,14 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use auth::principals::{Document, given::GivenGrant, voters::lacking};
+use auth::principals::{Document, given::AssignableGrant, voters::find_shortages};
 use contracts::{bundle::Bundle, registry::Grant, time::Timestamp};
 use policy::engine::Engine;
 use serde_json::{Value, json};
 
 #[track_caller]
 fn refused(text: &str, expected: &str) {
-    let error = text.parse::<GivenGrant>().unwrap_err().to_string();
+    let error = text.parse::<AssignableGrant>().unwrap_err().to_string();
     assert!(error.contains(expected), "{text}: {error}");
 }
 
@@ -19,7 +19,7 @@ fn refused(text: &str, expected: &str) {
 fn built_in_and_custom_grants_are_accepted() {
     let own = ["team.finance", "team.read", "approve.refunds", "finance"];
     for text in Grant::ALL.map(Grant::as_str).into_iter().chain(own) {
-        assert_eq!(text.parse::<GivenGrant>().unwrap().as_str(), text);
+        assert_eq!(text.parse::<AssignableGrant>().unwrap().as_str(), text);
     }
 }
 
@@ -75,7 +75,7 @@ fn check_voters(people: &[(&str, &str, &str, &[&str], Value)], expected: Option<
         ..Bundle::default()
     });
     let now = Timestamp::from_millis(1_700_000_000_000);
-    let lacks = lacking(
+    let lacks = find_shortages(
         engine.as_ref().unwrap().approvers(),
         &document.principals,
         &"demo".parse().unwrap(),

@@ -35,7 +35,7 @@ fn kept(cookie: &HeaderValue) -> HeaderMap {
 fn a_token_round_trips_through_the_cookie() {
     for is_encrypted in [true, false] {
         for token in [TOKEN, "with;all,that=a \"cookie\" cannot%20hold"] {
-            let cookie = cookie::of(token, is_encrypted).unwrap();
+            let cookie = cookie::session_header(token, is_encrypted).unwrap();
             assert_eq!(cookie::token(&kept(&cookie)).unwrap(), token);
         }
     }
@@ -43,13 +43,13 @@ fn a_token_round_trips_through_the_cookie() {
 
 #[test]
 fn a_cookie_is_host_only_and_hidden_from_scripts() {
-    let plain = cookie::of(TOKEN, false).unwrap();
+    let plain = cookie::session_header(TOKEN, false).unwrap();
     let wanted = format!("control-plane={TOKEN}; HttpOnly; SameSite=Strict; Path=/");
     assert_eq!(plain, wanted.as_str());
-    let encrypted = cookie::of(TOKEN, true).unwrap();
+    let encrypted = cookie::session_header(TOKEN, true).unwrap();
     let wanted = format!("__Host-control-plane={TOKEN}; HttpOnly; SameSite=Strict; Secure; Path=/");
     assert_eq!(encrypted, wanted.as_str());
-    assert!(cookie::of(&"x".repeat(4100), true).is_err());
+    assert!(cookie::session_header(&"x".repeat(4100), true).is_err());
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn the_host_only_cookie_takes_precedence_over_one_that_another_host_could_set() 
 
 #[test]
 fn a_sealed_value_opens_only_with_its_key_and_for_its_purpose() {
-    let key = |text: &str| Seal::of(&Secret::of(text));
+    let key = |text: &str| Seal::parse(&Secret::new(text));
     let (old, new) = (
         "0123456789abcdef0123456789abcdef",
         "fedcba9876543210fedcba9876543210",

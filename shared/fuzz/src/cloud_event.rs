@@ -14,7 +14,7 @@ pub const PROPERTIES: &[&str] = &["structured", "batch", "binary"];
 /// events, or a message in binary mode. Such a message has the value of `ce-specversion` on its first line,
 /// followed by headers, an empty line and a body.
 pub fn holds(bytes: &[u8]) -> Reached {
-    if let Ok(members) = body::sent(bytes) {
+    if let Ok(members) = body::parse_object(bytes) {
         if let Some(Value::Array(events)) = members.get("batch") {
             let taken = events.iter().filter(|event| structured(event)).count();
             (taken > 0).then_some("batch").into_iter().collect()
@@ -34,21 +34,21 @@ fn structured(sent: &Value) -> bool {
     let Value::Object(members) = sent else {
         return false;
     };
-    is_taken(&cloud_event::structured(members.clone()))
+    is_taken(&cloud_event::parse_structured(members.clone()))
 }
 
 /// Returns whether `message` is accepted as an event in binary mode.
 fn binary(message: &Message<'_>) -> bool {
     let mut headers = message.headers();
     headers.push(("ce-specversion".to_owned(), message.first.to_owned()));
-    let Ok(data) = body::sent(message.body) else {
+    let Ok(data) = body::parse_object(message.body) else {
         return false;
     };
     let pairs = headers
         .iter()
         .map(|(name, value)| (name.as_str(), value.as_bytes()));
     assert!(cloud_event::is_binary(pairs.clone().map(|(name, _)| name)));
-    is_taken(&cloud_event::binary(pairs, Value::Object(data)))
+    is_taken(&cloud_event::parse_binary(pairs, Value::Object(data)))
 }
 
 fn is_taken(read: &Result<Event, Vec<Finding>>) -> bool {
@@ -67,5 +67,5 @@ fn taken(event: &Event) {
     }
     let again = serde_json::to_value(event).unwrap();
     let again = again.as_object().unwrap().clone();
-    assert_eq!(cloud_event::structured(again).as_ref(), Ok(event));
+    assert_eq!(cloud_event::parse_structured(again).as_ref(), Ok(event));
 }

@@ -11,7 +11,7 @@ use contracts::{
     registry::{FeedName, Grant, OperationName},
     subject::AggregateKind,
 };
-use projector::{feed::parameters::FeedParameters, query::cursor::List};
+use projector::{feed::parameters::FeedParameters, query::cursor::ListId};
 use serde_json::json;
 
 use crate::Reached;
@@ -47,18 +47,18 @@ pub fn holds(bytes: &[u8]) -> Reached {
 fn a_cursor(text: &str) -> Reached {
     let mut reached = Reached::new();
     let workspace = "acme".parse().unwrap();
-    let of = |filters| List::of(OperationName::ExecutionList, &workspace, &filters);
+    let of = |filters| ListId::of(OperationName::ExecutionList, &workspace, &filters);
     let list = of(json!({ "status": "running" }));
     let other = of(json!({ "status": "failed" }));
     if let Some((is_own, key)) = list.key(text) {
-        assert_eq!(is_own, list.after(&key) == text);
+        assert_eq!(is_own, list.cursor_after(&key) == text);
         reached.insert(if is_own {
             "a cursor"
         } else {
             "another's cursor"
         });
     }
-    let made = list.after(text);
+    let made = list.cursor_after(text);
     if let Some((is_own, key)) = list.key(&made) {
         assert!(is_own);
         assert_eq!(key, text);
@@ -126,12 +126,12 @@ fn asked(feed: FeedName, uri: &Uri, last: Option<&str>, grants: &[Grant]) -> Opt
     if let Some(Ok(value)) = last.map(HeaderValue::from_str) {
         headers.insert("last-event-id", value);
     }
-    let after = asked.after(&headers);
+    let after = asked.resume_position(&headers);
     let filter = asked.filter(&someone(grants));
     Some(Shown {
-        events: filter.wanted.events,
+        events: filter.event_filter.events,
         after,
-        is_right: asked.end().is_ok(),
+        is_right: asked.finish().is_ok(),
     })
 }
 

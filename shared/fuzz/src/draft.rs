@@ -1,6 +1,6 @@
 //! Plan drafts, compiled with only the built-in skills.
 
-use compiler::compile::{Compiled, Refused, Source, compile};
+use compiler::compile::{CompileError, CompiledPlan, Source, compile};
 use contracts::{canonical, events::planner::PlanSource, plan::Plan};
 use domain::catalogue::Catalogue;
 use edge::http::body;
@@ -11,7 +11,7 @@ use crate::Reached;
 pub const PROPERTIES: &[&str] = &["a plan"];
 
 pub fn holds(bytes: &[u8]) -> Reached {
-    let Ok(members) = body::sent(bytes) else {
+    let Ok(members) = body::parse_object(bytes) else {
         return Reached::new();
     };
     let draft = Value::Object(members);
@@ -38,7 +38,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     }
 }
 
-fn compiled(draft: &Value) -> Result<Compiled, Refused> {
+fn compiled(draft: &Value) -> Result<CompiledPlan, CompileError> {
     let source = Source::Draft {
         draft,
         origin: PlanSource::Intent,

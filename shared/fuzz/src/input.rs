@@ -25,7 +25,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
         let uri = query.and_then(|query| format!("/v1/x{query}").parse().ok());
         uri.and_then(|uri| input::from_query(operation.entry(), &uri).ok())
     } else {
-        body::sent(rest).ok()
+        body::parse_object(rest).ok()
     };
     let is_accepted = sent.is_some_and(|sent| accepted_is_valid(operation, &sent));
     let kind = if is_query { "a query string" } else { "a body" };
@@ -40,7 +40,7 @@ fn accepted_is_valid(operation: OperationName, sent: &Map<String, Value>) -> boo
     match &parsed {
         Ok(()) => {
             let schema = entry.input().to_value();
-            let faults = compiler::schema::faults(&schema, &Value::Object(sent.clone()));
+            let faults = compiler::schema::validate_instance(&schema, &Value::Object(sent.clone()));
             let mut faults = faults.unwrap();
             // Size limits are enforced where a value is used, not where it is parsed. Tests against running
             // services cover them.

@@ -9,7 +9,7 @@ use crate::Reached;
 pub const PROPERTIES: &[&str] = &["a body", "its canonical form", "its signed form"];
 
 pub fn holds(bytes: &[u8]) -> Reached {
-    let Ok(members) = body::sent(bytes) else {
+    let Ok(members) = body::parse_object(bytes) else {
         return Reached::new();
     };
     let value = Value::Object(members);
@@ -18,18 +18,18 @@ pub fn holds(bytes: &[u8]) -> Reached {
     assert!(values <= VALUES_MAX, "{values} values");
     let written = serde_json::to_vec(&value).unwrap();
     assert_eq!(
-        body::sent(&written).map(Value::Object).unwrap(),
+        body::parse_object(&written).map(Value::Object).unwrap(),
         value,
         "the value changed in a round trip"
     );
     let mut reached = Reached::from(["a body"]);
     if let Ok(canonical) = canonical::to_bytes(&value) {
-        let again = body::sent(&canonical).expect("the canonical form is a valid body");
+        let again = body::parse_object(&canonical).expect("the canonical form is a valid body");
         assert_eq!(canonical::to_bytes(&again).as_ref(), Ok(&canonical));
         reached.insert("its canonical form");
     }
     if let Ok(signed) = skills::canonical::json_bytes(&value) {
-        let again = body::sent(&signed).map(Value::Object).unwrap();
+        let again = body::parse_object(&signed).map(Value::Object).unwrap();
         assert_eq!(skills::canonical::json_bytes(&again).as_ref(), Ok(&signed));
         reached.insert("its signed form");
     }

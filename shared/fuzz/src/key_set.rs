@@ -15,7 +15,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
         return Reached::new();
     };
     assert!(bytes.len() <= BYTES_MAX);
-    assert!(keys.count() + keys.faults().count() <= 100);
+    assert!(keys.count() + keys.unusable_keys().count() <= 100);
     let encoded = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
     for algorithm in ["RS256", "PS256", "ES256", "EdDSA"] {
         for signature in [&[0; 1][..], &[0; 64], &[1; 256]] {
@@ -29,6 +29,6 @@ pub fn holds(bytes: &[u8]) -> Reached {
             );
         }
     }
-    assert!(keys.has(None));
+    assert!(keys.contains(None));
     Reached::from(["a key set"])
 }

@@ -20,7 +20,7 @@ use crate::Reached;
 pub const PROPERTIES: &[&str] = &["a manifest", "a signature"];
 
 pub fn holds(bytes: &[u8]) -> Reached {
-    let Ok(members) = body::sent(bytes) else {
+    let Ok(members) = body::parse_object(bytes) else {
         return Reached::new();
     };
     let Ok(manifest) = serde_json::from_value::<SkillManifest>(Value::Object(members.clone()))

@@ -104,7 +104,7 @@ where
     assert_eq!(serde_json::to_value(&parsed).unwrap(), json);
     assert_eq!(serde_json::from_value::<T>(json.clone()).unwrap(), parsed);
     let schema = schemars::schema_for!(T).to_value();
-    let faults = compiler::schema::faults(&schema, &json).unwrap();
+    let faults = compiler::schema::validate_instance(&schema, &json).unwrap();
     assert!(
         faults.is_empty(),
         "{text:?} parses as {} but does not match its schema: {faults:?}",

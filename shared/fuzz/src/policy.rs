@@ -33,7 +33,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
 
 /// Returns the name of the input's form and the bundle that the input represents.
 fn bundle(bytes: &[u8]) -> Option<(&'static str, Bundle)> {
-    if let Ok(members) = body::sent(bytes) {
+    if let Ok(members) = body::parse_object(bytes) {
         let bundle = serde_json::from_value(Value::Object(members)).ok()?;
         return Some(("a bundle", bundle));
     }

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use auth::{
-    identity::{TOKEN_BYTES_MAX, is_alike, keys::Keys, token::Token},
+    identity::{TOKEN_BYTES_MAX, keys::Keys, looks_like_jwt, token::Token},
     principals::bearer,
 };
 use axum::http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
@@ -40,7 +40,10 @@ pub fn holds(bytes: &[u8]) -> Reached {
     };
     reached.insert("a token");
     assert!(text.len() <= TOKEN_BYTES_MAX);
-    assert!(is_alike(text), "a signed token was not recognized as one");
+    assert!(
+        looks_like_jwt(text),
+        "a signed token was not recognized as one"
+    );
     assert_eq!(text.matches('.').count(), 2);
     assert!(token.claims.is_object());
     // Each part has only one valid encoding, so that a token has exactly one representation.

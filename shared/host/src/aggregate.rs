@@ -1,9 +1,9 @@
 //! Loads an aggregate by folding its events.
 
 use contracts::{
-    events::RULES,
+    events::RULES_VERSION,
     position::Position,
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
 };
 use domain::{
@@ -12,7 +12,7 @@ use domain::{
 };
 use journal::{
     Journal, Unavailable,
-    history::{LoadError, Read, check_after},
+    history::{LoadError, ReadConsistency, check_after},
 };
 
 /// The fold of one aggregate's events.
@@ -23,7 +23,7 @@ pub trait Aggregate: Sized + Send {
 
     fn empty() -> Self;
     #[must_use]
-    fn evolve(self, recorded: &Recorded) -> Self;
+    fn evolve(self, recorded: &RecordedEvent) -> Self;
     fn head(&self) -> Option<&Head>;
     /// Returns why the history is corrupt, if it is. No events may be appended to a corrupt history.
     fn corruption(&self) -> Option<String> {
@@ -55,7 +55,7 @@ impl Aggregate for Execution {
         Self::NeverReceived
     }
 
-    fn evolve(self, recorded: &Recorded) -> Self {
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
         Self::evolve(self, recorded)
     }
 
@@ -66,20 +66,20 @@ impl Aggregate for Execution {
     fn corruption(&self) -> Option<String> {
         match self {
             Self::Corrupt(corruption) => Some(corruption.to_string()),
-            Self::NeverReceived | Self::Known(_) => None,
+            Self::NeverReceived | Self::Valid(_) => None,
         }
     }
 
     fn catalogue(&self) -> u64 {
-        self.known().map_or(0, |known| known.catalogue)
+        self.valid_state().map_or(0, |known| known.catalogue)
     }
 
     fn traceparent(&self) -> Option<&str> {
-        self.known()?.traceparent.as_deref()
+        self.valid_state()?.traceparent.as_deref()
     }
 
     fn tracestate(&self) -> Option<&str> {
-        self.known()?.tracestate.as_deref()
+        self.valid_state()?.tracestate.as_deref()
     }
 }
 
@@ -88,7 +88,7 @@ impl Aggregate for Skill {
         Self::default()
     }
 
-    fn evolve(self, recorded: &Recorded) -> Self {
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
         Self::evolve(self, recorded)
     }
 
@@ -102,7 +102,7 @@ impl Aggregate for Policy {
         Self::default()
     }
 
-    fn evolve(self, recorded: &Recorded) -> Self {
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
         Self::evolve(self, recorded)
     }
 
@@ -116,7 +116,7 @@ impl Aggregate for Incidents {
         Self::default()
     }
 
-    fn evolve(self, recorded: &Recorded) -> Self {
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
         Self::evolve(self, recorded)
     }
 
@@ -132,7 +132,7 @@ impl Aggregate for Budget {
         Self::default()
     }
 
-    fn evolve(self, recorded: &Recorded) -> Self {
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
         Self::evolve(self, recorded)
     }
 
@@ -146,7 +146,7 @@ impl Aggregate for Holds {
         Self::default()
     }
 
-    fn evolve(self, recorded: &Recorded) -> Self {
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
         Self::evolve(self, recorded)
     }
 
@@ -160,7 +160,7 @@ impl Aggregate for Schedule {
         Self::default()
     }
 
-    fn evolve(self, recorded: &Recorded) -> Self {
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
         Self::evolve(self, recorded)
     }
 
@@ -174,7 +174,7 @@ impl Aggregate for Notices {
         Self::default()
     }
 
-    fn evolve(self, recorded: &Recorded) -> Self {
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
         Self::evolve(self, recorded)
     }
 
@@ -190,41 +190,41 @@ pub async fn load<A: Aggregate>(
     aggregate: &AggregateId,
     version: u64,
 ) -> Result<A, LoadError> {
-    let near = fold(&journal.load(aggregate, Read::Nearest).await?)?;
+    let near = fold(&journal.load(aggregate, ReadConsistency::Nearest).await?)?;
     if version > 0 && has_reached(&near, version) {
         return Ok(near);
     }
-    let loaded = confirmed(journal, aggregate).await?;
+    let loaded = load_confirmed(journal, aggregate).await?;
     check_reached(&loaded, aggregate, version)?;
     Ok(loaded)
 }
 
 /// Loads the fold up to a delivered event. Only the preceding events are read, because the caller already has the
 /// event itself.
-pub async fn up_to<A: Aggregate>(
+pub async fn load_up_to<A: Aggregate>(
     journal: &dyn Journal,
     aggregate: &AggregateId,
-    event: &Recorded,
+    event: &RecordedEvent,
 ) -> Result<A, LoadError> {
-    known(event)?;
-    let before: A = fold(&journal.before(aggregate, event.version()).await?)?;
-    if follows(before.head(), event) {
+    check_rules_version(event)?;
+    let before: A = fold(&journal.load_before(aggregate, event.version()).await?)?;
+    if is_successor(before.head(), event) {
         return Ok(before.evolve(event));
     }
     load(journal, aggregate, event.version()).await
 }
 
 /// Returns `true` if `event` is the direct successor of `head`.
-pub fn follows(head: Option<&Head>, event: &Recorded) -> bool {
+pub fn is_successor(head: Option<&Head>, event: &RecordedEvent) -> bool {
     head.is_some() && check_after(head, [event]).is_ok()
 }
 
 /// Loads the fold up to the leader's last event of the aggregate.
-pub async fn confirmed<A: Aggregate>(
+pub async fn load_confirmed<A: Aggregate>(
     journal: &dyn Journal,
     aggregate: &AggregateId,
 ) -> Result<A, LoadError> {
-    fold(&journal.load(aggregate, Read::Confirmed).await?)
+    fold(&journal.load(aggregate, ReadConsistency::Confirmed).await?)
 }
 
 /// Reads the events after `head`, up to the leader's last one.
@@ -236,7 +236,7 @@ pub async fn events_after(
     aggregate: &AggregateId,
     head: Option<&Head>,
     epoch: u64,
-) -> Result<Option<Vec<(Position, Recorded)>>, LoadError> {
+) -> Result<Option<Vec<(Position, RecordedEvent)>>, LoadError> {
     let Some(mut head) = head.copied() else {
         return Ok(None);
     };
@@ -251,7 +251,7 @@ pub async fn events_after(
             Err(error) => return Err(error),
         };
         for (_, recorded) in &page.events {
-            known(recorded)?;
+            check_rules_version(recorded)?;
             head = recorded.head();
         }
         events.extend(page.events);
@@ -262,8 +262,8 @@ pub async fn events_after(
 }
 
 /// Rejects an event decided under a newer rules version than this binary's, which cannot continue such a history.
-pub fn known(recorded: &Recorded) -> Result<(), LoadError> {
-    if recorded.event.rules() > RULES {
+pub fn check_rules_version(recorded: &RecordedEvent) -> Result<(), LoadError> {
+    if recorded.event.rules() > RULES_VERSION {
         let subject = recorded.subject.to_string();
         return Err(LoadError::Newer { subject });
     }
@@ -271,9 +271,9 @@ pub fn known(recorded: &Recorded) -> Result<(), LoadError> {
 }
 
 /// Folds a whole history. Fails if this binary does not understand all of it.
-pub(crate) fn fold<A: Aggregate>(events: &[(Position, Recorded)]) -> Result<A, LoadError> {
+pub(crate) fn fold<A: Aggregate>(events: &[(Position, RecordedEvent)]) -> Result<A, LoadError> {
     events.iter().try_fold(A::empty(), |state, (_, recorded)| {
-        known(recorded)?;
+        check_rules_version(recorded)?;
         Ok(state.evolve(recorded))
     })
 }

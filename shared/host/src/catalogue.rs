@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use contracts::position::StreamId;
 use domain::catalogue::Catalogue;
-use journal::chain;
+use journal::format_error_chain;
 use journal::{Journal, Unavailable};
 use tokio::{sync::Mutex, time::Instant};
 
@@ -31,9 +31,9 @@ struct State {
 
 /// The catalog up to the leader's last sequence, as of a confirmation that started at `begun`.
 #[derive(Debug, Clone)]
-pub struct Confirmed {
+pub struct ConfirmedCatalogue {
     pub catalogue: Arc<Catalogue>,
-    pub begun: Instant,
+    pub started: Instant,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -46,23 +46,26 @@ pub enum FollowError {
     Unreadable { subject: String, reason: String },
     /// The log was restored to a point before events that this process has already read. The process must restart.
     #[error("the catalog ends at sequence {end}, but this process has already read up to {seen}")]
-    CutBack { end: u64, seen: u64 },
+    LogTruncated { end: u64, seen: u64 },
 }
 
 impl FollowError {
     /// Copies the error for another caller that waited for the same confirmation.
-    fn again(&self) -> Self {
+    fn duplicate(&self) -> Self {
         match self {
             Self::Unavailable(error) => {
                 let doing = "confirm the catalog";
-                Self::Unavailable(Unavailable::new(doing, chain(error)).refused(error.is_refused()))
+                Self::Unavailable(
+                    Unavailable::new(doing, format_error_chain(error))
+                        .permanent(error.is_permanent()),
+                )
             }
             Self::Newer(subject) => Self::Newer(subject.clone()),
             Self::Unreadable { subject, reason } => Self::Unreadable {
                 subject: subject.clone(),
                 reason: reason.clone(),
             },
-            Self::CutBack { end, seen } => Self::CutBack {
+            Self::LogTruncated { end, seen } => Self::LogTruncated {
                 end: *end,
                 seen: *seen,
             },
@@ -93,7 +96,7 @@ impl Follower {
         &self,
         earliest: Instant,
         at_least: u64,
-    ) -> Result<Confirmed, FollowError> {
+    ) -> Result<ConfirmedCatalogue, FollowError> {
         let mut state = self.state.lock().await;
         let epoch = self.journal.epoch();
         if let Some(begun) = state.confirmed
@@ -102,12 +105,15 @@ impl Follower {
             && state.epoch == epoch
         {
             let catalogue = Arc::clone(&state.catalogue);
-            return Ok(Confirmed { catalogue, begun });
+            return Ok(ConfirmedCatalogue {
+                catalogue,
+                started: begun,
+            });
         }
         if let Some((begun, error)) = &state.failed
             && *begun > earliest
         {
-            return Err(error.again());
+            return Err(error.duplicate());
         }
         let begun = Instant::now();
         match self.confirm(&mut state.catalogue).await {
@@ -123,17 +129,20 @@ impl Follower {
                     return Err(Unavailable::new("confirm the catalog", behind).into());
                 }
                 let catalogue = Arc::clone(&state.catalogue);
-                Ok(Confirmed { catalogue, begun })
+                Ok(ConfirmedCatalogue {
+                    catalogue,
+                    started: begun,
+                })
             }
             Err(error) => {
-                state.failed = Some((begun, error.again()));
+                state.failed = Some((begun, error.duplicate()));
                 Err(error)
             }
         }
     }
 
     /// Returns only the catalog from [`Self::confirm_since`].
-    pub async fn confirmed_since(&self, earliest: Instant) -> Result<Arc<Catalogue>, FollowError> {
+    pub async fn catalogue_since(&self, earliest: Instant) -> Result<Arc<Catalogue>, FollowError> {
         Ok(self.confirm_since(earliest, 0).await?.catalogue)
     }
 
@@ -141,7 +150,7 @@ impl Follower {
         let end = self.journal.last_sequence(StreamId::Catalogue).await?;
         let seen = catalogue.sequence();
         if end < seen {
-            return Err(FollowError::CutBack { end, seen });
+            return Err(FollowError::LogTruncated { end, seen });
         }
         if end > seen {
             fold_to(self.journal.as_ref(), Arc::make_mut(catalogue), end).await?;
@@ -173,7 +182,7 @@ pub async fn fold_to(
                 return Ok(());
             }
             match entry.recorded {
-                Ok(recorded) if aggregate::known(&recorded).is_err() => {
+                Ok(recorded) if aggregate::check_rules_version(&recorded).is_err() => {
                     return Err(FollowError::Newer(entry.raw.subject));
                 }
                 Ok(recorded) => catalogue.apply(sequence, &recorded),

@@ -48,7 +48,7 @@ impl Ambient for System {
             .duration_since(UNIX_EPOCH)
             .unwrap_or_default();
         let millis = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
-        Timestamp::from_millis(millis.saturating_add(stepped()))
+        Timestamp::from_millis(millis.saturating_add(clock_offset_ms()))
     }
 
     #[expect(
@@ -69,7 +69,7 @@ impl Ambient for System {
     clippy::disallowed_methods,
     reason = "tests adjust the clock externally, in a build that is never released"
 )]
-fn stepped() -> i64 {
+fn clock_offset_ms() -> i64 {
     static FILE: LazyLock<Option<OsString>> =
         LazyLock::new(|| std::env::var_os("CONTROL_PLANE_CLOCK_OFFSET_FILE"));
     let Some(path) = &*FILE else {
@@ -80,6 +80,6 @@ fn stepped() -> i64 {
 }
 
 #[cfg(not(feature = "failpoints"))]
-const fn stepped() -> i64 {
+const fn clock_offset_ms() -> i64 {
     0
 }

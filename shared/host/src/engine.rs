@@ -24,8 +24,8 @@ use crate::{
     failpoint,
     process::Host,
     tracked::Tracked,
-    trouble::{Trouble, settle_delivery, unreadable},
-    turn::Asking,
+    trouble::{ProcessingError, classify_unreadable, settle_delivery},
+    turn::TurnRequest,
     wake::Wake,
     write::{self, WriteError, Writer},
 };
@@ -36,20 +36,25 @@ const CONCURRENT_MAX: usize = 64;
 
 /// A service's message handler.
 #[async_trait]
-pub trait Handle: Send + Sync + 'static {
-    async fn handle(&self, host: &Host, wake: Wake, received: Instant) -> Result<(), Trouble>;
+pub trait MessageHandler: Send + Sync + 'static {
+    async fn handle(
+        &self,
+        host: &Host,
+        wake: Wake,
+        received: Instant,
+    ) -> Result<(), ProcessingError>;
 }
 
 /// Handles the messages of all `specs` until shutdown, then returns unfinished ones to the broker.
 pub async fn run(
     host: Arc<Host>,
     specs: Vec<ConsumerSpec>,
-    handler: Arc<dyn Handle>,
+    handler: Arc<dyn MessageHandler>,
 ) -> Result<(), journal::Unavailable> {
     let mut consumers = JoinSet::new();
     for (purpose, deliveries) in consume_all(&host, specs).await? {
         let consumption = &host.metrics.consumption;
-        let counted = consumption.consumer(purpose, deliveries.unanswered());
+        let counted = consumption.consumer(purpose, deliveries.outstanding_counter());
         let handler = Arc::clone(&handler);
         consumers.spawn(consume(Arc::clone(&host), deliveries, counted, handler));
     }
@@ -81,7 +86,7 @@ async fn consume(
     host: Arc<Host>,
     mut deliveries: Box<dyn Deliveries>,
     counted: Consumer,
-    handler: Arc<dyn Handle>,
+    handler: Arc<dyn MessageHandler>,
 ) -> Result<(), journal::Unavailable> {
     let mut working: JoinSet<()> = JoinSet::new();
     loop {
@@ -97,20 +102,20 @@ async fn consume(
             },
             delivery = deliveries.next(), if !full => delivery,
         };
-        counted.delivered(&delivery);
-        let span = logging::woken(&delivery.message);
-        let work = work(Arc::clone(&host), delivery, Arc::clone(&handler));
+        counted.record_delivery(&delivery);
+        let span = logging::message_span(&delivery.message);
+        let work = process_delivery(Arc::clone(&host), delivery, Arc::clone(&handler));
         working.spawn(work.instrument(span));
     }
     working.shutdown().await;
     deliveries.stop().await
 }
 
-async fn work(host: Arc<Host>, delivery: Delivery, handler: Arc<dyn Handle>) {
+async fn process_delivery(host: Arc<Host>, delivery: Delivery, handler: Arc<dyn MessageHandler>) {
     let received = Instant::now();
     tracing::debug!(
         wake = ?delivery.message.id(),
-        delivered = delivery.delivered,
+        delivered = delivery.delivery_count,
         "woken"
     );
     let outcome = {
@@ -132,14 +137,14 @@ async fn work(host: Arc<Host>, delivery: Delivery, handler: Arc<dyn Handle>) {
 async fn handle(
     host: &Host,
     delivery: &Delivery,
-    handler: &dyn Handle,
+    handler: &dyn MessageHandler,
     received: Instant,
-) -> Result<(), Trouble> {
+) -> Result<(), ProcessingError> {
     match Wake::of(&delivery.message, delivery.epoch) {
         // A resolved incident that does not concern an execution triggers nothing.
         Some(wake) if wake.aggregate.kind() == AggregateKind::Incident => Ok(()),
         Some(wake) => handler.handle(host, wake, received).await,
-        None => Err(unreadable(&delivery.message)),
+        None => Err(classify_unreadable(&delivery.message)),
     }
 }
 
@@ -152,14 +157,14 @@ pub trait Decide<A>: Send + Sync {
         state: &A,
         catalogue: &Catalogue,
         now: Timestamp,
-    ) -> Result<Vec<Event>, Trouble>;
+    ) -> Result<Vec<Event>, ProcessingError>;
 }
 
 /// A decider that performs no reads.
-struct Pure<D>(D);
+struct PureDecider<D>(D);
 
 #[async_trait]
-impl<A, D> Decide<A> for Pure<D>
+impl<A, D> Decide<A> for PureDecider<D>
 where
     A: Sync,
     D: Fn(&A, &Catalogue, Timestamp) -> Vec<Event> + Send + Sync,
@@ -170,7 +175,7 @@ where
         state: &A,
         catalogue: &Catalogue,
         now: Timestamp,
-    ) -> Result<Vec<Event>, Trouble> {
+    ) -> Result<Vec<Event>, ProcessingError> {
         Ok((self.0)(state, catalogue, now))
     }
 }
@@ -183,32 +188,32 @@ pub async fn settle<A, D, W>(
     received: Instant,
     decide: D,
     waits: W,
-) -> Result<(), Trouble>
+) -> Result<(), ProcessingError>
 where
     A: Aggregate + Sync,
     D: Fn(&A, &Catalogue, Timestamp) -> Vec<Event> + Send + Sync,
     W: Fn(&A) -> Vec<Timer> + Send + Sync,
 {
-    let tracked = &mut Tracked::unread(host);
-    settle_by(host, wake, received, tracked, &Pure(decide), waits).await
+    let tracked = &mut Tracked::unloaded(host);
+    settle_with(host, wake, received, tracked, &PureDecider(decide), waits).await
 }
 
 /// Like [`settle`], but for a decider that performs reads. `tracked` may be reused from an earlier message.
-pub async fn settle_by<A, W>(
+pub async fn settle_with<A, W>(
     host: &Host,
     wake: &Wake,
     received: Instant,
     tracked: &mut Tracked<A>,
     decider: &dyn Decide<A>,
     waits: W,
-) -> Result<(), Trouble>
+) -> Result<(), ProcessingError>
 where
     A: Aggregate + Sync,
     W: Fn(&A) -> Vec<Timer> + Send + Sync,
 {
     let aggregate = &wake.aggregate;
     if let Some(event) = &wake.event {
-        tracked.take(host, event, wake.epoch, received);
+        tracked.accept_delivered(host, event, wake.epoch, received);
     }
     // Load the fold and confirm the catalog concurrently. The loop below requests the catalog again and gets the
     // cached confirmation.
@@ -216,22 +221,22 @@ where
     let (read, _) = join(tracked.refresh(host, aggregate, wake.version), catalogue).await;
     read?;
     if wake.event.is_none() {
-        logging::belongs_to(tracked.state.traceparent());
+        logging::record_trace(tracked.state.traceparent());
     }
-    let mut since = facts_since(&tracked.state, wake, received);
+    let mut since = earliest_confirmation(&tracked.state, wake, received);
     let mut appended = false;
-    let mut asking = Asking::new(host, aggregate);
+    let mut asking = TurnRequest::new(host, aggregate);
     'decide: loop {
         let state = &tracked.state;
         if let Some(cause) = state.corruption() {
-            return Err(Trouble::Poison {
+            return Err(ProcessingError::Poison {
                 code: "AGGREGATE_CORRUPT",
                 cause,
             });
         }
         let followed = host.catalogue.confirm_since(since, state.catalogue());
         let catalogue = followed.await?.catalogue;
-        let now = tracked.instant(host.now(), wake.due());
+        let now = tracked.decision_timestamp(host.now(), wake.due());
         let events = decider.decide(host, state, &catalogue, now).await?;
         if events.is_empty() {
             break;
@@ -239,7 +244,7 @@ where
         let writer = Writer {
             host,
             aggregate,
-            cause: &write::cause(state, Some(wake.id), trace(wake)),
+            cause: &write::cause(state, Some(wake.id), trace_context(wake)),
             parent: wake.parent(),
             now,
         };
@@ -250,25 +255,25 @@ where
                     appended = true;
                 }
                 Err(WriteError::Conflict { .. }) => {
-                    asking.ask().await;
+                    asking.request().await;
                     tracked.refresh(host, aggregate, wake.version).await?;
-                    since = facts_since(&tracked.state, wake, received);
+                    since = earliest_confirmation(&tracked.state, wake, received);
                     continue 'decide;
                 }
                 Err(error) => return Err(error.into()),
             }
         }
     }
-    asking.over().await;
+    asking.finish().await;
     let outcome = if appended {
         Outcome::Appended
     } else {
         Outcome::Nothing
     };
-    host.metrics.decisions.made(wake.input(), outcome);
-    let now = tracked.instant(host.now(), wake.due());
+    host.metrics.decisions.record(wake.input(), outcome);
+    let now = tracked.decision_timestamp(host.now(), wake.due());
     for timer in waits(&tracked.state) {
-        host.journal.arm(&timer.set_at(now)).await?;
+        host.journal.arm(&timer.with_delay_since(now)).await?;
     }
     failpoint::reach("before-acknowledge");
     Ok(())
@@ -279,7 +284,7 @@ where
 /// This is usually when the message was received. If the fold contains newer events, it is the current time,
 /// because one of them may be what requires the decision, and the catalog must be confirmed after that event was
 /// stored.
-fn facts_since<A: Aggregate>(state: &A, wake: &Wake, received: Instant) -> Instant {
+fn earliest_confirmation<A: Aggregate>(state: &A, wake: &Wake, received: Instant) -> Instant {
     if state.version() > wake.version {
         Instant::now()
     } else {
@@ -288,7 +293,7 @@ fn facts_since<A: Aggregate>(state: &A, wake: &Wake, received: Instant) -> Insta
 }
 
 /// Returns the trace context of the request that triggered the aggregate.
-fn trace(wake: &Wake) -> (Option<&str>, Option<&str>) {
+fn trace_context(wake: &Wake) -> (Option<&str>, Option<&str>) {
     let asked = wake.event.as_ref().map(|event| &event.attributes);
     (
         asked.and_then(|asked| asked.traceparent.as_deref()),

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use contracts::{record::Recorded, time::Timestamp};
+use contracts::{record::RecordedEvent, time::Timestamp};
 use journal::{Journal, archive::LiveWindow};
 use tokio::time::Instant;
 
@@ -46,7 +46,7 @@ impl AsOf {
 
 /// Returns `true` if no event after `event` can have been purged. An older event may have been queued, in this
 /// process or before reaching it, while other processes wrote.
-pub(crate) fn is_young(event: &Recorded, now: Timestamp, age_max: Duration) -> bool {
+pub(crate) fn is_recent(event: &RecordedEvent, now: Timestamp, age_max: Duration) -> bool {
     if event.subject.aggregate.kind().in_catalogue() {
         // Catalog events are never purged.
         return true;

@@ -2,7 +2,7 @@
 //! is acknowledged.
 
 use contracts::{
-    events::{RULES, host::IncidentRaised},
+    events::{RULES_VERSION, host::IncidentRaised},
     ids::{EventId, WorkspaceId},
     record::Cause,
     subject::AggregateId,
@@ -53,7 +53,7 @@ pub async fn raise_unless(
 ) -> Result<(), RaiseError> {
     let now = host.now();
     let aggregate = AggregateId::incident(incident.workspace.clone(), &incident.subject_id);
-    let mut incidents = Tracked::<Incidents>::unread(host);
+    let mut incidents = Tracked::<Incidents>::unloaded(host);
     loop {
         incidents.refresh(host, &aggregate, 0).await?;
         // Every retry detects the same failure again.
@@ -83,11 +83,11 @@ pub async fn raise_unless(
             event_id: incident.event,
             service: host.service.to_string(),
             raised_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         match incidents.append(&writer, event.into()).await {
             Ok(_) => {
-                host.metrics.log.incident(incident.code);
+                host.metrics.log.record_incident(incident.code);
                 return Ok(());
             }
             Err(WriteError::Conflict { .. }) => {}

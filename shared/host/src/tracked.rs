@@ -11,36 +11,36 @@
 //!   See [`Tracked::catch_up`].
 
 use contracts::{
-    event::Event, position::Position, record::Recorded, subject::AggregateId, time::Timestamp,
+    event::Event, position::Position, record::RecordedEvent, subject::AggregateId, time::Timestamp,
 };
-use journal::history::{LoadError, Read};
+use journal::history::{LoadError, ReadConsistency};
 use tokio::time::Instant;
 
 use crate::{
     aggregate::{self, Aggregate},
-    freshness::{AsOf, is_young},
+    freshness::{AsOf, is_recent},
     process::Host,
-    write::{Sealed, WriteError, Writer, Written},
+    write::{SealedEvent, WriteError, WriteOutcome, Writer},
 };
 
 /// How far a state can be trusted.
 #[derive(Debug, Clone, Copy)]
 enum Trust {
     /// Nothing has been read yet. The first read may use any replica that has the triggering event.
-    Unread,
+    NotLoaded,
     /// The state must be loaded from the leader before the next decision.
-    Lost,
+    NeedsReload,
     /// Another process may have written. New events must be read before the next decision.
-    Behind,
+    Stale,
     Full,
 }
 
 /// The events returned by a read.
-pub enum News {
+pub enum LoadedEvents {
     /// The events after those already known.
-    Since(Vec<(Position, Recorded)>),
+    Incremental(Vec<(Position, RecordedEvent)>),
     /// The whole history, because the previous state could not be trusted.
-    Whole(Vec<(Position, Recorded)>),
+    FullHistory(Vec<(Position, RecordedEvent)>),
 }
 
 /// The fold of one aggregate's events, and how far it can be trusted.
@@ -50,13 +50,13 @@ pub struct Tracked<A> {
     as_of: AsOf,
     trust: Trust,
     /// An event that was delivered before anything was read.
-    delivered: Option<Recorded>,
+    delivered: Option<RecordedEvent>,
 }
 
 impl<A: Aggregate> Tracked<A> {
-    pub fn unread(host: &Host) -> Self {
+    pub fn unloaded(host: &Host) -> Self {
         Self {
-            trust: Trust::Unread,
+            trust: Trust::NotLoaded,
             ..Self::absent(host)
         }
     }
@@ -73,18 +73,24 @@ impl<A: Aggregate> Tracked<A> {
 
     /// Uses a delivered event to avoid reads. No read is needed if it is the aggregate's first event or directly
     /// follows the current state. Otherwise, if nothing has been read yet, only the preceding events are needed.
-    pub fn take(&mut self, host: &Host, event: &Recorded, epoch: u64, received: Instant) {
+    pub fn accept_delivered(
+        &mut self,
+        host: &Host,
+        event: &RecordedEvent,
+        epoch: u64,
+        received: Instant,
+    ) {
         if epoch != host.journal.epoch() {
             // After a reconnection, a previously delivered event may have been lost from the log.
-            return self.distrust();
+            return self.invalidate();
         }
-        if aggregate::known(event).is_err() {
+        if aggregate::check_rules_version(event).is_err() {
             return;
         }
-        if aggregate::follows(self.state.head(), event) {
+        if aggregate::is_successor(self.state.head(), event) {
             self.evolve(event);
-        } else if matches!(self.trust, Trust::Unread)
-            && is_young(event, host.now(), host.fold_age_max)
+        } else if matches!(self.trust, Trust::NotLoaded)
+            && is_recent(event, host.now(), host.fold_age_max)
         {
             if event.version() == 1 {
                 self.evolve(event);
@@ -100,20 +106,20 @@ impl<A: Aggregate> Tracked<A> {
     }
 
     /// Applies the next stored event.
-    pub fn evolve(&mut self, event: &Recorded) {
+    pub fn evolve(&mut self, event: &RecordedEvent) {
         let state = std::mem::replace(&mut self.state, A::empty());
         self.state = state.evolve(event);
     }
 
     /// Forces a reload before the next decision.
-    pub fn distrust(&mut self) {
-        self.trust = Trust::Lost;
+    pub fn invalidate(&mut self) {
+        self.trust = Trust::NeedsReload;
     }
 
     /// Records that another process may have written.
-    pub fn fall_behind(&mut self) {
+    pub fn mark_stale(&mut self) {
         if matches!(self.trust, Trust::Full) {
-            self.trust = Trust::Behind;
+            self.trust = Trust::Stale;
         }
     }
 
@@ -126,17 +132,17 @@ impl<A: Aggregate> Tracked<A> {
     ) -> Result<(), LoadError> {
         match self.trust {
             Trust::Full if host.is_fresh(self.as_of) && self.state.version() >= version => {}
-            Trust::Unread if version > 0 => {
+            Trust::NotLoaded if version > 0 => {
                 let (as_of, journal) = (AsOf::now(host.journal.as_ref()), host.journal.as_ref());
                 self.state = match self.delivered.take() {
                     Some(event) if event.version() == version => {
-                        aggregate::up_to(journal, aggregate, &event).await?
+                        aggregate::load_up_to(journal, aggregate, &event).await?
                     }
                     Some(_) | None => aggregate::load(journal, aggregate, version).await?,
                 };
                 (self.as_of, self.trust) = (as_of, Trust::Full);
             }
-            Trust::Full | Trust::Behind => {
+            Trust::Full | Trust::Stale => {
                 let epoch = self.as_of.epoch;
                 self.catch_up(host, aggregate).await?;
                 // After a reconnection, a delivered event may have been lost from the log.
@@ -144,8 +150,9 @@ impl<A: Aggregate> Tracked<A> {
                     aggregate::check_reached(&self.state, aggregate, version)?;
                 }
             }
-            Trust::Unread | Trust::Lost => {
-                self.load(host, aggregate, Read::Confirmed).await?;
+            Trust::NotLoaded | Trust::NeedsReload => {
+                self.load(host, aggregate, ReadConsistency::Confirmed)
+                    .await?;
             }
         }
         Ok(())
@@ -157,12 +164,12 @@ impl<A: Aggregate> Tracked<A> {
         &mut self,
         host: &Host,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
         let as_of = AsOf::now(host.journal.as_ref());
         let (state, events) = if let Some(count) = A::RESTORED_FROM_LAST {
             let latest = host.journal.latest(aggregate, count).await?;
-            latest.iter().try_for_each(aggregate::known)?;
+            latest.iter().try_for_each(aggregate::check_rules_version)?;
             (latest.iter().fold(A::empty(), A::evolve), Vec::new())
         } else {
             let events = host.journal.load(aggregate, read).await?;
@@ -183,23 +190,25 @@ impl<A: Aggregate> Tracked<A> {
         &mut self,
         host: &Host,
         aggregate: &AggregateId,
-    ) -> Result<News, LoadError> {
+    ) -> Result<LoadedEvents, LoadError> {
         let (at, head) = (Instant::now(), self.state.head());
         let known = match self.trust {
-            Trust::Full | Trust::Behind => head,
-            Trust::Unread | Trust::Lost => None,
+            Trust::Full | Trust::Stale => head,
+            Trust::NotLoaded | Trust::NeedsReload => None,
         };
         let journal = host.journal.as_ref();
         let since = aggregate::events_after(journal, aggregate, known, self.as_of.epoch).await?;
         let Some(events) = since else {
-            let events = self.load(host, aggregate, Read::Confirmed).await?;
-            return Ok(News::Whole(events));
+            let events = self
+                .load(host, aggregate, ReadConsistency::Confirmed)
+                .await?;
+            return Ok(LoadedEvents::FullHistory(events));
         };
         for (_, event) in &events {
             self.evolve(event);
         }
         (self.as_of.at, self.trust) = (at, Trust::Full);
-        Ok(News::Since(events))
+        Ok(LoadedEvents::Incremental(events))
     }
 
     /// Stores one event. After a conflict, refresh the state and decide again.
@@ -207,17 +216,17 @@ impl<A: Aggregate> Tracked<A> {
         &mut self,
         writer: &Writer<'_>,
         event: Event,
-    ) -> Result<(Position, Recorded), WriteError> {
-        let (as_of, at) = (self.reliable()?, Instant::now());
+    ) -> Result<(Position, RecordedEvent), WriteError> {
+        let (as_of, at) = (self.trusted_as_of()?, Instant::now());
         let appended = writer.append(&self.state, event, as_of).await;
         match &appended {
             Ok((_, recorded)) => {
                 self.evolve(recorded);
                 self.as_of.at = at;
             }
-            Err(WriteError::Conflict { .. }) => self.fall_behind(),
+            Err(WriteError::Conflict { .. }) => self.mark_stale(),
             // The event may have been stored despite the error.
-            Err(WriteError::Append(_)) => self.distrust(),
+            Err(WriteError::Append(_)) => self.invalidate(),
             Err(WriteError::Encode(_)) => {}
         }
         appended
@@ -228,30 +237,30 @@ impl<A: Aggregate> Tracked<A> {
     pub async fn append_all(
         &mut self,
         writer: &Writer<'_>,
-        events: Vec<Sealed>,
+        events: Vec<SealedEvent>,
         until: Instant,
-    ) -> Result<Vec<Recorded>, WriteError> {
-        let (as_of, at, count) = (self.reliable()?, Instant::now(), events.len());
-        let Written { stored, failed } = writer.append_all(events, as_of, Some(until)).await;
+    ) -> Result<Vec<RecordedEvent>, WriteError> {
+        let (as_of, at, count) = (self.trusted_as_of()?, Instant::now(), events.len());
+        let WriteOutcome { stored, failed } = writer.append_all(events, as_of, Some(until)).await;
         for recorded in &stored {
             self.evolve(recorded);
         }
         match failed {
             None if stored.len() == count => self.as_of.at = at,
             Some(error) if stored.is_empty() && !matches!(error, WriteError::Conflict { .. }) => {
-                self.distrust();
+                self.invalidate();
                 return Err(error);
             }
             // Another process wrote, or the remaining events may have been stored despite the error.
-            None | Some(_) => self.fall_behind(),
+            None | Some(_) => self.mark_stale(),
         }
         Ok(stored)
     }
 
-    fn reliable(&self) -> Result<AsOf, WriteError> {
+    fn trusted_as_of(&self) -> Result<AsOf, WriteError> {
         match self.trust {
             Trust::Full => Ok(self.as_of),
-            Trust::Unread | Trust::Lost | Trust::Behind => Err(WriteError::Conflict {
+            Trust::NotLoaded | Trust::NeedsReload | Trust::Stale => Err(WriteError::Conflict {
                 version: self.state.version() + 1,
             }),
         }
@@ -259,7 +268,7 @@ impl<A: Aggregate> Tracked<A> {
 
     /// Returns the timestamp for a decision: the latest of the clock, the last event and the triggering timer. This
     /// also keeps timestamps in payloads monotonic.
-    pub fn instant(&self, clock: Timestamp, due: Option<Timestamp>) -> Timestamp {
+    pub fn decision_timestamp(&self, clock: Timestamp, due: Option<Timestamp>) -> Timestamp {
         let last = self.state.head().map(|head| head.time);
         clock.max(last.unwrap_or(clock)).max(due.unwrap_or(clock))
     }

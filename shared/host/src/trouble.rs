@@ -9,18 +9,18 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use journal::chain;
+use journal::format_error_chain;
 use journal::{
     append::AppendError,
     delivery::{Delivery, Message},
-    history::{Fault, LoadError},
+    history::{HistoryError, LoadError},
     object::ObjectError,
     timer::Timer,
 };
 
 use crate::{
     catalogue::FollowError,
-    health::Why,
+    health::UnreadyReason,
     incident::{self, Incident, RaiseError},
     process::Host,
     wake::Wake,
@@ -32,12 +32,12 @@ pub const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// The delay for a postponed message. It is long enough that many such messages are cheap, and jittered so that
 /// they are not retried together.
-const PUT_OFF_MS_MIN: u64 = 1000;
-const PUT_OFF_MS_SPREAD: u64 = 4000;
+const POSTPONE_MS_MIN: u64 = 1000;
+const POSTPONE_MS_JITTER: u64 = 4000;
 
 /// Why a message could not be processed.
 #[derive(Debug, thiserror::Error)]
-pub enum Trouble {
+pub enum ProcessingError {
     /// A transient error. The message is redelivered.
     #[error("{0}")]
     Transient(String),
@@ -55,7 +55,7 @@ pub enum Trouble {
     Fatal(String),
 }
 
-impl Trouble {
+impl ProcessingError {
     /// Returns the error kind, as a metric label.
     pub const fn kind(&self) -> &'static str {
         match self {
@@ -68,19 +68,21 @@ impl Trouble {
     }
 }
 
-impl From<LoadError> for Trouble {
+impl From<LoadError> for ProcessingError {
     fn from(error: LoadError) -> Self {
         match error {
             LoadError::Corrupt { ref fault, .. } => Self::Poison {
                 code: match fault {
-                    Fault::Forked { .. } => "LOG_FORKED",
-                    Fault::Hole { .. } | Fault::Chain { .. } => "AGGREGATE_CORRUPT",
+                    HistoryError::Forked { .. } => "LOG_FORKED",
+                    HistoryError::VersionGap { .. } | HistoryError::BrokenChain { .. } => {
+                        "AGGREGATE_CORRUPT"
+                    }
                 },
                 cause: error.to_string(),
             },
             LoadError::Unreadable { .. } => Self::Poison {
                 code: "POISON_MESSAGE",
-                cause: chain(&error),
+                cause: format_error_chain(&error),
             },
             LoadError::Newer { subject } => Self::Newer(subject),
             LoadError::Unavailable(unavailable) => unavailable.into(),
@@ -88,18 +90,18 @@ impl From<LoadError> for Trouble {
     }
 }
 
-impl From<FollowError> for Trouble {
+impl From<FollowError> for ProcessingError {
     fn from(error: FollowError) -> Self {
         match error {
             FollowError::Newer(subject) => Self::Newer(subject),
             FollowError::Unavailable(unavailable) => unavailable.into(),
-            FollowError::Unreadable { .. } => Self::Stuck(chain(&error)),
-            FollowError::CutBack { .. } => Self::Fatal(chain(&error)),
+            FollowError::Unreadable { .. } => Self::Stuck(format_error_chain(&error)),
+            FollowError::LogTruncated { .. } => Self::Fatal(format_error_chain(&error)),
         }
     }
 }
 
-impl From<WriteError> for Trouble {
+impl From<WriteError> for ProcessingError {
     fn from(error: WriteError) -> Self {
         match &error {
             WriteError::Conflict { .. }
@@ -110,140 +112,152 @@ impl From<WriteError> for Trouble {
                     source: ObjectError::Unavailable(_),
                     ..
                 },
-            ) => Self::Transient(chain(&error)),
+            ) => Self::Transient(format_error_chain(&error)),
             WriteError::Append(
-                AppendError::Refused { .. }
+                AppendError::Rejected { .. }
                 | AppendError::Payload {
                     source: ObjectError::Missing(_) | ObjectError::Corrupt(_),
                     ..
                 },
-            ) => Self::Stuck(chain(&error)),
+            ) => Self::Stuck(format_error_chain(&error)),
             // The decided event can never be stored.
             WriteError::Encode(_)
             | WriteError::Append(
                 AppendError::NotClaimChecked { .. }
-                | AppendError::DigestDiffers { .. }
+                | AppendError::DigestMismatch { .. }
                 | AppendError::Payload {
                     source: ObjectError::TooLarge { .. },
                     ..
                 },
             ) => Self::Poison {
                 code: "EVENT_NOT_STORABLE",
-                cause: chain(&error),
+                cause: format_error_chain(&error),
             },
         }
     }
 }
 
-impl From<RaiseError> for Trouble {
+impl From<RaiseError> for ProcessingError {
     fn from(error: RaiseError) -> Self {
-        Self::Transient(chain(&error))
+        Self::Transient(format_error_chain(&error))
     }
 }
 
-impl From<journal::Unavailable> for Trouble {
+impl From<journal::Unavailable> for ProcessingError {
     fn from(error: journal::Unavailable) -> Self {
-        if error.is_refused() {
-            Self::Stuck(chain(&error))
+        if error.is_permanent() {
+            Self::Stuck(format_error_chain(&error))
         } else {
-            Self::Transient(chain(&error))
+            Self::Transient(format_error_chain(&error))
         }
     }
 }
 
 /// What to do with the messages that hit an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Remedy {
+pub enum ErrorAction {
     /// Redeliver them shortly.
     Retry,
     /// Postpone them for a few seconds, because the error is persistent.
-    PutOff,
+    Postpone,
     /// Acknowledge them, because an incident now records the failure.
     Acknowledge,
     /// Return them immediately, because this process is exiting.
     Return,
 }
 
-impl Trouble {
+impl ProcessingError {
     /// Reports the error in logs, metrics and health. For a poison message, raises the incident that `about`
     /// builds.
     pub async fn report(
         self,
         host: &Host,
         about: impl FnOnce(&'static str, String) -> Incident,
-    ) -> Remedy {
-        host.metrics.consumption.trouble(self.kind());
+    ) -> ErrorAction {
+        host.metrics.consumption.record_error(self.kind());
         match self {
             Self::Transient(reason) => {
                 tracing::warn!(reason, "transient error, will retry");
-                Remedy::Retry
+                ErrorAction::Retry
             }
             Self::Newer(subject) => {
-                told_newer(host, &subject);
-                Remedy::PutOff
+                report_newer(host, &subject);
+                ErrorAction::Postpone
             }
             Self::Stuck(reason) => {
                 tracing::error!(reason, "operator action required");
                 let why = "work is blocked until an operator intervenes: see the process log";
-                host.health.unready_for_now("stuck", Why::of(why));
-                Remedy::PutOff
+                host.health
+                    .unready_temporarily("stuck", UnreadyReason::new(why));
+                ErrorAction::Postpone
             }
             Self::Fatal(reason) => {
                 host.fail(reason);
-                Remedy::Return
+                ErrorAction::Return
             }
             Self::Poison { code, cause } => {
                 let Err(error) = incident::raise(host, &about(code, cause)).await else {
-                    return Remedy::Acknowledge;
+                    return ErrorAction::Acknowledge;
                 };
-                tracing::error!(reason = chain(&error), "cannot raise an incident");
+                tracing::error!(
+                    reason = format_error_chain(&error),
+                    "cannot raise an incident"
+                );
                 let why = "cannot store an incident: see the process log";
-                host.health.unready_for_now("incidents", Why::of(why));
-                Remedy::PutOff
+                host.health
+                    .unready_temporarily("incidents", UnreadyReason::new(why));
+                ErrorAction::Postpone
             }
         }
     }
 }
 
 /// Acknowledges a processed message, and returns or postpones one that failed.
-pub async fn settle_delivery(host: &Host, delivery: &Delivery, outcome: Result<(), Trouble>) {
+pub async fn settle_delivery(
+    host: &Host,
+    delivery: &Delivery,
+    outcome: Result<(), ProcessingError>,
+) {
     let remedy = match outcome {
-        Ok(()) => Remedy::Acknowledge,
+        Ok(()) => ErrorAction::Acknowledge,
         Err(trouble) => {
-            let about = |code, cause| about(&delivery.message, code, cause);
+            let about = |code, cause| build_incident(&delivery.message, code, cause);
             trouble.report(host, about).await
         }
     };
     let answered = match remedy {
-        Remedy::Acknowledge => delivery.handle.ack().await,
-        Remedy::Retry => delivery.handle.retry_later(RETRY_AFTER).await,
-        Remedy::PutOff => put_off(host, delivery).await,
-        Remedy::Return => delivery.handle.retry_later(Duration::ZERO).await,
+        ErrorAction::Acknowledge => delivery.handle.ack().await,
+        ErrorAction::Retry => delivery.handle.retry_later(RETRY_AFTER).await,
+        ErrorAction::Postpone => postpone(host, delivery).await,
+        ErrorAction::Return => delivery.handle.retry_later(Duration::ZERO).await,
     };
     if let Err(error) = answered {
         // The broker will redeliver the message, which is harmless.
-        tracing::debug!(reason = chain(&error), "cannot send the acknowledgment");
+        tracing::debug!(
+            reason = format_error_chain(&error),
+            "cannot send the acknowledgment"
+        );
     }
 }
 
 /// Reports that an event requires a newer binary. The log output identifies the event. The public health report
 /// identifies only its stream.
-pub fn told_newer(host: &Host, subject: &str) {
+pub fn report_newer(host: &Host, subject: &str) {
     let stream = host.journal.stream_count().stream_of_subject(subject);
-    let why = Why::of("event from a newer version: upgrade required").within(stream);
+    let why = UnreadyReason::new("event from a newer version: upgrade required").within(stream);
     // There may be thousands of such events, each retried repeatedly, so log only the first.
-    if host.health.unready_for_now("upgrade", why) {
+    if host.health.unready_temporarily("upgrade", why) {
         tracing::error!(subject, "event from a newer version: upgrade required");
     }
 }
 
 /// Postpones a message by replacing it with a timer and acknowledging it. A message that is merely delayed still
 /// counts as unacknowledged, and a few thousand of those would stall the consumer.
-pub async fn put_off(host: &Host, delivery: &Delivery) -> Result<(), journal::Unavailable> {
+pub async fn postpone(host: &Host, delivery: &Delivery) -> Result<(), journal::Unavailable> {
     let Some(wake) = Wake::of(&delivery.message, delivery.epoch) else {
         return delivery.handle.retry_later(RETRY_AFTER * 10).await;
     };
-    let timer = later(host, &wake.aggregate, wake.id, wake.version, wake.time);
+    let timer = build_postpone_timer(host, &wake.aggregate, wake.id, wake.version, wake.time);
     match host.journal.arm(&timer).await {
         Ok(()) => delivery.handle.ack().await,
         Err(_) => delivery.handle.retry_later(RETRY_AFTER).await,
@@ -256,7 +270,7 @@ pub async fn put_off(host: &Host, delivery: &Delivery) -> Result<(), journal::Un
 /// message's timestamp. Resulting decisions are dated no earlier, even if this process's clock is wrong. If the
 /// message was itself a timer, its key is lost, and the process that next settles the aggregate schedules that
 /// timer again.
-pub fn later(
+pub fn build_postpone_timer(
     host: &Host,
     aggregate: &AggregateId,
     wake: EventId,
@@ -264,8 +278,8 @@ pub fn later(
     due: Timestamp,
 ) -> Timer {
     let [high, low, ..] = *Digest::of(wake.to_string().as_bytes()).bytes();
-    let spread = u64::from(u16::from_be_bytes([high, low])) % PUT_OFF_MS_SPREAD;
-    let after_ms = PUT_OFF_MS_MIN + spread;
+    let spread = u64::from(u16::from_be_bytes([high, low])) % POSTPONE_MS_JITTER;
+    let after_ms = POSTPONE_MS_MIN + spread;
     Timer {
         service: host.service,
         aggregate: aggregate.clone(),
@@ -274,16 +288,16 @@ pub fn later(
         due,
         after_ms,
         wake: Some(wake),
-        stays: false,
+        keep_existing: false,
     }
 }
 
 /// Builds an incident for a message.
-fn about(message: &Message, code: &'static str, cause: String) -> Incident {
+fn build_incident(message: &Message, code: &'static str, cause: String) -> Incident {
     let (aggregate, event) = match message {
         Message::Event { recorded, .. } => (&recorded.subject.aggregate, recorded.id()),
         Message::Timer(timer) => (&timer.aggregate, timer.id()),
-        Message::Letter { raw, .. } | Message::Unreadable { raw, .. } => {
+        Message::Inbox { raw, .. } | Message::Unreadable { raw, .. } => {
             let workspace = raw
                 .subject
                 .split('.')
@@ -310,17 +324,17 @@ fn about(message: &Message, code: &'static str, cause: String) -> Incident {
 }
 
 /// Classifies an unreadable message as poison or as an event from a newer version.
-pub fn unreadable(message: &Message) -> Trouble {
+pub fn classify_unreadable(message: &Message) -> ProcessingError {
     match message {
         Message::Unreadable { raw, error, .. } if error.is_newer() => {
-            Trouble::Newer(raw.subject.clone())
+            ProcessingError::Newer(raw.subject.clone())
         }
-        Message::Unreadable { error, .. } => Trouble::Poison {
+        Message::Unreadable { error, .. } => ProcessingError::Poison {
             code: "POISON_MESSAGE",
-            cause: chain(error),
+            cause: format_error_chain(error),
         },
-        Message::Event { .. } | Message::Timer(_) | Message::Letter { .. } => {
-            Trouble::Transient("try again".to_owned())
+        Message::Event { .. } | Message::Timer(_) | Message::Inbox { .. } => {
+            ProcessingError::Transient("try again".to_owned())
         }
     }
 }

@@ -3,7 +3,7 @@
 use contracts::{
     event::EventName,
     ids::EventId,
-    record::Recorded,
+    record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
@@ -22,7 +22,7 @@ pub struct Wake {
     /// The timer's key. `None` for events.
     pub timer: Option<String>,
     /// The event itself, if the message carries one.
-    pub event: Option<Recorded>,
+    pub event: Option<RecordedEvent>,
     /// The [`journal::Journal::epoch`] of the connection that delivered the message. In a later epoch the event may
     /// have been lost.
     pub epoch: u64,
@@ -65,11 +65,11 @@ impl Wake {
                 event: None,
                 epoch,
             }),
-            Message::Letter { .. } | Message::Unreadable { .. } => None,
+            Message::Inbox { .. } | Message::Unreadable { .. } => None,
         }
     }
 
-    fn of_event(recorded: &Recorded, epoch: u64) -> Self {
+    fn of_event(recorded: &RecordedEvent, epoch: u64) -> Self {
         let aggregate = &recorded.subject.aggregate;
         let about = match aggregate.kind() {
             AggregateKind::Incident if recorded.event.name() == EventName::IncidentResolved => {

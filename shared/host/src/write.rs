@@ -5,7 +5,7 @@ use contracts::{
     event::{CodecError, Event},
     ids::EventId,
     position::Position,
-    record::{Cause, Head, Recorded, seal},
+    record::{Cause, Head, RecordedEvent, seal},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -60,14 +60,14 @@ pub struct Writer<'a> {
 }
 
 /// An event that is chained to its predecessor and ready to be stored.
-pub struct Sealed {
+pub struct SealedEvent {
     envelope: Envelope,
-    pub recorded: Recorded,
-    after: Option<Head>,
+    pub recorded: RecordedEvent,
+    previous_head: Option<Head>,
     parent: Parent,
 }
 
-impl Sealed {
+impl SealedEvent {
     /// Returns the size of the payload.
     pub fn bytes(&self) -> usize {
         self.envelope.payload.len()
@@ -75,8 +75,8 @@ impl Sealed {
 }
 
 /// The events of a decision that were stored, and the error that prevented storing the rest.
-pub struct Written {
-    pub stored: Vec<Recorded>,
+pub struct WriteOutcome {
+    pub stored: Vec<RecordedEvent>,
     pub failed: Option<WriteError>,
 }
 
@@ -87,18 +87,18 @@ impl Writer<'_> {
         state: &A,
         event: Event,
         as_of: AsOf,
-    ) -> Result<(Position, Recorded), WriteError> {
-        let Sealed {
+    ) -> Result<(Position, RecordedEvent), WriteError> {
+        let SealedEvent {
             envelope,
             recorded,
-            after,
+            previous_head: after,
             parent,
         } = self.seal(state, event, self.parent)?;
         let version = recorded.version();
-        let began = self.begin(version, as_of)?;
+        let began = self.start_append(version, as_of)?;
         let appended = self.host.journal.append(&envelope).await;
-        let position = appended.map_err(|error| self.not_stored(error, version, began))?;
-        self.tell(&recorded, after.as_ref(), parent, began);
+        let position = appended.map_err(|error| self.record_failure(error, version, began))?;
+        self.report_stored(&recorded, after.as_ref(), parent, began);
         Ok((position, recorded))
     }
 
@@ -107,14 +107,14 @@ impl Writer<'_> {
         state: &A,
         event: Event,
         parent: Parent,
-    ) -> Result<Sealed, WriteError> {
+    ) -> Result<SealedEvent, WriteError> {
         let (aggregate, after) = (self.aggregate, state.head());
         let service = self.host.service;
         let (envelope, recorded) = seal(aggregate, after, event, service, self.cause, self.now)?;
-        Ok(Sealed {
+        Ok(SealedEvent {
             envelope,
             recorded,
-            after: after.copied(),
+            previous_head: after.copied(),
             parent,
         })
     }
@@ -123,19 +123,19 @@ impl Writer<'_> {
     /// for the first event.
     pub(crate) async fn append_all(
         &self,
-        events: Vec<Sealed>,
+        events: Vec<SealedEvent>,
         as_of: AsOf,
         until: Option<Instant>,
-    ) -> Written {
+    ) -> WriteOutcome {
         let (envelopes, events): (Vec<_>, Vec<_>) = events
             .into_iter()
-            .map(|it| (it.envelope, (it.recorded, it.after, it.parent)))
+            .map(|it| (it.envelope, (it.recorded, it.previous_head, it.parent)))
             .unzip();
         let version_of = |index: usize| events.get(index).map_or(0, |(it, ..)| it.version());
-        let began = match self.begin(version_of(0), as_of) {
+        let began = match self.start_append(version_of(0), as_of) {
             Ok(began) => began,
             Err(error) => {
-                return Written {
+                return WriteOutcome {
                     stored: Vec::new(),
                     failed: Some(error),
                 };
@@ -144,22 +144,22 @@ impl Writer<'_> {
         let (count, failed) = match self.host.journal.append_all(&envelopes, until).await {
             Ok(count) => (count, None),
             Err(AppendAllError { stored, source }) => {
-                let failed = self.not_stored(source, version_of(stored), began);
+                let failed = self.record_failure(source, version_of(stored), began);
                 (stored, Some(failed))
             }
         };
         let stored = events.into_iter().take(count);
         let stored = stored.map(|(recorded, after, parent)| {
-            self.tell(&recorded, after.as_ref(), parent, began);
+            self.report_stored(&recorded, after.as_ref(), parent, began);
             recorded
         });
-        Written {
+        WriteOutcome {
             stored: stored.collect(),
             failed,
         }
     }
 
-    fn begin(&self, version: u64, as_of: AsOf) -> Result<Instant, WriteError> {
+    fn start_append(&self, version: u64, as_of: AsOf) -> Result<Instant, WriteError> {
         failpoint::reach("before-append");
         // INVARIANT: never append a version that may have been purged, because its optimistic concurrency check
         // would pass again.
@@ -170,25 +170,36 @@ impl Writer<'_> {
         }
     }
 
-    fn not_stored(&self, error: AppendError, version: u64, began: Instant) -> WriteError {
-        self.host.metrics.log.not_stored(&error, began.elapsed());
+    fn record_failure(&self, error: AppendError, version: u64, began: Instant) -> WriteError {
+        self.host
+            .metrics
+            .log
+            .record_failure(&error, began.elapsed());
         match error {
             AppendError::Conflict { .. } => WriteError::Conflict { version },
             AppendError::NotClaimChecked { .. }
-            | AppendError::DigestDiffers { .. }
+            | AppendError::DigestMismatch { .. }
             | AppendError::Payload { .. }
-            | AppendError::Refused { .. }
+            | AppendError::Rejected { .. }
             | AppendError::Unavailable { .. } => WriteError::Append(error),
         }
     }
 
     /// Reports a stored event to metrics, traces and the log output.
-    fn tell(&self, recorded: &Recorded, after: Option<&Head>, parent: Parent, began: Instant) {
-        self.host.metrics.stored(&recorded.event, began.elapsed());
+    fn report_stored(
+        &self,
+        recorded: &RecordedEvent,
+        after: Option<&Head>,
+        parent: Parent,
+        began: Instant,
+    ) {
+        self.host
+            .metrics
+            .record_stored(&recorded.event, began.elapsed());
         if let Some(tracer) = &self.host.tracer
             && let Some(span) = told::span(recorded, after, self.cause, parent)
         {
-            tracer.tell(span);
+            tracer.record(span);
         }
         tracing::debug!(
             aggregate = %self.aggregate,

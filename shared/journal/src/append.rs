@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::{Aggregates, Unavailable, object::ObjectError, stored::Raw};
 
 /// The maximum number of events from one decision that can be stored in one commit.
-pub const TOGETHER_MAX: usize = 8;
+pub const BATCH_EVENTS_MAX: usize = 8;
 
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
@@ -19,7 +19,7 @@ pub enum AppendError {
     #[error("`{subject}` has a payload of {bytes} bytes without `ce-dataref`; seal it again")]
     NotClaimChecked { subject: String, bytes: usize },
     #[error("the payload of `{subject}` does not match the digest in `ce-dataref`")]
-    DigestDiffers { subject: String },
+    DigestMismatch { subject: String },
     #[error("cannot store the payload of `{subject}`")]
     Payload {
         subject: String,
@@ -28,7 +28,7 @@ pub enum AppendError {
     },
     /// The broker rejected the request permanently. Requires operator action.
     #[error("the broker rejected `{subject}`: {reason}")]
-    Refused { subject: String, reason: String },
+    Rejected { subject: String, reason: String },
     /// The outcome is unknown: the event may have been stored.
     #[error("cannot determine whether `{subject}` was stored")]
     Unavailable {
@@ -48,19 +48,19 @@ pub struct AppendAllError {
 }
 
 /// Returns `true` if the deadline has passed. After that, only the first event may still be appended.
-pub(crate) fn is_over(until: Option<Instant>) -> bool {
+pub(crate) fn is_past_deadline(until: Option<Instant>) -> bool {
     until.is_some_and(|until| Instant::now() > until)
 }
 
 /// Implements [`Journal::append_all`] with a separate append for each event.
-pub async fn one_by_one<J: Aggregates + ?Sized>(
+pub async fn append_individually<J: Aggregates + ?Sized>(
     journal: &J,
     envelopes: &[Envelope],
     until: Option<Instant>,
 ) -> Result<usize, AppendAllError> {
     let mut stored = 0;
     for envelope in envelopes {
-        if stored > 0 && is_over(until) {
+        if stored > 0 && is_past_deadline(until) {
             break;
         }
         match journal.append(envelope).await {
@@ -72,13 +72,13 @@ pub async fn one_by_one<J: Aggregates + ?Sized>(
 }
 
 /// Returns `true` if the stored message is byte-for-byte identical to the one sent.
-pub(crate) fn is_own(stored: &Raw, sent: &Raw) -> bool {
+pub(crate) fn is_identical(stored: &Raw, sent: &Raw) -> bool {
     stored == sent
 }
 
 /// Returns the payload digest if the payload belongs in the object store. The writer decided this when sealing the
 /// event, because the header is covered by the hash.
-pub(crate) fn claim(envelope: &Envelope) -> Result<Option<Digest>, AppendError> {
+pub(crate) fn claim_check_digest(envelope: &Envelope) -> Result<Option<Digest>, AppendError> {
     let subject = || envelope.subject.text();
     let Some(reference) = envelope.headers.get("ce-dataref") else {
         let bytes = envelope.payload.len();
@@ -95,6 +95,6 @@ pub(crate) fn claim(envelope: &Envelope) -> Result<Option<Digest>, AppendError> 
     if reference == format!("sha256:{digest}") {
         Ok(Some(digest))
     } else {
-        Err(AppendError::DigestDiffers { subject: subject() })
+        Err(AppendError::DigestMismatch { subject: subject() })
     }
 }

@@ -39,7 +39,7 @@ pub struct WindowSize(u64);
 const WINDOW_EVENTS_MAX: u64 = 8_192;
 
 impl WindowSize {
-    pub const USUAL: Self = Self(WINDOW_EVENTS_MAX);
+    pub const DEFAULT: Self = Self(WINDOW_EVENTS_MAX);
 
     /// Creates a window size from 1 to 8,192.
     pub const fn try_new(events: u64) -> Option<Self> {
@@ -92,7 +92,7 @@ pub const LIVE_AGE_MIN: Duration = Duration::from_mins(10);
 
 /// An event followed by this many newer events in its stream stays live only for the minimum age. Otherwise broker
 /// memory and purge time would grow with the hourly event rate.
-pub const CROWDED: u64 = 1_000_000;
+pub const EARLY_PURGE_EVENTS: u64 = 1_000_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidLiveWindow {
@@ -104,7 +104,7 @@ pub enum InvalidLiveWindow {
 
 impl LiveWindow {
     /// The default window. A broker uses about 8 MB for the subjects of events older than an hour.
-    pub const USUAL: Self = Self {
+    pub const DEFAULT: Self = Self {
         events: 100_000,
         age: Duration::from_hours(1),
     };
@@ -129,8 +129,8 @@ impl LiveWindow {
     }
 
     /// Returns the age at which an event may leave the live window, given that `newer` events follow it.
-    pub fn age_before(self, newer: u64) -> Duration {
-        if newer < CROWDED {
+    pub fn retention_age(self, newer: u64) -> Duration {
+        if newer < EARLY_PURGE_EVENTS {
             self.age
         } else {
             self.age.min(LIVE_AGE_MIN)
@@ -153,14 +153,14 @@ pub enum ArchiveError {
     )]
     Missing { stream: StreamId, sequence: u64 },
     #[error("the archive of `{}` does not match the stream from sequence {first}: {reason}", stream.name())]
-    Differs {
+    Mismatch {
         stream: StreamId,
         first: u64,
         reason: String,
     },
     /// Another archiver did this concurrently. Read the stream state again.
     #[error("window {index} of `{}` was archived concurrently by another archiver", stream.name())]
-    Overtaken { stream: StreamId, index: u64 },
+    ConcurrentlyArchived { stream: StreamId, index: u64 },
     #[error("window {index} of `{}` is not the next to be {doing}", stream.name())]
     OutOfOrder {
         stream: StreamId,
@@ -173,14 +173,14 @@ pub enum ArchiveError {
 
 /// The result of a purge: how far it progressed, or why it was skipped.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Purged {
+pub enum PurgeOutcome {
     /// The last purged sequence.
     UpTo(u64),
     /// The events are still in the live window.
-    StillLive(Due),
+    StillLive(SealDue),
     /// A consumer has not acknowledged the events after `floor`. `floor` is `None` if the consumer was never
     /// created.
-    Awaited {
+    AwaitingConsumer {
         consumer: String,
         floor: Option<u64>,
     },
@@ -188,7 +188,7 @@ pub enum Purged {
 
 /// When a window may be sealed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Due {
+pub enum SealDue {
     Now,
     /// After this many more events are stored.
     AfterEvents(u64),

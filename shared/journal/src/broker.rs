@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 
 use contracts::ids::{PrincipalId, WorkspaceId};
 
-use crate::permissions::{self, Permissions, SERVERS_QUESTION, caller_name};
+use crate::permissions::{self, Permissions, SERVERS_QUERY, caller_name};
 
 /// The failures that an acknowledged event survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct User {
 }
 
 /// A comment in the generated file, for operators who replace an older configuration.
-const NOTE: &str = "\
+const HEADER_COMMENT: &str = "\
 # The log is in the account CONTROL_PLANE, and each caller has its own account.
 # Streams created under a single-account configuration are in the store's `jetstream/$G` directory.
 # To migrate them, stop the server and rename that directory to `jetstream/CONTROL_PLANE`. A cluster also
@@ -43,7 +43,7 @@ const NOTE: &str = "\
 /// The broker's settings for detecting dead clients. A client that was active in the last interval is not pinged,
 /// and one that misses this many pings is disconnected. Detection takes 9 to 12 s, after which calls go to another
 /// worker. With the broker's defaults it takes up to eight minutes.
-const PINGS: &str = "ping_interval: \"3s\"\nping_max: 2\n";
+const PING_SETTINGS: &str = "ping_interval: \"3s\"\nping_max: 2\n";
 
 /// The account for services and workers, which owns the streams.
 pub const ACCOUNT: &str = "CONTROL_PLANE";
@@ -87,10 +87,10 @@ pub struct ServerTls {
 
 impl ServerConfig {
     pub fn render(&self) -> String {
-        let mut text = NOTE.to_owned();
+        let mut text = HEADER_COMMENT.to_owned();
         // Writing to a String cannot fail, here and below.
         let _ = writeln!(text, "listen: {}", quoted(&self.listen));
-        text.push_str(PINGS);
+        text.push_str(PING_SETTINGS);
         let sync = match self.durability {
             Durability::Process => "",
             Durability::Disk => "  sync_interval: always\n",
@@ -103,7 +103,7 @@ impl ServerConfig {
         if let Some(tls) = &self.tls {
             render_tls(&mut text, tls);
         }
-        let question = quoted(SERVERS_QUESTION);
+        let question = quoted(SERVERS_QUERY);
         let _ = write!(
             text,
             "system_account: \"{SYSTEM}\"\naccounts {{\n  \"{SYSTEM}\" {{\n    exports: [\n      \
@@ -169,7 +169,7 @@ fn render_list<T>(
 fn render_user(text: &mut String, user: &User) {
     let Permissions {
         publish,
-        never_publish,
+        deny_publish: never_publish,
         subscribe,
         allow_responses,
     } = &user.permissions;
@@ -189,9 +189,13 @@ fn render_user(text: &mut String, user: &User) {
             let _ = writeln!(text, "          {verb}: {{ deny: [\">\"] }}");
             continue;
         }
-        let _ = write!(text, "          {verb}: {{ allow: [{}]", listed(allowed));
+        let _ = write!(
+            text,
+            "          {verb}: {{ allow: [{}]",
+            format_subjects(allowed)
+        );
         if !denied.is_empty() {
-            let _ = write!(text, ", deny: [{}]", listed(denied));
+            let _ = write!(text, ", deny: [{}]", format_subjects(denied));
         }
         text.push_str(" }\n");
     }
@@ -202,7 +206,7 @@ fn render_user(text: &mut String, user: &User) {
     text.push_str("        }\n      }\n");
 }
 
-fn listed(subjects: &[String]) -> String {
+fn format_subjects(subjects: &[String]) -> String {
     let quoted: Vec<_> = subjects.iter().map(|subject| quoted(subject)).collect();
     quoted.join(", ")
 }

@@ -7,7 +7,7 @@ use contracts::{
     event::{EventName, Service},
     ids::{EventId, WorkspaceId},
     position::Position,
-    record::Recorded,
+    record::RecordedEvent,
 };
 use tokio::time::Instant;
 
@@ -37,7 +37,7 @@ pub enum Purpose {
     /// Events that routinely start new work.
     Drive,
     /// Events that start new work occasionally, on request.
-    Asked,
+    OnDemand,
     /// Events that an execution needs for a step: a request for a verdict, or the verdict itself.
     Steps,
     /// Events that interrupt running work. They are received even when the engine is at capacity.
@@ -51,7 +51,7 @@ pub enum Purpose {
 impl Purpose {
     pub const ALL: [Self; 6] = [
         Self::Drive,
-        Self::Asked,
+        Self::OnDemand,
         Self::Steps,
         Self::Control,
         Self::Timers,
@@ -61,7 +61,7 @@ impl Purpose {
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Drive => "drive",
-            Self::Asked => "asked",
+            Self::OnDemand => "asked",
             Self::Steps => "steps",
             Self::Control => "control",
             Self::Timers => "timers",
@@ -74,19 +74,19 @@ impl Purpose {
 /// every stream that may contain it. A single consumer with several filters would be expensive, because the broker
 /// would scan every subject in the stream, block by block, while blocking appends. The cost of a single-filter
 /// consumer does not depend on the stream.
-pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName])] {
+pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static [EventName])] {
     match service {
         Service::Planner => &[
             (Purpose::Drive, &[EventName::IntentReceived]),
             (
-                Purpose::Asked,
+                Purpose::OnDemand,
                 &[EventName::PlanDrafted, EventName::IncidentResolved],
             ),
         ],
         Service::Verifier => &[
             (Purpose::Drive, &[EventName::PlanCompiled]),
             (
-                Purpose::Asked,
+                Purpose::OnDemand,
                 &[
                     EventName::PlanVerificationRequested,
                     EventName::IncidentResolved,
@@ -107,7 +107,7 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
         Service::Executor => &[
             (Purpose::Drive, &[EventName::PlanVerified]),
             (
-                Purpose::Asked,
+                Purpose::OnDemand,
                 &[
                     EventName::ExecutionStartRequested,
                     EventName::RetryRequested,
@@ -144,12 +144,12 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
                 ],
             ),
             (
-                Purpose::Asked,
+                Purpose::OnDemand,
                 &[EventName::NoticesSet, EventName::NoticeTestRequested],
             ),
         ],
         // All other input to intake is external.
-        Service::Intake => &[(Purpose::Asked, &[EventName::ScheduleCreated])],
+        Service::Intake => &[(Purpose::OnDemand, &[EventName::ScheduleCreated])],
         // The projector follows the log without a durable consumer.
         Service::Projector => &[],
     }
@@ -158,16 +158,16 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
 /// Returns the durable consumers that executions depend on, which exist on each execution stream. An event is
 /// purged only after all of them exist and have acknowledged it. The notifier's consumers are excluded, because the
 /// notifier is optional and an outage must not block archiving.
-pub fn on_executions() -> impl Iterator<Item = (Service, Purpose, EventName)> {
-    on_log().filter(|(service, _, event)| {
+pub fn execution_consumers() -> impl Iterator<Item = (Service, Purpose, EventName)> {
+    log_consumers().filter(|(service, _, event)| {
         *service != Service::Notifier && !event.aggregate().in_catalogue()
     })
 }
 
 /// Returns all durable consumers on the log, including those on the catalog.
-pub(crate) fn on_log() -> impl Iterator<Item = (Service, Purpose, EventName)> {
+pub(crate) fn log_consumers() -> impl Iterator<Item = (Service, Purpose, EventName)> {
     Service::ALL.into_iter().flat_map(|service| {
-        let wakes = wakes(service).iter();
+        let wakes = triggering_events(service).iter();
         wakes.flat_map(move |&(purpose, events)| {
             events.iter().map(move |event| (service, purpose, *event))
         })
@@ -192,7 +192,7 @@ pub struct ConsumerSpec {
 impl ConsumerSpec {
     /// Returns the consumer for all events that trigger a service for the given purpose.
     pub fn of(service: Service, purpose: Purpose) -> Self {
-        let wakes = wakes(service).iter();
+        let wakes = triggering_events(service).iter();
         let events = wakes.filter(|(of, _)| *of == purpose);
         Self::events(
             service,
@@ -268,7 +268,7 @@ pub struct Delivery {
     pub message: Arc<Message>,
     /// The delivery count, starting at 1. A higher value means that this or another process received the message
     /// before.
-    pub delivered: u64,
+    pub delivery_count: u64,
     /// The number of messages in the same stream that the consumer had not yet delivered to any process when this
     /// one was sent. `None` if the broker does not report it.
     pub pending: Option<u64>,
@@ -284,11 +284,11 @@ pub struct Delivery {
 pub enum Message {
     Event {
         position: Position,
-        recorded: Recorded,
+        recorded: RecordedEvent,
     },
     Timer(Timer),
     /// An inbox message. Its content is untrusted.
-    Letter {
+    Inbox {
         sequence: u64,
         raw: Raw,
     },
@@ -306,7 +306,7 @@ impl Message {
         match self {
             Self::Event { recorded, .. } => Some(recorded.id()),
             Self::Timer(timer) => Some(timer.id()),
-            Self::Letter { .. } | Self::Unreadable { .. } => None,
+            Self::Inbox { .. } | Self::Unreadable { .. } => None,
         }
     }
 }
@@ -332,7 +332,7 @@ pub trait Acknowledge: Send + Sync {
 }
 
 /// A function that returns how many messages this process has received but not yet acknowledged or returned.
-pub type Unanswered = Box<dyn Fn() -> usize + Send + Sync>;
+pub type OutstandingCounter = Box<dyn Fn() -> usize + Send + Sync>;
 
 /// The messages of a durable consumer, merged across its streams. If dropped without [`Deliveries::stop`],
 /// outstanding messages are redelivered after `ack_wait`, as after a crash.
@@ -343,7 +343,7 @@ pub trait Deliveries: Send {
 
     /// Returns a function that counts this process's outstanding messages. The function remains valid for later
     /// calls.
-    fn unanswered(&self) -> Unanswered;
+    fn outstanding_counter(&self) -> OutstandingCounter;
 
     /// Stops receiving and immediately returns all unacknowledged messages to the broker, including those
     /// already handed out.
@@ -354,7 +354,7 @@ impl fmt::Debug for Delivery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Delivery")
             .field("message", &self.message)
-            .field("delivered", &self.delivered)
+            .field("delivered", &self.delivery_count)
             .finish_non_exhaustive()
     }
 }

@@ -3,7 +3,7 @@
 use contracts::position::StreamId;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault {
+pub enum HealthError {
     /// The broker is unreachable.
     Unreachable,
     /// A stream has no leader or too few replicas, or `JetStream` is disabled. Includes the stream if it is part of
@@ -12,5 +12,5 @@ pub enum Fault {
     /// A stream cannot store more messages because a disk is full or a limit was reached.
     Full(StreamId),
     /// A consumer is missing and cannot be recreated yet.
-    Unheard,
+    ConsumerMissing,
 }

@@ -2,7 +2,7 @@
 
 use contracts::{
     position::Position,
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
 };
 
@@ -13,7 +13,7 @@ use crate::{
 
 /// The required freshness of a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Read {
+pub enum ReadConsistency {
     /// Reads from any replica. Fast, but may miss the latest events.
     Nearest,
     /// Reads up to the latest event on the stream's leader.
@@ -29,7 +29,7 @@ pub const PAGE_BYTES: usize = 512 * 1024;
 /// A contiguous part of an aggregate's history, in order.
 #[derive(Debug)]
 pub struct Page {
-    pub events: Vec<(Position, Recorded)>,
+    pub events: Vec<(Position, RecordedEvent)>,
     /// Whether the leader had no events after these.
     pub is_last: bool,
 }
@@ -39,7 +39,7 @@ pub enum LoadError {
     #[error("the history of `{aggregate}` is corrupt: {fault}")]
     Corrupt {
         aggregate: AggregateId,
-        fault: Fault,
+        fault: HistoryError,
     },
     #[error("cannot decode `{subject}`")]
     Unreadable {
@@ -56,23 +56,23 @@ pub enum LoadError {
 
 /// How and where a history is corrupt.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Fault {
+pub enum HistoryError {
     /// The versions are not consecutive from 1.
-    Hole { expected: u64, found: u64 },
+    VersionGap { expected: u64, found: u64 },
     /// An event does not contain the hash of its predecessor.
-    Chain { version: u64 },
+    BrokenChain { version: u64 },
     /// Two different events have the same version: on the leader and a replica, in the archive and the live window,
     /// or within one stream.
     Forked { version: u64 },
 }
 
-impl std::fmt::Display for Fault {
+impl std::fmt::Display for HistoryError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Hole { expected, found } => {
+            Self::VersionGap { expected, found } => {
                 write!(f, "expected version {expected}, found {found}")
             }
-            Self::Chain { version } => {
+            Self::BrokenChain { version } => {
                 write!(f, "the hash chain is broken at version {version}")
             }
             Self::Forked { version } => write!(f, "version {version} was written twice"),
@@ -81,7 +81,9 @@ impl std::fmt::Display for Fault {
 }
 
 /// Decodes the events of an aggregate. `entries` must be in sequence order.
-pub(crate) fn decoded(entries: Vec<Entry>) -> Result<Vec<(Position, Recorded)>, LoadError> {
+pub(crate) fn decode_entries(
+    entries: Vec<Entry>,
+) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
     entries
         .into_iter()
         .map(|entry| match entry.recorded {
@@ -98,27 +100,27 @@ pub(crate) fn decoded(entries: Vec<Entry>) -> Result<Vec<(Position, Recorded)>, 
 }
 
 /// INVARIANT: versions are 1 … n, and each is chained to its predecessor. Returns the first violation, if any.
-pub fn check<'a>(events: impl IntoIterator<Item = &'a Recorded>) -> Result<(), Fault> {
+pub fn check<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> Result<(), HistoryError> {
     check_after(None, events)
 }
 
 /// Like [`check`], for events that follow `head`.
 pub fn check_after<'a>(
     head: Option<&Head>,
-    events: impl IntoIterator<Item = &'a Recorded>,
-) -> Result<(), Fault> {
+    events: impl IntoIterator<Item = &'a RecordedEvent>,
+) -> Result<(), HistoryError> {
     let mut previous: Option<Head> = head.copied();
     for event in events {
         let expected = previous.map_or(1, |before| before.version + 1);
         let found = event.version();
         if previous.is_some_and(|before| found <= before.version) {
-            return Err(Fault::Forked { version: found });
+            return Err(HistoryError::Forked { version: found });
         }
         if found != expected {
-            return Err(Fault::Hole { expected, found });
+            return Err(HistoryError::VersionGap { expected, found });
         }
         if event.attributes.prev_hash != previous.map(|before| before.hash) {
-            return Err(Fault::Chain { version: found });
+            return Err(HistoryError::BrokenChain { version: found });
         }
         previous = Some(event.head());
     }
@@ -126,10 +128,10 @@ pub fn check_after<'a>(
 }
 
 /// Checks that the last stored event matches `head`, if both have the same version.
-pub(crate) fn check_head(head: &Head, last: Option<&Recorded>) -> Result<(), Fault> {
-    let stored = last.map(Recorded::head);
+pub(crate) fn check_head(head: &Head, last: Option<&RecordedEvent>) -> Result<(), HistoryError> {
+    let stored = last.map(RecordedEvent::head);
     if stored.is_some_and(|stored| stored.version == head.version && stored.hash != head.hash) {
-        return Err(Fault::Forked {
+        return Err(HistoryError::Forked {
             version: head.version,
         });
     }

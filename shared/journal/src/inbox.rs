@@ -13,17 +13,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::stored::Raw;
 
-const REFUSED_ROOT: &str = "cp.refused";
+const REJECTED_ROOT: &str = "cp.refused";
 
 /// The number of bytes stored from a rejected payload, enough to recognize it.
-pub const KEPT_BYTES_MAX: usize = 16 * 1024;
+pub const STORED_BYTES_MAX: usize = 16 * 1024;
 
 /// The number of rejections stored per sender.
-const KEPT_OF_ONE_MAX: u64 = 256;
+const REJECTIONS_PER_SENDER_MAX: u64 = 256;
 
 /// The number of headers stored per rejection, and the number of characters stored per value.
-const KEPT_HEADERS_MAX: usize = 64;
-const KEPT_HEADER_CHARS_MAX: usize = 256;
+const STORED_HEADERS_MAX: usize = 64;
+const STORED_HEADER_CHARS_MAX: usize = 256;
 
 /// Returns the subject that a principal publishes intents to. The broker allows it no other inbox subject, so the
 /// subject authenticates the sender.
@@ -57,7 +57,7 @@ pub fn is_valid_header(name: &str, value: &str) -> bool {
 /// A rejected inbox message.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Refusal {
+pub struct InboxRejection {
     /// The sequence of the message in the inbox.
     pub sequence: u64,
     /// The subject that the message was published to.
@@ -73,11 +73,11 @@ pub struct Refusal {
     pub payload_digest: Digest,
 }
 
-impl Refusal {
-    pub fn of(sequence: u64, raw: &Raw, problem: Problem, refused_at: Timestamp) -> Self {
-        let clipped = |text: &String| text.chars().take(KEPT_HEADER_CHARS_MAX).collect();
-        let kept = raw.payload.get(..KEPT_BYTES_MAX).unwrap_or(&raw.payload);
-        let headers = raw.headers.iter().take(KEPT_HEADERS_MAX);
+impl InboxRejection {
+    pub fn new(sequence: u64, raw: &Raw, problem: Problem, refused_at: Timestamp) -> Self {
+        let clipped = |text: &String| text.chars().take(STORED_HEADER_CHARS_MAX).collect();
+        let kept = raw.payload.get(..STORED_BYTES_MAX).unwrap_or(&raw.payload);
+        let headers = raw.headers.iter().take(STORED_HEADERS_MAX);
         Self {
             sequence,
             subject: raw.subject.clone(),
@@ -97,11 +97,14 @@ impl Refusal {
     /// rejections.
     pub(crate) fn subject(&self) -> String {
         let sender = self.subject.strip_prefix(INBOX_ROOT).unwrap_or_default();
-        format!("{REFUSED_ROOT}{sender}.{}", self.sequence % KEPT_OF_ONE_MAX)
+        format!(
+            "{REJECTED_ROOT}{sender}.{}",
+            self.sequence % REJECTIONS_PER_SENDER_MAX
+        )
     }
 }
 
 /// Returns a filter for all rejections in a workspace.
-pub(crate) fn refused_filter(workspace: &WorkspaceId) -> String {
-    format!("{REFUSED_ROOT}.{workspace}.>")
+pub(crate) fn rejected_filter(workspace: &WorkspaceId) -> String {
+    format!("{REJECTED_ROOT}.{workspace}.>")
 }

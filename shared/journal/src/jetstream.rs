@@ -67,23 +67,23 @@ use contracts::{
     event::Service,
     ids::WorkspaceId,
     position::{Position, Positions, StreamId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
 };
 use tokio::time::Instant;
 
-use self::call::{CallError, patiently};
+use self::call::{CallError, with_retries};
 use crate::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::{AppendAllError, AppendError},
     delivery::{ConsumerSpec, Deliveries},
-    fault::Fault,
-    history::{LoadError, Page, Read},
+    fault::HealthError,
+    history::{LoadError, Page, ReadConsistency},
     layout::StreamCount,
     object::ObjectError,
     presence::Presence,
     request::{Reply, Request, RequestError, Requests},
-    spent::SpentTotals,
+    spent::LegacyBudgetTotals,
     stored::Entry,
     tail::{Scope, Tail, TailError},
     timer::Timer,
@@ -91,19 +91,19 @@ use crate::{
 };
 
 pub use self::{
-    archiver::{Archiver, Standing, Verified, sealing::Sealing},
+    archiver::{ArchiveProgress, Archiver, VerifiedRange, sealing::WindowSealer},
     caller::Caller,
-    connect::{ConnectError, Difference},
-    gathering::{Gathered, Gathering},
-    group::{Fate, Turn as CommitTurn},
+    connect::{ConnectError, SettingMismatch},
+    gathering::{GroupAppendOutcome, GroupCommitClient},
+    group::{CommitGuard as CommitTurn, CommitOutcome},
     headers::header_map,
-    inbox::{Inbox, Losses, Refusals, Unread},
-    journal::{JetStreamJournal, Size},
+    inbox::{ConnectionLosses, Inbox, RejectionReader, UnparsableMessage},
+    journal::{JetStreamJournal, StreamSize},
     options::{BrokerTls, ConnectOptions, is_jwt_credentials},
-    servers::{Described, Server},
-    settings::{InstallOptions, Installed, install},
-    snapshot::{Consumer, Keeper, Snapshot, SnapshotError, Stage},
-    visit::{Rights, Visit},
+    servers::{Server, ServerDetails},
+    settings::{InstallOptions, InstallReport, install},
+    snapshot::{Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
+    visit::{BrokerInspector, UserAccess},
 };
 
 #[async_trait]
@@ -120,23 +120,23 @@ impl Connection for JetStreamJournal {
         self.link.is_connected()
     }
 
-    async fn fault(&self) -> Option<Fault> {
-        self.find_fault().await
+    async fn health_error(&self) -> Option<HealthError> {
+        self.probe_health().await
     }
 
-    async fn waiting(&self) -> Result<u64, Unavailable> {
+    async fn backlog(&self) -> Result<u64, Unavailable> {
         self.pending().await
     }
 
-    async fn presence(&self) -> BTreeMap<Service, Presence> {
-        self.presences().await
+    async fn service_status(&self) -> BTreeMap<Service, Presence> {
+        self.service_statuses().await
     }
 
     async fn close(&self) {
         if let Some(groups) = &self.groups {
             groups.close().await;
         }
-        self.outside.close().await;
+        self.external.close().await;
         self.link.close().await;
     }
 }
@@ -147,7 +147,7 @@ impl Aggregates for JetStreamJournal {
         self.append_event(envelope).await
     }
 
-    fn gathers(&self) -> bool {
+    fn supports_batches(&self) -> bool {
         self.groups.is_some() || self.pipelines
     }
 
@@ -162,39 +162,39 @@ impl Aggregates for JetStreamJournal {
     async fn load(
         &self,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
         self.load_events(aggregate, read).await
     }
 
-    async fn before(
+    async fn load_before(
         &self,
         aggregate: &AggregateId,
         version: u64,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
         self.events_before(aggregate, version).await
     }
 
     async fn page(&self, aggregate: &AggregateId, after: Option<&Head>) -> Result<Page, LoadError> {
-        self.page_of(aggregate, after).await
+        self.load_page(aggregate, after).await
     }
 
     async fn head(&self, aggregate: &AggregateId) -> Result<Option<(Position, Head)>, LoadError> {
-        self.head_of(aggregate).await
+        self.load_head(aggregate).await
     }
 
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
         self.is_stored(aggregate).await
     }
 
-    async fn spent(
+    async fn legacy_budget_totals(
         &self,
         workspace: &WorkspaceId,
         ids: &[Digest],
-    ) -> Result<SpentTotals, Unavailable> {
+    ) -> Result<LegacyBudgetTotals, Unavailable> {
         self.read_totals(workspace, ids).await.map_err(|error| {
             let refused = !error.is_transient();
-            Unavailable::new("read budget totals", error).refused(refused)
+            Unavailable::new("read budget totals", error).permanent(refused)
         })
     }
 
@@ -206,8 +206,8 @@ impl Aggregates for JetStreamJournal {
         &self,
         aggregate: &AggregateId,
         count: usize,
-    ) -> Result<Vec<Recorded>, LoadError> {
-        self.latest_of(aggregate, count).await
+    ) -> Result<Vec<RecordedEvent>, LoadError> {
+        self.load_latest(aggregate, count).await
     }
 }
 
@@ -218,7 +218,7 @@ impl Streams for JetStreamJournal {
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
-        Ok(self.ends_of(stream).await?.last_seq)
+        Ok(self.live_range(stream).await?.last_seq)
     }
 
     async fn read(
@@ -251,19 +251,19 @@ impl Timers for JetStreamJournal {
             ("Nats-Schedule", schedule.as_str()),
             ("Nats-Schedule-Target", target.as_str()),
         ];
-        if timer.stays {
+        if timer.keep_existing {
             headers.push(("Nats-Expected-Last-Subject-Sequence", "0"));
         }
         let subject = timer.armed_subject();
         let payload = Bytes::from(timer.to_bytes());
-        let armed = patiently(self.append_deadline, || {
+        let armed = with_retries(self.append_deadline, || {
             publish::arm(&self.link, &subject, &headers, payload.clone())
         });
         match armed.await {
             Ok(()) => Ok(()),
             Err(error) => {
                 let refused = !error.is_transient();
-                Err(Unavailable::new(doing(), error).refused(refused))
+                Err(Unavailable::new(doing(), error).permanent(refused))
             }
         }
     }
@@ -292,26 +292,26 @@ impl Objects for JetStreamJournal {
 #[async_trait]
 impl Messaging for JetStreamJournal {
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {
-        self.outside.request(request).await
+        self.external.request(request).await
     }
 
-    async fn answer_lost(&self, subject: &str) {
-        self.outside.answer_lost(subject).await;
+    async fn response_lost(&self, subject: &str) {
+        self.external.response_lost(subject).await;
     }
 
     async fn serve(&self, subject: &str, queue: &str) -> Result<Box<dyn Requests>, Unavailable> {
         serve::serve(&self.link, subject, queue).await
     }
 
-    async fn tell_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
-        turns::tell(&self.link, turn).await
+    async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
+        turns::announce(&self.link, turn).await
     }
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
         let turns = turns::listen(&self.link).await?;
         // The broker processes a connection's messages in order. Once it responds to this request, the
         // subscription is active and no later turn can be missed.
-        self.ends_of(StreamId::Catalogue).await?;
+        self.live_range(StreamId::Catalogue).await?;
         Ok(turns)
     }
 }

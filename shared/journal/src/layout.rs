@@ -13,9 +13,9 @@ pub const ARCHIVE: &str = "CONTROL_PLANE_ARCHIVE";
 pub(crate) const OBJECTS: &str = "CONTROL_PLANE_OBJECTS";
 /// The common prefix of all inbox stream names. In older logs it is the name of the single shared inbox.
 pub const INBOX: &str = "CONTROL_PLANE_INBOX";
-pub(crate) const REFUSED: &str = "CONTROL_PLANE_REFUSED";
+pub(crate) const REJECTED: &str = "CONTROL_PLANE_REFUSED";
 /// The stream of budget totals that earlier releases stored.
-pub(crate) const SPENT: &str = "CONTROL_PLANE_SPENT";
+pub(crate) const LEGACY_BUDGETS: &str = "CONTROL_PLANE_SPENT";
 
 /// Returns the name of a workspace's inbox stream. Each workspace has its own, because the broker leaks information
 /// about a stream to its publishers through the sequences in acknowledgments and through errors for failed

@@ -11,9 +11,9 @@
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
 //! * [`turn`]: how a busy writer yields to another writer
 //! * [`inbox`]: messages queued in the broker for intake, and those that intake rejected
-//! * [`spent`]: budget totals stored by earlier releases
+//! * [`legacy_budget_totals`]: budget totals stored by earlier releases
 //! * [`layout`]: which stream contains which events
-//! * [`fault`]: failures that make the log unusable; [`presence`]: service status according to the broker
+//! * [`health_error`]: failures that make the log unusable; [`service_status`]: service status according to the broker
 //! * [`jetstream`], [`memory`]: the two implementations
 //! * [`permissions`], [`broker`]: each user's permissions, and a server configuration that grants them
 
@@ -47,7 +47,7 @@ use contracts::{
     event::Service,
     ids::WorkspaceId,
     position::{Position, Positions, StreamId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
 };
 use tokio::time::Instant;
@@ -55,13 +55,13 @@ use tokio::time::Instant;
 use crate::{
     append::{AppendAllError, AppendError},
     delivery::{ConsumerSpec, Deliveries},
-    fault::Fault,
-    history::{LoadError, Page, Read},
+    fault::HealthError,
+    history::{LoadError, Page, ReadConsistency},
     layout::StreamCount,
     object::ObjectError,
     presence::Presence,
     request::{Reply, Request, RequestError, Requests},
-    spent::SpentTotals,
+    spent::LegacyBudgetTotals,
     stored::Entry,
     tail::{Scope, Tail, TailError},
     timer::Timer,
@@ -87,17 +87,17 @@ pub trait Connection: Send + Sync {
     fn is_connected(&self) -> bool;
 
     /// Checks for a failure that makes the log unusable, for readiness. Returns within a second.
-    async fn fault(&self) -> Option<Fault> {
-        (!self.is_connected()).then_some(Fault::Unreachable)
+    async fn health_error(&self) -> Option<HealthError> {
+        (!self.is_connected()).then_some(HealthError::Unreachable)
     }
 
     /// Returns the size of the backlog: events that start new work ([`delivery::Purpose::Drive`]) and have not yet
     /// been delivered to any process. Events for a service that has never consumed are not counted.
-    async fn waiting(&self) -> Result<u64, Unavailable>;
+    async fn backlog(&self) -> Result<u64, Unavailable>;
 
     /// Returns the status of each service without querying the services. Empty if the implementation does not
     /// support this.
-    async fn presence(&self) -> BTreeMap<Service, Presence> {
+    async fn service_status(&self) -> BTreeMap<Service, Presence> {
         BTreeMap::new()
     }
 
@@ -114,7 +114,7 @@ pub trait Aggregates: Send + Sync {
 
     /// Returns `true` if [`Self::append_all`] can store several events as a batch. In that case it is worth
     /// deciding further events before the first is stored.
-    fn gathers(&self) -> bool {
+    fn supports_batches(&self) -> bool {
         false
     }
 
@@ -126,25 +126,25 @@ pub trait Aggregates: Send + Sync {
         envelopes: &[Envelope],
         until: Option<Instant>,
     ) -> Result<usize, AppendAllError> {
-        append::one_by_one(self, envelopes, until).await
+        append::append_individually(self, envelopes, until).await
     }
 
     /// Loads all events of an aggregate in order, and checks that versions are consecutive from 1 and that the hash
-    /// chain is intact. An empty result proves that the aggregate does not exist only with [`Read::Confirmed`].
+    /// chain is intact. An empty result proves that the aggregate does not exist only with [`ReadConsistency::Confirmed`].
     async fn load(
         &self,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError>;
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError>;
 
     /// Loads the events of an aggregate that precede a version that the caller already has, using
-    /// [`Read::Nearest`]. Some may be missing if a replica lags or if they may have left the live window.
-    async fn before(
+    /// [`ReadConsistency::Nearest`]. Some may be missing if a replica lags or if they may have left the live window.
+    async fn load_before(
         &self,
         aggregate: &AggregateId,
         version: u64,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
-        let mut events = self.load(aggregate, Read::Nearest).await?;
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
+        let mut events = self.load(aggregate, ReadConsistency::Nearest).await?;
         events.retain(|(_, recorded)| recorded.version() < version);
         Ok(events)
     }
@@ -160,8 +160,8 @@ pub trait Aggregates: Send + Sync {
         &self,
         aggregate: &AggregateId,
         count: usize,
-    ) -> Result<Vec<Recorded>, LoadError> {
-        let events = self.load(aggregate, Read::Confirmed).await?;
+    ) -> Result<Vec<RecordedEvent>, LoadError> {
+        let events = self.load(aggregate, ReadConsistency::Confirmed).await?;
         let older = events.len().saturating_sub(count);
         Ok(events.into_iter().skip(older).map(|(_, it)| it).collect())
     }
@@ -177,12 +177,12 @@ pub trait Aggregates: Send + Sync {
 
     /// Reads the budget totals that an earlier release stored outside the log. Totals that were never stored, or
     /// whose window has ended, are omitted.
-    async fn spent(
+    async fn legacy_budget_totals(
         &self,
         _workspace: &WorkspaceId,
         _ids: &[Digest],
-    ) -> Result<SpentTotals, Unavailable> {
-        Ok(SpentTotals::new())
+    ) -> Result<LegacyBudgetTotals, Unavailable> {
+        Ok(LegacyBudgetTotals::new())
     }
 
     /// Returns `false` if the streams were created by an earlier release and do not accept budget events yet.
@@ -257,7 +257,7 @@ pub trait Messaging: Send + Sync {
     /// Waits until the response to a pending request may have been lost, either because this process reconnected or
     /// because a process that serves the subject lost its connection. Never returns if the implementation cannot
     /// detect this. Cancel-safe.
-    async fn answer_lost(&self, _subject: &str) {
+    async fn response_lost(&self, _subject: &str) {
         std::future::pending::<()>().await;
     }
 
@@ -267,7 +267,7 @@ pub trait Messaging: Send + Sync {
 
     /// Announces a turn to the process that is writing to the aggregate. The message is neither stored nor
     /// acknowledged.
-    async fn tell_turn(&self, turn: &Turn) -> Result<(), Unavailable>;
+    async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable>;
 
     /// Subscribes to future turn announcements. Every subscriber receives all of them.
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable>;
@@ -276,10 +276,10 @@ pub trait Messaging: Send + Sync {
 /// The broker did not complete a request in time. It may still do so: an append that fails with this error may
 /// still be stored.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot {doing}: no usable response from the broker")]
+#[error("cannot {operation}: no usable response from the broker")]
 pub struct Unavailable {
-    doing: String,
-    refused: bool,
+    operation: String,
+    permanent: bool,
     #[source]
     source: Box<dyn Error + Send + Sync>,
 }
@@ -287,26 +287,29 @@ pub struct Unavailable {
 impl Unavailable {
     pub fn new(doing: impl Into<String>, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self {
-            doing: doing.into(),
-            refused: false,
+            operation: doing.into(),
+            permanent: false,
             source: source.into(),
         }
     }
 
     /// Marks the error as permanent: the broker will return the same response until an operator intervenes.
     #[must_use]
-    pub fn refused(self, refused: bool) -> Self {
-        Self { refused, ..self }
+    pub fn permanent(self, refused: bool) -> Self {
+        Self {
+            permanent: refused,
+            ..self
+        }
     }
 
     /// Returns `true` if retrying cannot succeed until an operator intervenes.
-    pub fn is_refused(&self) -> bool {
-        self.refused
+    pub fn is_permanent(&self) -> bool {
+        self.permanent
     }
 }
 
 /// Formats an error and all its sources on one line.
-pub fn chain(error: &dyn Error) -> String {
+pub fn format_error_chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(error) = source {

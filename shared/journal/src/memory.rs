@@ -16,20 +16,21 @@ use contracts::{
     event::Service,
     ids::WorkspaceId,
     position::{Position, Positions, StreamId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
     time::Timestamp,
 };
 use tokio::sync::Notify;
 
+pub use self::state::PendingTriggers;
 use self::state::State;
-pub use self::state::Waking;
 use crate::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
-    append::{AppendError, claim, is_own},
+    append::{AppendError, claim_check_digest, is_identical},
     delivery::{ConsumerSpec, Deliveries},
     history::{
-        LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Page, Read, check, check_after, check_head, decoded,
+        LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Page, ReadConsistency, check, check_after,
+        check_head, decode_entries,
     },
     layout::StreamCount,
     object::{OBJECT_BYTES_MAX, ObjectError},
@@ -68,7 +69,7 @@ impl Shared {
     }
 
     /// Calls `attempt` after each change until it returns a value.
-    async fn until<T>(&self, mut attempt: impl FnMut(&mut State) -> Option<T>) -> T {
+    async fn wait_until<T>(&self, mut attempt: impl FnMut(&mut State) -> Option<T>) -> T {
         loop {
             // Created before the check, so that no later change is missed.
             let changed = self.changes.notified();
@@ -106,7 +107,7 @@ impl MemoryJournal {
     }
 
     /// Keeps the time synchronized with `clock`. Never returns. `until` sleeps until a time on that clock.
-    pub async fn keep_time<F: Future<Output = ()>>(
+    pub async fn sync_time<F: Future<Output = ()>>(
         &self,
         clock: impl Fn() -> Timestamp,
         until: impl Fn(Timestamp) -> F,
@@ -114,7 +115,7 @@ impl MemoryJournal {
         loop {
             let changed = self.shared.deadlines.notified();
             self.advance(clock());
-            let next = self.next_instant();
+            let next = self.next_deadline();
             let waiting = async {
                 match next {
                     Some(next) => until(next).await,
@@ -135,18 +136,18 @@ impl MemoryJournal {
     }
 
     /// Returns the messages or timers that will trigger processing of an aggregate.
-    pub fn will_wake(&self, aggregate: &AggregateId) -> Waking {
-        self.shared.lock().will_wake(aggregate, self.count)
+    pub fn pending_triggers(&self, aggregate: &AggregateId) -> PendingTriggers {
+        self.shared.lock().pending_triggers(aggregate, self.count)
     }
 
     /// Returns `true` if no consumer currently has work. Timers may still fire later.
-    pub fn is_at_rest(&self) -> bool {
-        self.shared.lock().is_at_rest(self.count)
+    pub fn is_idle(&self) -> bool {
+        self.shared.lock().is_idle(self.count)
     }
 
     /// Restarts every consumer from the beginning, as if the broker had lost all acknowledgments.
-    pub fn deliver_everything_again(&self) {
-        self.shared.lock().deliver_everything_again();
+    pub fn redeliver_all(&self) {
+        self.shared.lock().redeliver_all();
         self.shared.changed();
     }
 
@@ -157,15 +158,15 @@ impl MemoryJournal {
 
     /// Makes all unacknowledged messages immediately available for redelivery, as if the broker had lost its
     /// consumer state. Returns `true` if there were any.
-    pub fn deliver_again(&self) -> bool {
-        let some = self.shared.lock().deliver_again();
+    pub fn redeliver_unacknowledged(&self) -> bool {
+        let some = self.shared.lock().redeliver_unacknowledged();
         self.shared.changed();
         some
     }
 
     /// Returns the next time at which a timer fires or a message is redelivered.
-    pub fn next_instant(&self) -> Option<Timestamp> {
-        self.shared.lock().next_instant()
+    pub fn next_deadline(&self) -> Option<Timestamp> {
+        self.shared.lock().next_deadline()
     }
 
     /// Hides the last `events` of each stream from unconfirmed reads, like a lagging replica.
@@ -175,13 +176,13 @@ impl MemoryJournal {
 
     /// Simulates a broker that cannot read its disk. Reads and concurrency checks on executions find nothing, but
     /// the broker's index still lists the events.
-    pub fn lose_sight(&self, is_lost: bool) {
-        self.shared.lock().is_unread = is_lost;
+    pub fn fail_reads(&self, is_lost: bool) {
+        self.shared.lock().reads_fail = is_lost;
     }
 
     /// Stores the next `appends` appends but drops the responses.
-    pub fn lose_answers(&self, appends: u32) {
-        self.shared.lock().lost_answers = appends;
+    pub fn lose_responses(&self, appends: u32) {
+        self.shared.lock().lost_responses = appends;
     }
 
     /// Fails the next `appends` appends without storing them.
@@ -214,15 +215,15 @@ impl MemoryJournal {
         self.shared.lock().archive(stream, through)
     }
 
-    fn decoded(
+    fn decode_history(
         &self,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
-        decoded(self.entries(aggregate, read))
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
+        decode_entries(self.entries(aggregate, read))
     }
 
-    fn entries(&self, aggregate: &AggregateId, read: Read) -> Vec<Entry> {
+    fn entries(&self, aggregate: &AggregateId, read: ReadConsistency) -> Vec<Entry> {
         let stream = self.count.stream_of(aggregate);
         let state = self.shared.lock();
         if !state.can_read(stream) {
@@ -230,7 +231,7 @@ impl MemoryJournal {
         }
         let end = state.visible_end(stream, read);
         state
-            .beginning_with(&format!("{}.", aggregate.prefix()))
+            .messages_with_prefix(&format!("{}.", aggregate.prefix()))
             .into_iter()
             .filter(|(sequence, _)| *sequence <= end)
             .map(|(sequence, stored)| stored.entry(Position { stream, sequence }))
@@ -244,7 +245,7 @@ fn belongs_to(raw: &Raw, aggregate: &AggregateId) -> bool {
         .is_some_and(|rest| rest.starts_with('.'))
 }
 
-fn unanswered(subject: &str, why: &'static str) -> AppendError {
+fn unavailable_error(subject: &str, why: &'static str) -> AppendError {
     AppendError::Unavailable {
         subject: subject.to_owned(),
         source: Unavailable::new("append an event", why),
@@ -274,9 +275,9 @@ impl Connection for MemoryJournal {
         true
     }
 
-    async fn waiting(&self) -> Result<u64, Unavailable> {
+    async fn backlog(&self) -> Result<u64, Unavailable> {
         let streams = self.stream_count().streams();
-        Ok(self.shared.lock().waiting(&streams))
+        Ok(self.shared.lock().backlog(&streams))
     }
 }
 
@@ -286,24 +287,24 @@ impl Aggregates for MemoryJournal {
         // Give other writers a chance to reach the same point.
         tokio::task::yield_now().await;
         let subject = envelope.subject.to_string();
-        let digest = claim(envelope)?;
+        let digest = claim_check_digest(envelope)?;
         let stream = self.count.stream_of(&envelope.subject.aggregate);
         let raw = Raw::from(envelope);
         let mut state = self.shared.lock();
         if state.failing_appends > 0 {
             state.failing_appends -= 1;
-            return Err(unanswered(&subject, "injected failure"));
+            return Err(unavailable_error(&subject, "injected failure"));
         }
         let prefix = envelope.subject.aggregate.prefix();
         let guard = match envelope.subject.version {
             1 => format!("{prefix}."),
             version => format!("{prefix}.{version}."),
         };
-        let guarded = state.live_beginning_with(&guard);
+        let guarded = state.live_with_prefix(&guard);
         if !guarded.is_empty() && state.can_read(stream) {
             let own = guarded
                 .into_iter()
-                .find(|(_, stored)| is_own(&stored.raw, &raw));
+                .find(|(_, stored)| is_identical(&stored.raw, &raw));
             return match own {
                 Some((sequence, _)) => Ok(Position { stream, sequence }),
                 None => Err(AppendError::Conflict { subject }),
@@ -313,12 +314,12 @@ impl Aggregates for MemoryJournal {
             state.objects.insert(digest, envelope.payload.clone());
         }
         let position = state.store(stream, raw);
-        let answer_is_lost = state.lost_answers > 0;
-        state.lost_answers = state.lost_answers.saturating_sub(1);
+        let answer_is_lost = state.lost_responses > 0;
+        state.lost_responses = state.lost_responses.saturating_sub(1);
         drop(state);
         self.shared.changed();
         if answer_is_lost {
-            Err(unanswered(&subject, "injected loss of the response"))
+            Err(unavailable_error(&subject, "injected loss of the response"))
         } else {
             Ok(position)
         }
@@ -327,9 +328,9 @@ impl Aggregates for MemoryJournal {
     async fn load(
         &self,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
-        let events = self.decoded(aggregate, read)?;
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
+        let events = self.decode_history(aggregate, read)?;
         match check(events.iter().map(|(_, event)| event)) {
             Ok(()) => Ok(events),
             Err(fault) => Err(LoadError::Corrupt {
@@ -344,7 +345,7 @@ impl Aggregates for MemoryJournal {
             aggregate: aggregate.clone(),
             fault,
         };
-        let mut entries = self.entries(aggregate, Read::Confirmed);
+        let mut entries = self.entries(aggregate, ReadConsistency::Confirmed);
         if let Some(after) = after {
             let is_known = |entry: &Entry| match &entry.recorded {
                 Ok(recorded) => recorded.version() <= after.version,
@@ -370,14 +371,14 @@ impl Aggregates for MemoryJournal {
             .count();
         let is_last = fit == entries.len();
         entries.truncate(fit);
-        let events = decoded(entries)?;
+        let events = decode_entries(entries)?;
         let checked = check_after(after, events.iter().map(|(_, event)| event));
         checked.map_err(corrupt)?;
         Ok(Page { events, is_last })
     }
 
     async fn head(&self, aggregate: &AggregateId) -> Result<Option<(Position, Head)>, LoadError> {
-        let events = self.decoded(aggregate, Read::Confirmed)?;
+        let events = self.decode_history(aggregate, ReadConsistency::Confirmed)?;
         Ok(events
             .last()
             .map(|(position, event)| (*position, event.head())))
@@ -385,7 +386,7 @@ impl Aggregates for MemoryJournal {
 
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
         let prefix = format!("{}.", aggregate.prefix());
-        Ok(!self.shared.lock().beginning_with(&prefix).is_empty())
+        Ok(!self.shared.lock().messages_with_prefix(&prefix).is_empty())
     }
 }
 
@@ -407,7 +408,9 @@ impl Streams for MemoryJournal {
     ) -> Result<Vec<Entry>, Unavailable> {
         let state = self.shared.lock();
         // The leader supplies the first event if the replica does not have it.
-        let end = state.visible_end(stream, Read::Nearest).max(after + 1);
+        let end = state
+            .visible_end(stream, ReadConsistency::Nearest)
+            .max(after + 1);
         Ok(state
             .after(stream, after)
             .take_while(|(sequence, _)| *sequence <= end)
@@ -421,7 +424,7 @@ impl Streams for MemoryJournal {
     }
 
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable> {
-        Ok(self.take_part(spec))
+        Ok(self.join_consumer(spec))
     }
 }
 
@@ -465,15 +468,15 @@ impl Objects for MemoryJournal {
 #[async_trait]
 impl Messaging for MemoryJournal {
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {
-        self.ask(request).await
+        self.send_request(request).await
     }
 
     async fn serve(&self, subject: &str, queue: &str) -> Result<Box<dyn Requests>, Unavailable> {
-        Ok(self.answer(subject, queue))
+        Ok(self.serve_subject(subject, queue))
     }
 
-    async fn tell_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
-        self.tell(turn);
+    async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
+        self.announce(turn);
         Ok(())
     }
 

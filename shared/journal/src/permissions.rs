@@ -53,11 +53,13 @@ use contracts::{
 
 use crate::{
     archive::{PARTS_ROOT, SEALS_ROOT},
-    delivery::{Purpose, name, name_for, on_executions, on_log, wakes},
+    delivery::{Purpose, execution_consumers, log_consumers, name, name_for, triggering_events},
     inbox::inbox_subject,
-    layout::{ARCHIVE, INBOX, OBJECTS, REFUSED, SPENT, StreamCount, TIMERS, event_filter, inbox},
+    layout::{
+        ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, event_filter, inbox,
+    },
     request::skill_subject,
-    spent::SPENT_ROOT,
+    spent::LEGACY_BUDGETS_ROOT,
     turn::TURNS_ROOT,
 };
 
@@ -65,7 +67,7 @@ use crate::{
 pub struct Permissions {
     pub publish: Vec<String>,
     /// Denied subjects, which override `publish`.
-    pub never_publish: Vec<String>,
+    pub deny_publish: Vec<String>,
     pub subscribe: Vec<String>,
     /// Whether the user may respond to the requests that it receives, on any reply subject.
     pub allow_responses: bool,
@@ -81,18 +83,18 @@ pub fn inbox_prefix(user: &str) -> String {
 pub const CALLER_INBOX_PREFIX: &str = "_INBOX";
 
 /// The subject for querying the user and account of this connection.
-pub const ACCOUNT_QUESTION: &str = "$SYS.REQ.USER.INFO";
+pub const ACCOUNT_QUERY: &str = "$SYS.REQ.USER.INFO";
 
 /// The subject for querying which connections in the same account subscribe to a subject.
-pub const LISTENERS_QUESTION: &str = "$SYS.REQ.ACCOUNT.PING.CONNZ";
+pub const CONNECTIONS_QUERY: &str = "$SYS.REQ.ACCOUNT.PING.CONNZ";
 
 /// The subject for querying each server's storage usage. It belongs to the system account, which exports it to the
 /// log's account.
-pub const SERVERS_QUESTION: &str = "$SYS.REQ.SERVER.PING.JSZ";
+pub const SERVERS_QUERY: &str = "$SYS.REQ.SERVER.PING.JSZ";
 
 /// The broker's prefix for cross-account reply subjects. Users cannot specify such a reply subject themselves, so
 /// the prefix proves that a request came from another account.
-pub const ACROSS_ACCOUNTS: &str = "_R_.";
+pub const CROSS_ACCOUNT_PREFIX: &str = "_R_.";
 
 /// The user for operator tools.
 pub const OPERATOR: &str = "operator";
@@ -103,12 +105,12 @@ pub fn for_service(
     streams: StreamCount,
     inboxes: &BTreeSet<WorkspaceId>,
 ) -> Permissions {
-    let mut publish: Vec<String> = service.writes().map(event_filter).collect();
-    publish.extend(reads(streams));
+    let mut publish: Vec<String> = service.writable_events().map(event_filter).collect();
+    publish.extend(read_subjects(streams));
     let mut never_publish = Vec::new();
     if follows_log(service) {
-        publish.extend(follows(streams));
-        never_publish = never_follows(Some(service));
+        publish.extend(follow_subjects(streams));
+        never_publish = denied_consumer_subjects(Some(service));
     }
     for (stream, consumer) in consumers(service, streams, inboxes) {
         publish.extend([
@@ -137,18 +139,18 @@ pub fn for_service(
         Service::Intake | Service::Projector => {
             subscribe.extend(["cp.api.>".to_owned(), "$SRV.>".to_owned()]);
             publish.extend([
-                format!("{ACROSS_ACCOUNTS}>"),
+                format!("{CROSS_ACCOUNT_PREFIX}>"),
                 format!("{}.>", inbox_prefix(OPERATOR)),
             ]);
         }
     }
     if matches!(service, Service::Executor | Service::Projector) {
-        publish.push(LISTENERS_QUESTION.to_owned());
+        publish.push(CONNECTIONS_QUERY.to_owned());
     }
     if service == Service::Projector {
         subscribe.push(format!("{PROGRESS_ROOT}.>"));
         // The projector reports each service's backlog to operators.
-        publish.extend(on_log().flat_map(|(service, purpose, event)| {
+        publish.extend(log_consumers().flat_map(|(service, purpose, event)| {
             let consumer = name_for(service, purpose, event);
             let streams = streams.streams_of(event).into_iter();
             streams.map(move |id| format!("$JS.API.CONSUMER.INFO.{}.{consumer}", id.name()))
@@ -156,7 +158,7 @@ pub fn for_service(
     }
     if service == Service::Intake {
         // Intake checks the backlog before accepting more work.
-        let driving = on_executions().filter(|(_, purpose, _)| *purpose == Purpose::Drive);
+        let driving = execution_consumers().filter(|(_, purpose, _)| *purpose == Purpose::Drive);
         publish.extend(driving.flat_map(|(service, purpose, event)| {
             let consumer = name_for(service, purpose, event);
             let streams = streams.streams_of(event).into_iter();
@@ -178,9 +180,9 @@ pub fn for_service(
         // A verifier from an earlier release writes these totals until it is upgraded. This release only reads
         // them.
         publish.extend([
-            format!("{SPENT_ROOT}.>"),
-            format!("$JS.API.STREAM.MSG.GET.{SPENT}"),
-            format!("$JS.API.DIRECT.GET.{SPENT}"),
+            format!("{LEGACY_BUDGETS_ROOT}.>"),
+            format!("$JS.API.STREAM.MSG.GET.{LEGACY_BUDGETS}"),
+            format!("$JS.API.DIRECT.GET.{LEGACY_BUDGETS}"),
         ]);
     }
     if writes_large_payloads(service) {
@@ -199,7 +201,7 @@ pub fn for_service(
     }
     Permissions {
         publish,
-        never_publish,
+        deny_publish: never_publish,
         subscribe,
         allow_responses: false,
     }
@@ -211,12 +213,14 @@ fn consumers(
     streams: StreamCount,
     inboxes: &BTreeSet<WorkspaceId>,
 ) -> Vec<(String, String)> {
-    let woken = wakes(service).iter().flat_map(|(purpose, events)| {
-        events.iter().flat_map(move |event| {
-            let streams = streams.streams_of(*event).into_iter();
-            streams.map(move |stream| (stream.name(), name_for(service, *purpose, *event)))
-        })
-    });
+    let woken = triggering_events(service)
+        .iter()
+        .flat_map(|(purpose, events)| {
+            events.iter().flat_map(move |event| {
+                let streams = streams.streams_of(*event).into_iter();
+                streams.map(move |stream| (stream.name(), name_for(service, *purpose, *event)))
+            })
+        });
     let timers = || (TIMERS.to_owned(), name(service, Purpose::Timers));
     let letters = |workspace| (inbox(workspace), name(service, Purpose::Inbox));
     match service {
@@ -273,7 +277,7 @@ pub fn worker<'a>(
         .iter()
         .map(|name| format!("{PROGRESS_ROOT}.{workspace}.{name}"));
     Permissions {
-        publish: progress.chain([ACCOUNT_QUESTION.to_owned()]).collect(),
+        publish: progress.chain([ACCOUNT_QUERY.to_owned()]).collect(),
         subscribe: skills
             .chain([format!("{}.>", inbox_prefix(user))])
             .collect(),
@@ -291,7 +295,7 @@ pub fn installer(user: &str) -> Permissions {
             // Needed to turn republishing on or off.
             "$JS.API.STREAM.UPDATE.*".to_owned(),
             // Needed to check the account.
-            ACCOUNT_QUESTION.to_owned(),
+            ACCOUNT_QUERY.to_owned(),
             // Needed to restore streams and consumer positions from a backup.
             "$JS.API.STREAM.NAMES".to_owned(),
             "$JS.API.STREAM.RESTORE.*".to_owned(),
@@ -314,7 +318,7 @@ pub fn backup(user: &str) -> Permissions {
         "$JS.API.STREAM.SNAPSHOT.*",
         "$JS.SNAPSHOT.ACK.>",
         "$JS.API.CONSUMER.LIST.*",
-        ACCOUNT_QUESTION,
+        ACCOUNT_QUERY,
     ];
     Permissions {
         publish: publish.map(str::to_owned).to_vec(),
@@ -325,13 +329,13 @@ pub fn backup(user: &str) -> Permissions {
 
 /// Returns the permissions of operator tools: read and tail the log, and list the running services.
 pub fn reader(streams: StreamCount) -> Permissions {
-    let mut publish = reads(streams);
-    publish.extend(follows(streams));
+    let mut publish = read_subjects(streams);
+    publish.extend(follow_subjects(streams));
     publish.push("$SRV.>".to_owned());
-    publish.push(format!("$JS.API.STREAM.MSG.GET.{REFUSED}"));
+    publish.push(format!("$JS.API.STREAM.MSG.GET.{REJECTED}"));
     Permissions {
         publish,
-        never_publish: never_follows(None),
+        deny_publish: denied_consumer_subjects(None),
         subscribe: vec![format!("{}.>", inbox_prefix(OPERATOR))],
         allow_responses: false,
     }
@@ -340,17 +344,17 @@ pub fn reader(streams: StreamCount) -> Permissions {
 /// Returns the permissions of the archiver: read the log, write archive parts and seals, check consumer progress,
 /// and purge. No other user may purge.
 pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
-    let mut publish = reads(streams);
-    publish.extend(follows(streams));
+    let mut publish = read_subjects(streams);
+    publish.extend(follow_subjects(streams));
     publish.extend([PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>")));
     // Needed to read storage usage and its limit.
     publish.push("$JS.API.INFO".to_owned());
-    publish.push(SERVERS_QUESTION.to_owned());
+    publish.push(SERVERS_QUERY.to_owned());
     for id in streams.streams() {
         if matches!(id, StreamId::Log(_)) {
             let stream = id.name();
             publish.push(format!("$JS.API.STREAM.PURGE.{stream}"));
-            publish.extend(on_executions().map(|(service, purpose, event)| {
+            publish.extend(execution_consumers().map(|(service, purpose, event)| {
                 let consumer = name_for(service, purpose, event);
                 format!("$JS.API.CONSUMER.INFO.{stream}.{consumer}")
             }));
@@ -358,7 +362,7 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     }
     Permissions {
         publish,
-        never_publish: never_follows(None),
+        deny_publish: denied_consumer_subjects(None),
         subscribe: vec![format!("{}.>", inbox_prefix(user))],
         allow_responses: false,
     }
@@ -377,7 +381,7 @@ pub fn events_reader(workspace: Option<&WorkspaceId>) -> Permissions {
     }
 }
 
-fn reads(streams: StreamCount) -> Vec<String> {
+fn read_subjects(streams: StreamCount) -> Vec<String> {
     let mut publish = Vec::new();
     let kept = [ARCHIVE, OBJECTS].map(str::to_owned);
     for stream in log_streams(streams).chain(kept) {
@@ -389,8 +393,10 @@ fn reads(streams: StreamCount) -> Vec<String> {
     }
     // Every process verifies the settings of these streams when it connects. Only consumers may read their
     // messages.
-    publish.extend([TIMERS, REFUSED, SPENT].map(|stream| format!("$JS.API.STREAM.INFO.{stream}")));
-    publish.push(ACCOUNT_QUESTION.to_owned());
+    publish.extend(
+        [TIMERS, REJECTED, LEGACY_BUDGETS].map(|stream| format!("$JS.API.STREAM.INFO.{stream}")),
+    );
+    publish.push(ACCOUNT_QUERY.to_owned());
     publish
 }
 
@@ -402,7 +408,7 @@ fn follows_log(service: Service) -> bool {
     }
 }
 
-fn follows(streams: StreamCount) -> Vec<String> {
+fn follow_subjects(streams: StreamCount) -> Vec<String> {
     log_streams(streams)
         .flat_map(|stream| {
             [
@@ -418,13 +424,13 @@ fn follows(streams: StreamCount) -> Vec<String> {
 /// Returns the consumer creation subjects denied to a reader, because creating an existing consumer modifies it.
 /// They cover the durable consumers of all other services, including the names in older logs, which contain only
 /// the purpose.
-fn never_follows(own: Option<Service>) -> Vec<String> {
+fn denied_consumer_subjects(own: Option<Service>) -> Vec<String> {
     let others = Service::ALL.into_iter().filter(|it| Some(*it) != own);
     let by_purpose = others.flat_map(|service| {
         let purposes = Purpose::ALL.into_iter();
         purposes.map(move |purpose| name(service, purpose))
     });
-    let by_event = on_log().filter(|(service, ..)| Some(*service) != own);
+    let by_event = log_consumers().filter(|(service, ..)| Some(*service) != own);
     let by_event = by_event.map(|(service, purpose, event)| name_for(service, purpose, event));
     let names: BTreeSet<String> = by_purpose.chain(by_event).collect();
     let create = |name| format!("$JS.API.CONSUMER.CREATE.*.{name}");
@@ -437,7 +443,7 @@ fn log_streams(streams: StreamCount) -> impl Iterator<Item = String> {
 
 fn writes_large_payloads(service: Service) -> bool {
     // Every other event may carry a document of any size.
-    service.writes().any(|event| {
+    service.writable_events().any(|event| {
         !matches!(
             event,
             EventName::IncidentRaised | EventName::NoticesReported

@@ -23,7 +23,7 @@ pub struct Request {
     pub payload: Bytes,
     pub timeout: Duration,
     /// Whether to use a dedicated connection that no other response can break.
-    pub apart: bool,
+    pub dedicated_connection: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -50,7 +50,7 @@ pub enum RequestError {
     NotConnected { subject: String },
     /// The request may have been executed. A response to this or another request broke the connection.
     #[error("the connection closed before `{subject}` responded")]
-    Ended { subject: String },
+    ConnectionClosed { subject: String },
     /// The request may have been executed.
     #[error("no response from `{subject}` within {} ms", timeout.as_millis())]
     Timeout { subject: String, timeout: Duration },

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use contracts::{canonical::Digest, ids::WorkspaceId};
 
 /// The subject prefix for totals, followed by the workspace and the ID.
-pub const SPENT_ROOT: &str = "cp.spent";
+pub const LEGACY_BUDGETS_ROOT: &str = "cp.spent";
 
 /// The totals that were found, as JSON, keyed by ID.
-pub type SpentTotals = BTreeMap<Digest, Bytes>;
+pub type LegacyBudgetTotals = BTreeMap<Digest, Bytes>;
 
 pub(crate) fn subject(workspace: &WorkspaceId, id: &Digest) -> String {
-    format!("{SPENT_ROOT}.{workspace}.{id}")
+    format!("{LEGACY_BUDGETS_ROOT}.{workspace}.{id}")
 }

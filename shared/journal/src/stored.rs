@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use contracts::{
     canonical::Digest,
-    envelope::{Envelope, Fields, Headers, InvalidHeaders, hash_of},
+    envelope::{BorrowedHeaders, Envelope, Headers, InvalidHeaders, hash_message},
     position::{Position, StreamId},
-    record::{Recorded, Undecodable},
+    record::{EventDecodeError, RecordedEvent},
     subject::{InvalidSubject, Subject},
     time::Timestamp,
 };
@@ -23,12 +23,12 @@ pub struct Entry {
     /// `ce-time` is set by the writer. `None` if unknown.
     pub stored_at: Option<Timestamp>,
     pub raw: Raw,
-    pub recorded: Result<Recorded, Unreadable>,
+    pub recorded: Result<RecordedEvent, Unreadable>,
 }
 
 /// A message exactly as it is stored, with its sequence. A separately stored payload is not included.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Kept {
+pub(crate) struct StoredMessage {
     pub sequence: u64,
     pub stored_at: Option<Timestamp>,
     pub raw: Raw,
@@ -50,7 +50,7 @@ pub enum Unreadable {
     #[error("invalid event headers")]
     Headers(#[from] InvalidHeaders),
     #[error("cannot decode the event")]
-    Undecodable(#[from] Undecodable),
+    Undecodable(#[from] EventDecodeError),
     #[error("the message has an inline payload but also refers to the stored payload `{digest}`")]
     NotEmpty { digest: Digest },
     #[error("cannot read the payload `{digest}` from the object store")]
@@ -70,18 +70,18 @@ impl Unreadable {
         matches!(
             self,
             Self::Subject(InvalidSubject::UnknownEvent(_) | InvalidSubject::Aggregate(_))
-                | Self::Undecodable(Undecodable::Newer { .. })
+                | Self::Undecodable(EventDecodeError::NewerRules { .. })
         )
     }
 }
 
-impl Kept {
+impl StoredMessage {
     /// Returns `true` if the payload is stored separately and must be fetched.
-    pub(crate) fn is_apart(&self) -> bool {
+    pub(crate) fn has_external_payload(&self) -> bool {
         self.raw.data_ref().is_some()
     }
 
-    pub(crate) fn decoded(self, stream: StreamId) -> Entry {
+    pub(crate) fn decode(self, stream: StreamId) -> Entry {
         let sequence = self.sequence;
         Entry {
             stored_at: self.stored_at,
@@ -117,22 +117,26 @@ impl Raw {
             Some(_) => &[],
             None => self.payload.as_ref(),
         };
-        hash_of(&self.subject, headers, payload)
+        hash_message(&self.subject, headers, payload)
     }
 
     /// Computes the `eventHash` of the bytes as stored, even if the content is invalid. The headers must be sorted.
     pub(crate) fn stored_hash(&self) -> Digest {
         let headers = self.headers.iter();
         let headers = headers.map(|(name, value)| (name.as_str(), value.as_str()));
-        hash_of(&self.subject, headers, &self.payload)
+        hash_message(&self.subject, headers, &self.payload)
     }
 
-    pub fn decode(&self) -> Result<Recorded, Unreadable> {
+    pub fn decode(&self) -> Result<RecordedEvent, Unreadable> {
         let subject = self.subject.parse::<Subject>()?;
         let headers = self.headers.iter();
         let headers = headers.map(|(name, value)| (name.as_str(), value.as_str()));
-        let headers = Fields::from_wire(headers)?;
-        Ok(Recorded::of_fields(subject, &headers, &self.payload)?)
+        let headers = BorrowedHeaders::from_wire(headers)?;
+        Ok(RecordedEvent::decode_parts(
+            subject,
+            &headers,
+            &self.payload,
+        )?)
     }
 
     pub(crate) fn header(&self, name: &str) -> Option<&str> {

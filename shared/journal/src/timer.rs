@@ -34,7 +34,7 @@ pub struct Timer {
     pub wake: Option<EventId>,
     /// Whether to keep a timer that is already scheduled under this key, so that scheduling again does not postpone
     /// it.
-    pub stays: bool,
+    pub keep_existing: bool,
 }
 
 /// Why a stored timer cannot be read.
@@ -65,14 +65,14 @@ struct Document {
 
 /// The maximum delay of a timer. The broker stores Unix time as 64-bit nanoseconds and treats times after 2262 as
 /// past. For longer waits, the timer is rescheduled when it fires.
-const AHEAD_MS_MAX: u64 = 365 * DAY_MS;
+const DELAY_MS_MAX: u64 = 365 * DAY_MS;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 impl Timer {
     /// Computes the delay from `now`. A due time that is too far ahead is clamped.
     #[must_use]
-    pub fn set_at(self, now: Timestamp) -> Self {
-        let furthest = now.plus_ms(AHEAD_MS_MAX);
+    pub fn with_delay_since(self, now: Timestamp) -> Self {
+        let furthest = now.plus_ms(DELAY_MS_MAX);
         let due = if self.due > furthest {
             // Round down to a whole day so that the timer is not rescheduled on every call.
             let ms = furthest.as_millis();
@@ -152,7 +152,7 @@ impl Timer {
             "due": self.due,
             "after_ms": self.after_ms,
             "wake": self.wake,
-            "stays": self.stays,
+            "stays": self.keep_existing,
         })
         .to_string()
         .into_bytes()
@@ -173,7 +173,7 @@ impl Timer {
             due: document.due,
             after_ms: document.after_ms,
             wake: document.wake,
-            stays: document.stays,
+            keep_existing: document.stays,
         })
     }
 }

@@ -33,12 +33,12 @@ pub struct Turn {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TurnState {
-    Wanted,
-    Over,
+    Requested,
+    Finished,
 }
 
-const WANTED: &[u8] = b"wanted";
-const OVER: &[u8] = b"over";
+const REQUESTED: &[u8] = b"wanted";
+const FINISHED: &[u8] = b"over";
 
 impl Turn {
     pub(crate) fn subject(&self) -> String {
@@ -49,17 +49,17 @@ impl Turn {
 
     pub(crate) fn payload(&self) -> Bytes {
         Bytes::from_static(match self.state {
-            TurnState::Wanted => WANTED,
-            TurnState::Over => OVER,
+            TurnState::Requested => REQUESTED,
+            TurnState::Finished => FINISHED,
         })
     }
 
     /// Decodes an announcement. Returns `None` if this version does not understand the message.
-    pub(crate) fn read(subject: &str, payload: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(subject: &str, payload: &[u8]) -> Option<Self> {
         let (aggregate, writer) = subject.strip_prefix(TURNS_ROOT)?.rsplit_once('.')?;
         let state = match payload {
-            WANTED => TurnState::Wanted,
-            OVER => TurnState::Over,
+            REQUESTED => TurnState::Requested,
+            FINISHED => TurnState::Finished,
             _ => return None,
         };
         Some(Self {

@@ -8,30 +8,37 @@ use std::{collections::BTreeSet, path::Path};
 
 use auth::principals::{
     Document,
-    given::GivenGrant,
-    voters::{Lack, lacking},
+    given::AssignableGrant,
+    voters::{ApproverShortage, find_shortages},
 };
 use contracts::{bundle::Bundle, facts::Eligible, ids::WorkspaceId, registry::Grant};
 use host::clock::{Ambient as _, System};
 use policy::{bounds, engine::Engine};
 use terminal::{
-    screen::{count, plain},
-    session::Global,
+    screen::{count, sanitize_text},
+    session::GlobalArgs,
 };
 
 /// Returns a warning for each policy with too few approvers. Returns no warnings if the principals file is not on
 /// this machine.
-pub fn approvers(bundle: &Bundle, global: &Global) -> Vec<String> {
-    let file = global.beside_context("principals.json");
+pub fn approver_warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
+    let file = global.context_sibling("principals.json");
     let is_kept_here = file.exists() && !global.is_logged_in();
     match (is_kept_here, global.context()) {
-        (true, Ok(context)) => in_file(bundle, &file, &context.workspace, &global.typed()),
+        (true, Ok(context)) => {
+            warnings_for_file(bundle, &file, &context.workspace, &global.command_prefix())
+        }
         (true | false, _) => Vec::new(),
     }
 }
 
-/// Like [`approvers`], for a given principals file. `typed` is the command prefix for the suggested fix.
-pub fn in_file(bundle: &Bundle, file: &Path, workspace: &WorkspaceId, typed: &str) -> Vec<String> {
+/// Like [`approver_warnings`], for a given principals file. `typed` is the command prefix for the suggested fix.
+pub fn warnings_for_file(
+    bundle: &Bundle,
+    file: &Path,
+    workspace: &WorkspaceId,
+    typed: &str,
+) -> Vec<String> {
     // Bundle errors are reported elsewhere.
     if !bounds::findings(bundle).is_empty() {
         return Vec::new();
@@ -39,16 +46,19 @@ pub fn in_file(bundle: &Bundle, file: &Path, workspace: &WorkspaceId, typed: &st
     let (Ok(document), Ok(engine)) = (Document::read(file), Engine::load(bundle)) else {
         return Vec::new();
     };
-    let lacks = lacking(
+    let lacks = find_shortages(
         engine.approvers(),
         &document.principals,
         workspace,
         System.now(),
     );
-    lacks.iter().map(|lack| told(lack, file, typed)).collect()
+    lacks
+        .iter()
+        .map(|lack| describe_shortage(lack, file, typed))
+        .collect()
 }
 
-fn told(lack: &Lack, file: &Path, typed: &str) -> String {
+fn describe_shortage(lack: &ApproverShortage, file: &Path, typed: &str) -> String {
     let there = match lack.voters {
         0 => "nobody".to_owned(),
         number => format!("only {}", count(number as u64, "voter")),
@@ -57,21 +67,21 @@ fn told(lack: &Lack, file: &Path, typed: &str) -> String {
         "policy `{}` requires {} from {}, but `{}` has {there} who can approve: {}",
         lack.policy,
         count(u64::from(lack.quorum), "vote"),
-        named(&lack.eligible),
+        describe_eligible(&lack.eligible),
         file.display(),
-        remedy(&lack.eligible, typed),
+        suggest_fix(&lack.eligible, typed),
     )
 }
 
-fn named(eligible: &BTreeSet<Eligible>) -> String {
+fn describe_eligible(eligible: &BTreeSet<Eligible>) -> String {
     let names = eligible.iter().map(|eligible| match eligible {
-        Eligible::Grant(grant) => format!("anyone with `{}`", plain(grant)),
-        Eligible::Principal(id) => format!("`{}`", plain(id.as_str())),
+        Eligible::Grant(grant) => format!("anyone with `{}`", sanitize_text(grant)),
+        Eligible::Principal(id) => format!("`{}`", sanitize_text(id.as_str())),
     });
     names.collect::<Vec<_>>().join(" or ")
 }
 
-fn remedy(eligible: &BTreeSet<Eligible>, typed: &str) -> String {
+fn suggest_fix(eligible: &BTreeSet<Eligible>, typed: &str) -> String {
     let add = format!("{typed} user add <ID> --role approver");
     let grant = eligible.iter().find_map(|eligible| match eligible {
         Eligible::Grant(grant) => Some(grant.as_str()),
@@ -79,7 +89,7 @@ fn remedy(eligible: &BTreeSet<Eligible>, typed: &str) -> String {
     });
     match grant {
         Some(grant) if grant != Grant::ExecutionApprove.as_str() => {
-            match grant.parse::<GivenGrant>() {
+            match grant.parse::<AssignableGrant>() {
                 Ok(grant) => format!("`{add} --grant {grant}`"),
                 Err(error) => error.to_string(),
             }

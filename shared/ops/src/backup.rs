@@ -22,17 +22,17 @@ use futures::future::try_join_all;
 use host::clock::{Ambient as _, System};
 use journal::{
     archive::LIVE_AGE_MIN,
-    jetstream::{ConnectOptions, Consumer, Keeper, Snapshot, SnapshotError, Stage},
+    jetstream::{ConnectOptions, Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
     layout::StreamCount,
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
-use crate::log::refused;
+use crate::log::connection_error;
 
 /// The file that describes the backup. It is written last, so a backup without it is incomplete.
-const DOCUMENT: &str = "backup.json";
+const MANIFEST_FILE: &str = "backup.json";
 
 /// The backup format version. Increment it for any change that older releases would misread.
 const FORMAT: u32 = 1;
@@ -50,12 +50,12 @@ pub struct Backup {
     pub workspace: Option<WorkspaceId>,
     /// The number of streams that executions are partitioned across.
     streams: u8,
-    pub files: Vec<Kept>,
+    pub files: Vec<SnapshotFile>,
 }
 
 /// The snapshot file of one stream.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Kept {
+pub struct SnapshotFile {
     pub bytes: u64,
     sha256: Digest,
     #[serde(flatten)]
@@ -68,7 +68,7 @@ fn prepare(directory: &Path) -> Result<(), Failure> {
         .mode(0o700)
         .create(directory);
     let entries = made.and_then(|()| fs::read_dir(directory));
-    let mut entries = entries.map_err(|error| unwritten(directory, &error))?;
+    let mut entries = entries.map_err(|error| write_error(directory, &error))?;
     if entries.next().is_some() {
         return Err(Failure::Usage(format!(
             "`{}` is not empty: specify a new directory for each backup",
@@ -86,7 +86,7 @@ fn clear(directory: &Path) {
     }
 }
 
-fn unwritten(path: &Path, error: &io::Error) -> Failure {
+fn write_error(path: &Path, error: &io::Error) -> Failure {
     Failure::Unsuccessful(format!(
         "cannot write `{}`: {error}\nspecify a writable directory with enough free space",
         path.display()
@@ -94,9 +94,12 @@ fn unwritten(path: &Path, error: &io::Error) -> Failure {
 }
 
 /// Writes each stream to its own file. Also returns the broker version.
-async fn take(keeper: &Keeper, directory: &Path) -> Result<(String, Vec<Kept>), Failure> {
-    let version = keeper.version().map_err(unkept)?;
-    let names = keeper.streams().await.map_err(unkept)?;
+async fn snapshot_streams(
+    keeper: &SnapshotClient,
+    directory: &Path,
+) -> Result<(String, Vec<SnapshotFile>), Failure> {
+    let version = keeper.version().map_err(snapshot_error)?;
+    let names = keeper.streams().await.map_err(snapshot_error)?;
     if names.is_empty() {
         return Err(Failure::Unsuccessful(
             "the broker has no event log: run `controlplane install` to create one".to_owned(),
@@ -107,7 +110,7 @@ async fn take(keeper: &Keeper, directory: &Path) -> Result<(String, Vec<Kept>), 
     for name in names {
         let stage = Stage::of(&name);
         if matches!(stage, Stage::Log | Stage::Catalogue) {
-            let found = keeper.consumers(&name).await.map_err(unkept)?;
+            let found = keeper.consumers(&name).await.map_err(snapshot_error)?;
             consumers.insert(name.clone(), found);
         }
         stages.entry(stage).or_default().push(name);
@@ -127,56 +130,56 @@ async fn take(keeper: &Keeper, directory: &Path) -> Result<(String, Vec<Kept>), 
                 )));
             }
             Stage::Inboxes
-            | Stage::Waiting
+            | Stage::RejectionsAndTimers
             | Stage::Archive
             | Stage::Catalogue
             | Stage::Objects => {}
         }
         let taken = names.into_iter().map(|name| {
             let consumers = consumers.remove(&name).unwrap_or_default();
-            one(keeper, directory, name, consumers)
+            snapshot_stream(keeper, directory, name, consumers)
         });
         files.extend(try_join_all(taken).await?);
     }
     Ok((version, files))
 }
 
-async fn one(
-    keeper: &Keeper,
+async fn snapshot_stream(
+    keeper: &SnapshotClient,
     directory: &Path,
     stream: String,
     consumers: Vec<Consumer>,
-) -> Result<Kept, Failure> {
-    let path = file(directory, &stream);
-    let failed = |error: io::Error| unwritten(&path, &error);
+) -> Result<SnapshotFile, Failure> {
+    let path = snapshot_path(directory, &stream);
+    let failed = |error: io::Error| write_error(&path, &error);
     let output = File::options()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(&path);
     let mut output = tokio::fs::File::from_std(output.map_err(failed)?);
-    let taken = keeper.take(&stream, consumers, &mut output).await;
+    let taken = keeper.export(&stream, consumers, &mut output).await;
     let snapshot = taken.map_err(|error| match error {
         SnapshotError::File(error) => failed(error),
         other @ (SnapshotError::TooOld { .. }
-        | SnapshotError::NoRoom { .. }
-        | SnapshotError::Broker { .. }) => unkept(other),
+        | SnapshotError::InsufficientStorage { .. }
+        | SnapshotError::Broker { .. }) => snapshot_error(other),
     })?;
     output.sync_all().await.map_err(failed)?;
     let (sha256, bytes) = digest(&path).await?;
-    Ok(Kept {
+    Ok(SnapshotFile {
         bytes,
         sha256,
         snapshot,
     })
 }
 
-fn unkept(error: SnapshotError) -> Failure {
+fn snapshot_error(error: SnapshotError) -> Failure {
     Failure::Other(anyhow::Error::new(error))
 }
 
 /// Returns the path of a stream's snapshot file.
-fn file(directory: &Path, stream: &str) -> PathBuf {
+fn snapshot_path(directory: &Path, stream: &str) -> PathBuf {
     directory.join(format!("{stream}.snapshot"))
 }
 
@@ -213,11 +216,13 @@ impl Backup {
         workspace: Option<WorkspaceId>,
     ) -> Result<Self, Failure> {
         prepare(directory)?;
-        let keeper = Keeper::open(options).await.map_err(refused)?;
+        let keeper = SnapshotClient::open(options)
+            .await
+            .map_err(connection_error)?;
         let taken_at = System.now();
-        let written = match take(&keeper, directory).await {
+        let written = match snapshot_streams(&keeper, directory).await {
             Ok((broker_version, files)) => {
-                let of_log = |kept: &&Kept| Stage::of(&kept.snapshot.stream) == Stage::Log;
+                let of_log = |kept: &&SnapshotFile| Stage::of(&kept.snapshot.stream) == Stage::Log;
                 let backup = Backup {
                     format: FORMAT,
                     taken_at,
@@ -236,12 +241,12 @@ impl Backup {
     }
 
     fn write(&self, directory: &Path) -> Result<(), Failure> {
-        let path = directory.join(DOCUMENT);
+        let path = directory.join(MANIFEST_FILE);
         let bytes = serde_json::to_vec_pretty(self).map_err(anyhow::Error::new)?;
-        write_private(&path, &bytes).map_err(|error| unwritten(&path, &error))?;
+        write_private(&path, &bytes).map_err(|error| write_error(&path, &error))?;
         // Sync the directory to make the file names durable.
         let synced = File::open(directory).and_then(|directory| directory.sync_all());
-        synced.map_err(|error| unwritten(directory, &error))
+        synced.map_err(|error| write_error(directory, &error))
     }
 
     /// Reads the backup description and verifies the size and digest of every file.
@@ -250,7 +255,7 @@ impl Backup {
         struct Made {
             format: u32,
         }
-        let path = directory.join(DOCUMENT);
+        let path = directory.join(MANIFEST_FILE);
         let bytes = fs::read(&path).map_err(|error| {
             Failure::Usage(format!(
                 "cannot read `{}` ({error}): the directory is not a backup, or the backup is incomplete; \
@@ -274,9 +279,9 @@ impl Backup {
         let backup: Self = serde_json::from_slice(&bytes).map_err(unfit)?;
         for kept in &backup.files {
             let stream = &kept.snapshot.stream;
-            let file = file(directory, stream);
+            let file = snapshot_path(directory, stream);
             let is_whole =
-                kept.snapshot.is_ours() && digest(&file).await? == (kept.sha256, kept.bytes);
+                kept.snapshot.has_valid_name() && digest(&file).await? == (kept.sha256, kept.bytes);
             if !is_whole {
                 return Err(Failure::Unsuccessful(format!(
                     "`{}` is corrupt: use another copy of the backup",

@@ -12,7 +12,7 @@ use crate::users::Passwords;
 
 /// The command-line options that specify a broker.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Named {
+pub struct BrokerArgs {
     /// Broker URL [default: from the context]
     #[arg(long = "nats-url", value_name = "URL")]
     url: Option<String>,
@@ -25,7 +25,7 @@ pub struct Named {
 
 /// The resolved connection settings of a broker.
 #[derive(Debug, Clone)]
-pub struct Known {
+pub struct BrokerSettings {
     /// Empty if no address is known.
     pub url: String,
     pub tls: NatsTls,
@@ -33,13 +33,13 @@ pub struct Known {
     pub streams: StreamCount,
 }
 
-impl Named {
-    pub fn is_given(&self) -> bool {
+impl BrokerArgs {
+    pub fn is_specified(&self) -> bool {
         self.url.is_some()
     }
 
     /// Fills in unspecified options from the context.
-    pub fn known(self, context: Option<&Context>) -> Known {
+    pub fn resolve(self, context: Option<&Context>) -> BrokerSettings {
         let tls = if self.tls.is_default() {
             context.map_or_else(NatsTls::default, |context| context.nats_tls.clone())
         } else {
@@ -47,7 +47,7 @@ impl Named {
         };
         let kept = context.and_then(|context| context.reader.as_ref()?.password_file.parent());
         let streams = context.map_or(1, |context| context.streams);
-        Known {
+        BrokerSettings {
             url: self
                 .url
                 .or_else(|| Some(context?.nats_url.clone()))
@@ -62,7 +62,7 @@ impl Named {
     }
 }
 
-impl Known {
+impl BrokerSettings {
     /// Returns true if connections are encrypted.
     pub fn is_encrypted(&self) -> bool {
         !self.url.is_empty() && (self.url.contains("tls://") || !self.tls.is_default())
@@ -83,7 +83,7 @@ impl Known {
     }
 
     /// Like [`Self::options`], but fails if the broker URL or the user's password is missing.
-    pub fn needed(&self, user: &str) -> Result<ConnectOptions, Failure> {
+    pub fn required_options(&self, user: &str) -> Result<ConnectOptions, Failure> {
         if self.url.is_empty() {
             return Err(Failure::Usage(
                 "the context has no broker URL: specify one with `--nats-url`".to_owned(),

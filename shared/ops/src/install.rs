@@ -3,11 +3,11 @@
 use client::failure::Failure;
 use journal::{
     broker::Durability,
-    jetstream::{self, ConnectOptions, InstallOptions, Installed},
+    jetstream::{self, ConnectOptions, InstallOptions, InstallReport},
     layout::StreamCount,
 };
 
-use crate::log::refused;
+use crate::log::connection_error;
 
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
@@ -29,7 +29,7 @@ impl Switch {
     Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
 )]
 #[serde(rename_all = "lowercase")]
-pub enum Survives {
+pub enum DurabilityLevel {
     /// Events survive kill -9 of any process
     Process,
     /// Events survive a power failure because each is fsynced before it is acknowledged; requires nats-server 2.15
@@ -37,7 +37,7 @@ pub enum Survives {
     Disk,
 }
 
-impl Survives {
+impl DurabilityLevel {
     pub fn durability(self) -> Durability {
         match self {
             Self::Process => Durability::Process,
@@ -57,14 +57,16 @@ impl Survives {
 pub async fn install(
     options: &ConnectOptions,
     asked: InstallOptions,
-) -> Result<Installed, Failure> {
-    jetstream::install(options, asked).await.map_err(refused)
+) -> Result<InstallReport, Failure> {
+    jetstream::install(options, asked)
+        .await
+        .map_err(connection_error)
 }
 
 /// Describes the changes that were made.
-pub fn done(installed: &Installed) -> String {
-    let Installed {
-        made,
+pub fn describe_changes(installed: &InstallReport) -> String {
+    let InstallReport {
+        created: made,
         changed,
         removed,
         replicas: _,
@@ -86,7 +88,7 @@ pub fn done(installed: &Installed) -> String {
     }
 }
 
-pub fn stream_count(text: &str) -> Result<StreamCount, String> {
+pub fn parse_stream_count(text: &str) -> Result<StreamCount, String> {
     let count: u8 = text
         .parse()
         .map_err(|_| "use 1, 2, 4, 8, 16, 32 or 64".to_owned())?;

@@ -8,7 +8,7 @@ use contracts::{
     bundle::{Trust, TrustedKey, TrustedPublisher},
     manifest::SkillManifest,
 };
-use domain::evidence::checkpoint::{Signatory, Verifier};
+use domain::evidence::checkpoint::{CheckpointSigner, Verifier};
 use edge::config::Checkpoints;
 use host::clock::{Ambient as _, System};
 use skills::{
@@ -18,13 +18,13 @@ use skills::{
 
 /// Returns the public checkpoint key for the private key in `file`. Generates the private key if the file does not
 /// exist.
-pub fn own_key(file: &Path) -> Result<Verifier, Failure> {
+pub fn checkpoint_verifier(file: &Path) -> Result<Verifier, Failure> {
     if !file.exists() {
-        make_key(file)?;
+        generate_key(file)?;
     }
     let name = Checkpoints::default().name.parse();
     let name = name.map_err(anyhow::Error::new)?;
-    Ok(Signatory::new(name, read_key(file)?).verifier())
+    Ok(CheckpointSigner::new(name, read_key(file)?).verifier())
 }
 
 /// The provenance that development keys are trusted for.
@@ -32,7 +32,7 @@ pub const DEVELOPMENT: &str = "development";
 
 /// Builds a trust document from a key directory. Each key is trusted as a development key of the publisher that its
 /// file is named after.
-pub fn trust_of(keys: &Path) -> Result<Trust, Failure> {
+pub fn load_trust(keys: &Path) -> Result<Trust, Failure> {
     let mut publishers = Vec::new();
     let entries = fs::read_dir(keys)
         .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", keys.display())))?;
@@ -44,7 +44,7 @@ pub fn trust_of(keys: &Path) -> Result<Trust, Failure> {
                 .unwrap_or_default()
                 .to_string_lossy()
                 .into_owned();
-            publishers.push(trusted(&publisher, &path)?);
+            publishers.push(trusted_publisher(&publisher, &path)?);
         }
     }
     publishers.sort_by(|left, right| left.id.cmp(&right.id));
@@ -52,7 +52,7 @@ pub fn trust_of(keys: &Path) -> Result<Trust, Failure> {
 }
 
 /// Returns a trusted publisher with this key as its only key.
-pub fn trusted(publisher: &str, key: &Path) -> Result<TrustedPublisher, Failure> {
+pub fn trusted_publisher(publisher: &str, key: &Path) -> Result<TrustedPublisher, Failure> {
     let key = read_key(key)?;
     let public_key = key::public_key_text(&key.verifying_key()).map_err(anyhow::Error::new)?;
     Ok(TrustedPublisher {
@@ -67,7 +67,7 @@ pub fn trusted(publisher: &str, key: &Path) -> Result<TrustedPublisher, Failure>
 }
 
 /// Generates a private key in a file that only its owner can read. Returns the public key.
-pub fn make_key(path: &Path) -> Result<String, Failure> {
+pub fn generate_key(path: &Path) -> Result<String, Failure> {
     let key = key::keygen(System.random_bytes());
     let pem = key::private_key_pem(&key).map_err(anyhow::Error::new)?;
     write_private(path, pem.as_bytes())
@@ -75,7 +75,7 @@ pub fn make_key(path: &Path) -> Result<String, Failure> {
     Ok(key::public_key_text(&key.verifying_key()).map_err(anyhow::Error::new)?)
 }
 
-pub fn signed(
+pub fn sign_manifest(
     manifest: &SkillManifest,
     key: &Path,
     validity: Validity,

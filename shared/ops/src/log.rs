@@ -15,11 +15,11 @@ use tokio::time::Instant;
 
 /// Opens the context's log for reading.
 pub async fn open(context: &Context) -> Result<Arc<dyn Journal>, Failure> {
-    connect(&reader(context)?).await
+    connect(&reader_options(context)?).await
 }
 
 /// Returns the connection options of the read-only broker user.
-pub fn reader(context: &Context) -> Result<ConnectOptions, Failure> {
+pub fn reader_options(context: &Context) -> Result<ConnectOptions, Failure> {
     if context.nats_url.is_empty() {
         return Err(Failure::Usage(
             "this context has no broker URL: run the command on the control plane's host, or export the log \
@@ -48,12 +48,12 @@ pub fn reader(context: &Context) -> Result<ConnectOptions, Failure> {
 pub async fn connect(options: &ConnectOptions) -> Result<Arc<dyn Journal>, Failure> {
     match JetStreamJournal::connect(options).await {
         Ok(journal) => Ok(Arc::new(journal)),
-        Err(error) => Err(refused(error)),
+        Err(error) => Err(connection_error(error)),
     }
 }
 
 /// Converts a connection error to a failure, distinguishing an unreachable broker from a misconfigured one.
-pub fn refused(error: ConnectError) -> Failure {
+pub fn connection_error(error: ConnectError) -> Failure {
     match error {
         ConnectError::Connect { .. } => Failure::unreachable("cannot reach the log", error),
         ConnectError::TooOld { .. }
@@ -61,10 +61,10 @@ pub fn refused(error: ConnectError) -> Failure {
         | ConnectError::Missing { .. }
         | ConnectError::StreamCount { .. }
         | ConnectError::Settings(_)
-        | ConnectError::OneAccount
+        | ConnectError::SingleAccount
         | ConnectError::SharedInbox { .. }
         | ConnectError::NewerBroker { .. }
-        | ConnectError::NoRoom { .. }
+        | ConnectError::InsufficientStorage { .. }
         | ConnectError::Stream { .. } => Failure::Other(anyhow::Error::new(error)),
     }
 }
@@ -77,7 +77,7 @@ pub async fn active_policy(
     let journal = connect(reader).await?;
     let follower = Follower::new(Arc::clone(&journal));
     let catalogue = follower
-        .confirmed_since(Instant::now())
+        .catalogue_since(Instant::now())
         .await
         .map_err(anyhow::Error::new)?;
     journal.close().await;

@@ -7,7 +7,7 @@ use contracts::{canonical::Digest, manifest::SkillManifest};
 use terminal::input::InputText;
 
 pub fn read_manifest(path: &Path) -> Result<SkillManifest, Failure> {
-    InputText::file(path)?.document(&SkillManifest::schema())
+    InputText::read_file(path)?.document(&SkillManifest::schema())
 }
 
 /// Returns an artifact's digest in the format used by manifests.

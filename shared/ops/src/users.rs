@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use anyhow::Context as _;
 use auth::principals::Document;
-use client::secrets::{random_text, write_private};
+use client::secrets::{random_secret, write_private};
 use contracts::{canonical::Digest, event::Service, ids::WorkspaceId};
 use edge::config::archive;
 use journal::{
@@ -50,12 +50,12 @@ impl Passwords {
     }
 
     /// Reads a user's password, generating one if it is missing.
-    pub fn of(&self, user: &str) -> anyhow::Result<String> {
+    pub fn read_or_generate(&self, user: &str) -> anyhow::Result<String> {
         let file = self.file(user);
         match fs::read_to_string(&file) {
             Ok(text) => Ok(text.trim_end().to_owned()),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                let password = random_text();
+                let password = random_secret();
                 write_private(&file, password.as_bytes())
                     .with_context(|| format!("cannot write `{}`", file.display()))?;
                 Ok(password)
@@ -69,47 +69,49 @@ impl Passwords {
 
 /// The workspaces whose republished events a user may read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Heard {
-    Everywhere,
-    In(WorkspaceId),
+pub enum EventScope {
+    AllWorkspaces,
+    Workspace(WorkspaceId),
 }
 
-impl Heard {
+impl EventScope {
     /// The value that selects all workspaces. It cannot be a workspace name.
-    pub const EVERYWHERE: &'static str = "*";
+    pub const WILDCARD: &'static str = "*";
 
     pub fn parse(text: &str) -> Result<Self, String> {
-        if text == Self::EVERYWHERE {
-            return Ok(Self::Everywhere);
+        if text == Self::WILDCARD {
+            return Ok(Self::AllWorkspaces);
         }
         let workspace = text.parse::<WorkspaceId>();
-        workspace.map(Self::In).map_err(|error| error.to_string())
+        workspace
+            .map(Self::Workspace)
+            .map_err(|error| error.to_string())
     }
 
     fn workspace(&self) -> Option<&WorkspaceId> {
         match self {
-            Self::Everywhere => None,
-            Self::In(workspace) => Some(workspace),
+            Self::AllWorkspaces => None,
+            Self::Workspace(workspace) => Some(workspace),
         }
     }
 }
 
 /// The inputs that determine the broker's users.
-pub struct Known<'a> {
+pub struct UserInputs<'a> {
     pub streams: StreamCount,
     pub principals: &'a Document,
     /// The workspace whose skills the workers serve, at the entry points in `serves`.
     pub workspace: &'a WorkspaceId,
-    pub serves: &'a [String],
+    pub entry_points: &'a [String],
     /// The events that the `events-reader` user may subscribe to. If `None`, that user does not exist.
-    pub events_reader: Option<Heard>,
+    pub events_reader: Option<EventScope>,
 }
 
 /// Returns the permissions of the broker users: one user for each service, one for a workspace's workers, and one
 /// each for installing, archiving, backups and reading.
-pub fn allowed(known: &Known<'_>) -> BTreeMap<String, Permissions> {
+pub fn user_permissions(known: &UserInputs<'_>) -> BTreeMap<String, Permissions> {
     let streams = known.streams;
-    let serves = known.serves.iter().map(String::as_str);
+    let serves = known.entry_points.iter().map(String::as_str);
     let worker = permissions::worker(WORKER, known.workspace, serves);
     let inboxes = known.principals.workspaces();
     let mut allowed: BTreeMap<String, Permissions> = Service::ALL
@@ -135,12 +137,12 @@ pub fn allowed(known: &Known<'_>) -> BTreeMap<String, Permissions> {
 }
 
 /// Returns the broker users with their passwords, generating any that are missing.
-pub fn users(passwords: &Passwords, known: &Known<'_>) -> anyhow::Result<Vec<User>> {
-    allowed(known)
+pub fn users(passwords: &Passwords, known: &UserInputs<'_>) -> anyhow::Result<Vec<User>> {
+    user_permissions(known)
         .into_iter()
         .map(|(name, permissions)| {
             Ok(User {
-                password: passwords.of(&name)?,
+                password: passwords.read_or_generate(&name)?,
                 name,
                 permissions,
             })
@@ -149,12 +151,12 @@ pub fn users(passwords: &Passwords, known: &Known<'_>) -> anyhow::Result<Vec<Use
 }
 
 /// Returns a broker user for each principal, each in a separate account.
-pub fn callers(passwords: &Passwords, principals: &Document) -> anyhow::Result<Vec<User>> {
+pub fn principal_users(passwords: &Passwords, principals: &Document) -> anyhow::Result<Vec<User>> {
     let mut named: BTreeMap<String, User> = BTreeMap::new();
     // A principal may hold several credentials.
     for held in &principals.principals {
         let name = caller_name(&held.workspace, &held.id);
-        let password = passwords.of(&name)?;
+        let password = passwords.read_or_generate(&name)?;
         named.insert(name, User::caller(&held.workspace, &held.id, password));
     }
     Ok(named.into_values().collect())

@@ -52,38 +52,41 @@ fn is_public_v6(address: Ipv6Addr) -> bool {
     }
 }
 
-/// Resolves a host. Unless `private` is set, fails with [`Private`] if any address is private.
+/// Resolves a host. Unless `private` is set, fails with [`PrivateAddressError`] if any address is private.
 pub async fn lookup(host: &str, port: u16, private: bool) -> io::Result<Vec<SocketAddr>> {
-    let found: Vec<_> = tokio::net::lookup_host((unbracketed(host), port))
+    let found: Vec<_> = tokio::net::lookup_host((strip_brackets(host), port))
         .await?
         .collect();
     if private || found.iter().all(|found| is_public(found.ip())) {
         return Ok(found);
     }
-    Err(io::Error::new(io::ErrorKind::PermissionDenied, Private))
+    Err(io::Error::new(
+        io::ErrorKind::PermissionDenied,
+        PrivateAddressError,
+    ))
 }
 
 /// Returns true if the host is a literal private IP address. Such a host is never passed to a resolver.
 pub fn is_private_literal(host: &str) -> bool {
-    literal(host).is_some_and(|address| !is_public(address))
+    parse_ip_literal(host).is_some_and(|address| !is_public(address))
 }
 
-pub(crate) fn literal(host: &str) -> Option<IpAddr> {
-    unbracketed(host).parse().ok()
+pub(crate) fn parse_ip_literal(host: &str) -> Option<IpAddr> {
+    strip_brackets(host).parse().ok()
 }
 
-fn unbracketed(host: &str) -> &str {
+fn strip_brackets(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
 /// The error for an address that the guard rejected.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the address is in a private network: set `private` to allow it")]
-pub struct Private;
+pub struct PrivateAddressError;
 
-impl Private {
+impl PrivateAddressError {
     /// Returns true if the guard caused the error.
-    pub fn caused(error: &(dyn Error + 'static)) -> bool {
+    pub fn is_cause_of(error: &(dyn Error + 'static)) -> bool {
         successors(Some(error), |&error| error.source()).any(|error| {
             let inner = error.downcast_ref().and_then(io::Error::get_ref);
             error.is::<Self>() || inner.is_some_and(<dyn Error + Send + Sync>::is::<Self>)
@@ -93,12 +96,12 @@ impl Private {
 
 /// A resolver that returns only public addresses. The client connects to exactly these addresses, so a
 /// later DNS response cannot redirect it.
-pub(crate) struct PublicOnly {
+pub(crate) struct PublicOnlyResolver {
     /// The host of the proxy, which may be private.
     pub proxy: Option<String>,
 }
 
-impl Resolve for PublicOnly {
+impl Resolve for PublicOnlyResolver {
     fn resolve(&self, name: Name) -> Resolving {
         let is_proxy = self.proxy.as_deref() == Some(name.as_str());
         Box::pin(async move {

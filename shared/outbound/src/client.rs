@@ -6,7 +6,7 @@ use reqwest::{Client, ClientBuilder, Proxy, Url, redirect};
 
 use crate::{
     Tls,
-    address::{Private, PublicOnly, is_private_literal},
+    address::{PrivateAddressError, PublicOnlyResolver, is_private_literal},
     proxy::{Proxies, ViaProxy},
 };
 
@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub struct Options {
     /// Whether the server may have a private address.
-    pub private: bool,
+    pub allow_private: bool,
     pub tls: Tls,
     pub proxies: Proxies,
 }
@@ -27,7 +27,7 @@ pub struct Options {
 #[derive(Debug, thiserror::Error)]
 pub enum SetupError {
     #[error(transparent)]
-    Private(#[from] Private),
+    Private(#[from] PrivateAddressError),
     /// The value is omitted, because it may contain a password.
     #[error("invalid proxy in `{0}`: use `http://host:port` or `https://host:port`")]
     Proxy(&'static str),
@@ -46,7 +46,7 @@ pub enum SetupError {
 impl Default for Options {
     fn default() -> Self {
         Self {
-            private: false,
+            allow_private: false,
             tls: Tls::default(),
             proxies: Proxies::from_environment(),
         }
@@ -57,7 +57,7 @@ impl Options {
     /// Returns options that allow any address, including private ones.
     pub fn unguarded(tls: Tls) -> Self {
         Self {
-            private: true,
+            allow_private: true,
             tls,
             ..Self::default()
         }
@@ -74,12 +74,12 @@ impl Options {
         // This fails if a provider is already installed, which is harmless.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let host = url.host_str().unwrap_or_default();
-        if !self.private && is_private_literal(host) {
-            return Err(Private.into());
+        if !self.allow_private && is_private_literal(host) {
+            return Err(PrivateAddressError.into());
         }
         let proxy = self.proxies.for_url(url)?;
         let proxies = self.proxies.clone();
-        let guarded_origin = (!self.private).then(|| url.origin());
+        let guarded_origin = (!self.allow_private).then(|| url.origin());
         let route = move |url: &Url| {
             // The guard checks only this origin before it connects to the proxy.
             let is_checked = guarded_origin.as_ref().is_none_or(|it| *it == url.origin());
@@ -90,12 +90,12 @@ impl Options {
             .connect_timeout(CONNECT_TIMEOUT)
             .redirect(redirect::Policy::none())
             .proxy(Proxy::custom(route));
-        if !self.private {
+        if !self.allow_private {
             let proxy = proxy.as_ref().and_then(Url::host_str).map(str::to_owned);
-            builder = builder.dns_resolver(PublicOnly { proxy });
+            builder = builder.dns_resolver(PublicOnlyResolver { proxy });
         }
         if let Some(proxy) = &proxy {
-            let guarded = (!self.private).then_some(host);
+            let guarded = (!self.allow_private).then_some(host);
             builder = builder.connector_layer(ViaProxy::new(proxy, guarded));
         }
         let is_encrypted = proxy.iter().chain([url]).any(|url| url.scheme() == "https");

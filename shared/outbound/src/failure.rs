@@ -64,7 +64,7 @@ pub fn cause(error: &(dyn Error + 'static)) -> String {
         }
         text.push_str(&part);
     }
-    explained(text)
+    add_explanation(text)
 }
 
 /// Describes only the innermost error, without host names or addresses. Use it for readers who must not learn the
@@ -76,10 +76,10 @@ pub fn root_cause(error: &(dyn Error + 'static)) -> String {
     let root = root.split(" \"").next().unwrap_or_default();
     let is_proxied = chain.iter().any(|error| error.is::<ProxyError>());
     let prefix = if is_proxied { "via a proxy: " } else { "" };
-    explained(format!("{prefix}{root}"))
+    add_explanation(format!("{prefix}{root}"))
 }
 
-fn explained(text: String) -> String {
+fn add_explanation(text: String) -> String {
     match EXPLANATIONS.iter().find(|(name, _)| text.contains(name)) {
         Some((_, explanation)) if !text.contains(explanation) => format!("{text} ({explanation})"),
         Some(_) | None => text,

@@ -193,7 +193,7 @@ fn encodings(secret: &str) -> Vec<String> {
     for text in plain.iter().take(2) {
         for unescaped in URL_UNESCAPED {
             for is_upper in [true, false] {
-                let encoded = url_encoded(text, unescaped, is_upper);
+                let encoded = url_encode(text, unescaped, is_upper);
                 all.extend([encoded.replace("%20", "+"), encoded]);
             }
         }
@@ -211,7 +211,7 @@ fn encodings(secret: &str) -> Vec<String> {
     all
 }
 
-fn url_encoded(text: &str, unescaped: &str, is_upper: bool) -> String {
+fn url_encode(text: &str, unescaped: &str, is_upper: bool) -> String {
     let mut encoded = String::new();
     for byte in text.bytes() {
         // Writing to a string cannot fail.

@@ -17,7 +17,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use self::endpoint::{Endpoint, Issued};
+use self::endpoint::{Endpoint, IssuedToken};
 use crate::{
     Secrets,
     secret::{self, SecretError, Setting},
@@ -61,7 +61,7 @@ pub struct TokenError {
 
 /// A cache for one client's access token. Clones share the cache and send one token request at a time.
 #[derive(Clone)]
-pub struct Tokens {
+pub struct TokenProvider {
     host: String,
     endpoint: Arc<tokio::sync::Mutex<Endpoint>>,
     cache: Arc<Mutex<Cache>>,
@@ -69,13 +69,13 @@ pub struct Tokens {
 
 #[derive(Default)]
 struct Cache {
-    token: Option<Cached>,
+    token: Option<CachedToken>,
     /// The number of finished token requests, and the result of the last one.
     requests: u64,
     last: Option<Result<String, TokenError>>,
 }
 
-struct Cached {
+struct CachedToken {
     value: String,
     /// Both are `None` if the server reported no lifetime. The token is then used until it is rejected.
     renew_at: Option<Instant>,
@@ -95,13 +95,13 @@ impl OAuth {
     }
 }
 
-impl Tokens {
+impl TokenProvider {
     /// Checks that the client's secrets are readable. `url` is the parsed `tokenUrl`. Every secret and
     /// token is registered in `secrets`.
     pub fn new(settings: OAuth, url: Url, secrets: Secrets) -> Result<Self, SecretError> {
-        settings.client_id.resolved()?;
+        settings.client_id.read_value()?;
         let client_secret = settings.client_secret.as_ref();
-        client_secret.map(Setting::resolved).transpose()?;
+        client_secret.map(Setting::read_value).transpose()?;
         let refresh_token = settings.refresh_token_file.as_deref();
         refresh_token.map(secret::read).transpose()?;
         Ok(Self {
@@ -115,7 +115,7 @@ impl Tokens {
     pub async fn access_token(&self, client: &Client) -> Result<String, TokenError> {
         let requests = {
             let cache = self.cache();
-            if let Some(token) = cache.token.as_ref().filter(|it| is_ahead(it.renew_at)) {
+            if let Some(token) = cache.token.as_ref().filter(|it| is_unexpired(it.renew_at)) {
                 return Ok(token.value.clone());
             }
             cache.requests
@@ -142,7 +142,7 @@ impl Tokens {
     }
 
     /// Discards a token that a server rejected. A newer token stays cached.
-    pub fn rejected(&self, token: &str) {
+    pub fn invalidate(&self, token: &str) {
         self.cache().token.take_if(|cached| cached.value == token);
     }
 
@@ -162,14 +162,14 @@ impl Tokens {
 impl Cache {
     fn record(
         &mut self,
-        issued: Result<Issued, TokenError>,
+        issued: Result<IssuedToken, TokenError>,
         started: Instant,
     ) -> Result<String, TokenError> {
-        let still_valid = self.token.as_mut().filter(|it| is_ahead(it.expires_at));
+        let still_valid = self.token.as_mut().filter(|it| is_unexpired(it.expires_at));
         let result = match (issued, still_valid) {
-            (Ok(Issued { token, lifetime }), _) => {
+            (Ok(IssuedToken { token, lifetime }), _) => {
                 let renew_after = lifetime.map(|it| it.saturating_sub(RENEWAL_MARGIN).max(it / 2));
-                self.token = Some(Cached {
+                self.token = Some(CachedToken {
                     value: token.clone(),
                     renew_at: renew_after.and_then(|it| started.checked_add(it)),
                     expires_at: lifetime.and_then(|it| started.checked_add(it)),
@@ -191,6 +191,6 @@ impl Cache {
     }
 }
 
-fn is_ahead(deadline: Option<Instant>) -> bool {
+fn is_unexpired(deadline: Option<Instant>) -> bool {
     deadline.is_none_or(|deadline| Instant::now() < deadline)
 }

@@ -15,7 +15,7 @@ use tower::{BoxError, Layer, Service};
 
 use crate::{
     SetupError,
-    address::{self, Private},
+    address::{self, PrivateAddressError},
 };
 
 /// The values of the proxy variables. It does not implement `Debug`, because a proxy URL may contain a password.
@@ -87,7 +87,7 @@ fn is_loopback(url: &Url) -> bool {
     let is_local = |it: std::net::IpAddr| it.to_canonical().is_loopback() || it.is_unspecified();
     host == "localhost"
         || host.ends_with(".localhost")
-        || address::literal(host).is_some_and(is_local)
+        || address::parse_ip_literal(host).is_some_and(is_local)
 }
 
 /// A connector layer for a server behind a proxy. The client's resolver sees only the proxy's name, so this
@@ -98,7 +98,7 @@ pub(crate) struct ViaProxy {
     /// The proxy's origin, without credentials.
     proxy: Arc<str>,
     /// The host that must resolve to public addresses.
-    guarded: Option<Arc<str>>,
+    guarded_host: Option<Arc<str>>,
 }
 
 #[derive(Clone)]
@@ -130,7 +130,7 @@ impl ViaProxy {
     pub fn new(proxy: &Url, guarded: Option<&str>) -> Self {
         Self {
             proxy: proxy.origin().ascii_serialization().into(),
-            guarded: guarded.map(Arc::from),
+            guarded_host: guarded.map(Arc::from),
         }
     }
 }
@@ -164,12 +164,17 @@ where
         // The instance that reported readiness must handle the request.
         let clone = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, clone);
-        let ViaProxy { proxy, guarded } = self.route.clone();
+        let ViaProxy {
+            proxy,
+            guarded_host: guarded,
+        } = self.route.clone();
         Box::pin(async move {
             if let Some(host) = guarded {
                 match address::lookup(&host, 0, false).await {
                     Ok(_) => {}
-                    Err(error) if Private::caused(&error) => return Err(Private.into()),
+                    Err(error) if PrivateAddressError::is_cause_of(&error) => {
+                        return Err(PrivateAddressError.into());
+                    }
                     Err(error) => return Err(ProxyError::Unresolved { host, proxy, error }.into()),
                 }
             }

@@ -51,7 +51,7 @@ pub enum SecretError {
 
 impl Setting {
     /// Reads the current value. [`crate::Secrets::resolve`] also registers it for masking.
-    pub fn resolved(&self) -> Result<String, SecretError> {
+    pub fn read_value(&self) -> Result<String, SecretError> {
         let (prefix, value) = self.parts()?;
         Ok(format!("{prefix}{value}"))
     }

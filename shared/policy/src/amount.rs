@@ -4,7 +4,7 @@
 //! a valid amount. The mismatch is then recorded as a fact, so that an unreadable amount is never mistaken for no
 //! amount.
 
-use compiler::binding::{self, Binding, Forms};
+use compiler::binding::{self, Binding, BindingForms};
 use contracts::{
     facts::{Amount, Misfit, Unread},
     manifest::AmountPointer,
@@ -22,16 +22,19 @@ const EXPONENT_MAX: usize = 32;
 const MINOR_DIGITS_MAX: usize = 4;
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Stated {
+pub struct ExtractedAmount {
     pub amount: Option<Amount>,
-    pub unread: Vec<Unread>,
+    pub unreadable: Vec<Unread>,
 }
 
 /// Extracts the amount from a planned step's inputs, which may reference outputs. A value that is not known yet is
 /// not reported as a mismatch.
-pub fn in_plan(pointer: &AmountPointer, with: &Value) -> Stated {
-    let mut stated = stated(pointer, &binding::known_part(Forms::All, with));
-    if stated.unread.is_empty() && pointer.default_currency.is_none() {
+pub fn extract_planned(pointer: &AmountPointer, with: &Value) -> ExtractedAmount {
+    let mut stated = extract_resolved(
+        pointer,
+        &binding::resolve_constants(BindingForms::All, with),
+    );
+    if stated.unreadable.is_empty() && pointer.default_currency.is_none() {
         return stated;
     }
     let bound: Vec<String> = binding::find(with)
@@ -40,25 +43,25 @@ pub fn in_plan(pointer: &AmountPointer, with: &Value) -> Stated {
         .map(|bound| bound.path)
         .collect();
     // The default does not apply to a currency that an earlier step will supply.
-    let is_bound = |input: &String| bound.iter().any(|path| is_around(path, input));
+    let is_bound = |input: &String| bound.iter().any(|path| is_pointer_prefix(path, input));
     if pointer.currency.as_ref().is_some_and(is_bound) {
         stated.amount = None;
     }
-    stated.unread.retain(|unread| !is_bound(&unread.input));
+    stated.unreadable.retain(|unread| !is_bound(&unread.input));
     stated
 }
 
 /// Extracts the amount from fully resolved inputs.
-pub fn stated(pointer: &AmountPointer, inputs: &Value) -> Stated {
+pub fn extract_resolved(pointer: &AmountPointer, inputs: &Value) -> ExtractedAmount {
     let at = |pointer: &Option<String>| inputs.pointer(pointer.as_ref()?);
     let currency = match (at(&pointer.currency), &pointer.default_currency) {
-        (None | Some(Value::Null), Some(default)) => currency_code(default),
-        (value, _) => currency(value),
+        (None | Some(Value::Null), Some(default)) => parse_currency_code(default),
+        (value, _) => parse_currency(value),
     };
     let minor = match (&pointer.decimal, &currency) {
-        (None, _) => minor(at(&pointer.minor)),
-        (Some(_), Ok(currency)) => decimal(at(&pointer.decimal), minor_digits(currency)),
-        (Some(_), Err(_)) => decimal(at(&pointer.decimal), MINOR_DIGITS_MAX),
+        (None, _) => parse_minor_units(at(&pointer.minor)),
+        (Some(_), Ok(currency)) => parse_major_units(at(&pointer.decimal), minor_digits(currency)),
+        (Some(_), Err(_)) => parse_major_units(at(&pointer.decimal), MINOR_DIGITS_MAX),
     };
     let unread = |input: Option<&String>, found: Option<&Misfit>| {
         found.map(|found| Unread {
@@ -71,17 +74,17 @@ pub fn stated(pointer: &AmountPointer, inputs: &Value) -> Stated {
         unread(value, minor.as_ref().err()),
         unread(pointer.currency.as_ref(), currency.as_ref().err()),
     ];
-    Stated {
+    ExtractedAmount {
         amount: minor
             .ok()
             .zip(currency.ok())
             .map(|(minor, currency)| Amount { minor, currency }),
-        unread: faults.into_iter().flatten().collect(),
+        unreadable: faults.into_iter().flatten().collect(),
     }
 }
 
 /// Describes the type of an unreadable value, for use in a message.
-pub const fn described(found: Misfit) -> &'static str {
+pub const fn describe_mismatch(found: Misfit) -> &'static str {
     match found {
         Misfit::Nothing => "nothing",
         Misfit::Null => "`null`",
@@ -98,25 +101,25 @@ pub const fn described(found: Misfit) -> &'static str {
     }
 }
 
-fn minor(value: Option<&Value>) -> Result<i64, Misfit> {
+fn parse_minor_units(value: Option<&Value>) -> Result<i64, Misfit> {
     match value {
-        Some(Value::Number(number)) => whole(&number.to_string()),
+        Some(Value::Number(number)) => parse_integer(&number.to_string()),
         Some(Value::String(_)) => Err(Misfit::Text),
-        other => Err(misfit(other)),
+        other => Err(classify_mismatch(other)),
     }
 }
 
 /// Converts an amount in major units to minor units. It is never rounded.
-fn decimal(value: Option<&Value>, minor_digits: usize) -> Result<i64, Misfit> {
+fn parse_major_units(value: Option<&Value>, minor_digits: usize) -> Result<i64, Misfit> {
     let text = match value {
         Some(Value::Number(number)) => number.to_string(),
         Some(Value::String(text)) if is_decimal(text) => text.clone(),
-        other => return Err(misfit(other)),
+        other => return Err(classify_mismatch(other)),
     };
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((&text, "0"));
     let exponent: i64 = exponent.parse().map_err(|_| Misfit::TooLarge)?;
     let shift = i64::try_from(minor_digits).unwrap_or_default();
-    whole(&format!("{mantissa}e{}", exponent.saturating_add(shift)))
+    parse_integer(&format!("{mantissa}e{}", exponent.saturating_add(shift)))
 }
 
 /// Returns whether a string contains only digits, an optional minus sign and at most one decimal point.
@@ -125,21 +128,21 @@ fn is_decimal(text: &str) -> bool {
     !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit())
 }
 
-fn currency(value: Option<&Value>) -> Result<String, Misfit> {
+fn parse_currency(value: Option<&Value>) -> Result<String, Misfit> {
     match value {
-        Some(Value::String(text)) => currency_code(text),
-        other => Err(misfit(other)),
+        Some(Value::String(text)) => parse_currency_code(text),
+        other => Err(classify_mismatch(other)),
     }
 }
 
-fn currency_code(text: &str) -> Result<String, Misfit> {
+fn parse_currency_code(text: &str) -> Result<String, Misfit> {
     let is_code = text.len() == 3 && text.bytes().all(|b| b.is_ascii_alphabetic());
     is_code
         .then(|| text.to_ascii_uppercase())
         .ok_or(Misfit::NoCurrency)
 }
 
-fn misfit(value: Option<&Value>) -> Misfit {
+fn classify_mismatch(value: Option<&Value>) -> Misfit {
     match value {
         None => Misfit::Nothing,
         Some(Value::Null) => Misfit::Null,
@@ -153,7 +156,7 @@ fn misfit(value: Option<&Value>) -> Misfit {
 }
 
 /// Parses a number as an integer. As in JSON Schema, `20000.0` and `2e4` are the same integer.
-fn whole(text: &str) -> Result<i64, Misfit> {
+fn parse_integer(text: &str) -> Result<i64, Misfit> {
     let (is_negative, text) = match text.strip_prefix('-') {
         Some(text) => (true, text),
         None => (false, text),
@@ -197,7 +200,7 @@ fn whole(text: &str) -> Result<i64, Misfit> {
 }
 
 /// Returns whether the pointer `inner` equals `outer` or points below it.
-fn is_around(outer: &str, inner: &str) -> bool {
+fn is_pointer_prefix(outer: &str, inner: &str) -> bool {
     inner
         .strip_prefix(outer)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))

@@ -10,7 +10,7 @@ use contracts::{
 };
 use serde::Serialize;
 
-use crate::fault::Fault;
+use crate::fault::BundleError;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -52,14 +52,14 @@ const REASON_CHARS_MAX: usize = 300;
 
 impl Annotations {
     /// Parses the annotations of policy `id`. `at` is its location in the bundle.
-    pub fn parse(policy: &Policy, id: &str, at: &str) -> (Self, Vec<Fault>) {
+    pub fn parse(policy: &Policy, id: &str, at: &str) -> (Self, Vec<BundleError>) {
         let mut said = Self::default();
         let mut faults = Vec::new();
         let mut annotations: Vec<_> = policy.annotations().collect();
         annotations.sort_unstable();
         for (name, value) in annotations {
             let mut malformed = |name, expected| {
-                faults.push(Fault::AnnotationMalformed {
+                faults.push(BundleError::AnnotationMalformed {
                     at: at.to_owned(),
                     policy: id.to_owned(),
                     name,
@@ -69,26 +69,26 @@ impl Annotations {
             };
             match name {
                 "id" | "description" => {}
-                "reason" => match reason(value) {
+                "reason" => match parse_reason(value) {
                     Some(reason) => said.reason = Some(reason),
                     None => malformed("reason", "use a single line of 1 to 300 characters"),
                 },
-                "risk" => match risk(value) {
+                "risk" => match parse_risk(value) {
                     Some(risk) => said.risk = Some(risk),
                     None => malformed("risk", "use `low`, `medium`, `high` or `blocked`"),
                 },
-                "quorum" => match quorum(value) {
+                "quorum" => match parse_quorum(value) {
                     Some(quorum) => said.quorum = Some(quorum),
                     None => malformed("quorum", "use a number from 1 to 20"),
                 },
-                "approvers" => match list(value, eligible) {
+                "approvers" => match parse_list(value, parse_eligible) {
                     Some(approvers) => said.approvers = Some(approvers),
                     None => malformed(
                         "approvers",
                         "use a list such as `grant:execution.approve, principal:alice`",
                     ),
                 },
-                "deputies" => match list(value, deputy) {
+                "deputies" => match parse_list(value, parse_deputy) {
                     Some(deputies) => said.deputies = Some(deputies),
                     None => malformed(
                         "deputies",
@@ -96,14 +96,14 @@ impl Annotations {
                          2026-08-15T00:00:00+02:00`, with the start before the end",
                     ),
                 },
-                "escalate" => match list(value, escalation) {
+                "escalate" => match parse_list(value, parse_escalation) {
                     Some(deputies) => said.escalate = Some(deputies),
                     None => malformed(
                         "escalate",
                         "use a list such as `grant:team.leads after 50%`, with percentages from 1% to 99%",
                     ),
                 },
-                "expires" => match expires(value) {
+                "expires" => match parse_expiry(value) {
                     Some(ms) => said.expires_after_ms = Some(ms),
                     None => malformed(
                         "expires",
@@ -114,7 +114,7 @@ impl Annotations {
                     Ok(is_allowed) => said.edit_and_approve = Some(is_allowed),
                     Err(_) => malformed("editAndApprove", "use `true` or `false`"),
                 },
-                unknown => faults.push(Fault::AnnotationUnknown {
+                unknown => faults.push(BundleError::AnnotationUnknown {
                     at: at.to_owned(),
                     policy: id.to_owned(),
                     name: unknown.to_owned(),
@@ -122,9 +122,9 @@ impl Annotations {
             }
         }
         if let (Some(quorum), Some(approvers)) = (said.quorum, &said.approvers)
-            && !can_reach(quorum, approvers)
+            && !can_reach_quorum(quorum, approvers)
         {
-            faults.push(Fault::QuorumUnreachable {
+            faults.push(BundleError::QuorumUnreachable {
                 at: at.to_owned(),
                 policy: id.to_owned(),
                 quorum,
@@ -132,7 +132,7 @@ impl Annotations {
             });
         }
         if said.all_deputies().next().is_some() && policy.annotation("approvers").is_none() {
-            faults.push(Fault::ApproversMissing {
+            faults.push(BundleError::ApproversMissing {
                 at: at.to_owned(),
                 policy: id.to_owned(),
             });
@@ -147,7 +147,7 @@ impl Annotations {
 }
 
 /// Returns whether `quorum` distinct approvers can be eligible. Any number of users may hold a grant.
-pub(crate) fn can_reach(quorum: u32, eligible: &BTreeSet<Eligible>) -> bool {
+pub(crate) fn can_reach_quorum(quorum: u32, eligible: &BTreeSet<Eligible>) -> bool {
     let named = u32::try_from(eligible.len()).unwrap_or(u32::MAX);
     named >= quorum
         || eligible
@@ -155,13 +155,13 @@ pub(crate) fn can_reach(quorum: u32, eligible: &BTreeSet<Eligible>) -> bool {
             .any(|eligible| matches!(eligible, Eligible::Grant(_)))
 }
 
-fn reason(text: &str) -> Option<String> {
+fn parse_reason(text: &str) -> Option<String> {
     let length = text.chars().count();
     let fits = !text.trim().is_empty() && length <= REASON_CHARS_MAX;
     (fits && !text.chars().any(char::is_control)).then(|| text.trim().to_owned())
 }
 
-fn risk(text: &str) -> Option<RiskTier> {
+fn parse_risk(text: &str) -> Option<RiskTier> {
     [
         RiskTier::Low,
         RiskTier::Medium,
@@ -172,17 +172,17 @@ fn risk(text: &str) -> Option<RiskTier> {
     .find(|tier| tier.as_str() == text)
 }
 
-fn quorum(text: &str) -> Option<u32> {
-    number(text)
+fn parse_quorum(text: &str) -> Option<u32> {
+    parse_number(text)
         .and_then(|number| u32::try_from(number).ok())
         .filter(|quorum| (1..=QUORUM_MAX).contains(quorum))
 }
 
-fn list<T: Ord>(text: &str, item: fn(&str) -> Option<T>) -> Option<BTreeSet<T>> {
+fn parse_list<T: Ord>(text: &str, item: fn(&str) -> Option<T>) -> Option<BTreeSet<T>> {
     text.split(',').map(str::trim).map(item).collect()
 }
 
-fn eligible(text: &str) -> Option<Eligible> {
+fn parse_eligible(text: &str) -> Option<Eligible> {
     match text.split_once(':') {
         Some(("grant", grant)) if is_grant(grant) => Some(Eligible::Grant(grant.to_owned())),
         Some(("principal", id)) => id.parse::<PrincipalId>().ok().map(Eligible::Principal),
@@ -192,7 +192,7 @@ fn eligible(text: &str) -> Option<Eligible> {
 
 /// Parses a deputy. Times must have a UTC offset, because the rules of a named zone may change and replay would
 /// then decide differently.
-fn deputy(text: &str) -> Option<Deputy> {
+fn parse_deputy(text: &str) -> Option<Deputy> {
     let words: Vec<_> = text.split_whitespace().collect();
     let (who, from, until) = match *words.as_slice() {
         [who, "from", from, "until", until] => (who, Some(from.parse().ok()?), until),
@@ -203,19 +203,19 @@ fn deputy(text: &str) -> Option<Deputy> {
     (from < until).then_some(Deputy {
         from,
         until,
-        ..Deputy::always(eligible(who)?)
+        ..Deputy::always(parse_eligible(who)?)
     })
 }
 
-fn escalation(text: &str) -> Option<Deputy> {
+fn parse_escalation(text: &str) -> Option<Deputy> {
     let words: Vec<_> = text.split_whitespace().collect();
     let [who, "after", share] = *words.as_slice() else {
         return None;
     };
-    let percent = u32::try_from(number(share.strip_suffix('%')?)?).ok()?;
+    let percent = u32::try_from(parse_number(share.strip_suffix('%')?)?).ok()?;
     (percent < 100).then_some(Deputy {
         after_percent: Some(percent),
-        ..Deputy::always(eligible(who)?)
+        ..Deputy::always(parse_eligible(who)?)
     })
 }
 
@@ -226,7 +226,7 @@ fn is_grant(text: &str) -> bool {
             .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'))
 }
 
-fn expires(text: &str) -> Option<u64> {
+fn parse_expiry(text: &str) -> Option<u64> {
     let unit_ms = match text.as_bytes().last()? {
         b's' => 1_000,
         b'm' => 60_000,
@@ -234,12 +234,12 @@ fn expires(text: &str) -> Option<u64> {
         b'd' => 86_400_000,
         _ => return None,
     };
-    let ms = number(text.get(..text.len() - 1)?)?.checked_mul(unit_ms)?;
+    let ms = parse_number(text.get(..text.len() - 1)?)?.checked_mul(unit_ms)?;
     (1..=EXPIRES_MS_MAX).contains(&ms).then_some(ms)
 }
 
 /// Parses plain digits, with no sign or leading zero.
-fn number(text: &str) -> Option<u64> {
+fn parse_number(text: &str) -> Option<u64> {
     let digits = text.bytes().all(|b| b.is_ascii_digit()) && !text.starts_with('0');
     digits.then(|| text.parse().ok())?
 }

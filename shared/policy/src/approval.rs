@@ -7,7 +7,7 @@ use contracts::{
     plan::RiskTier,
 };
 
-use crate::annotations::{Annotations, can_reach};
+use crate::annotations::{Annotations, can_reach_quorum};
 
 /// The grant that makes a voter eligible if no policy specifies approvers.
 pub const APPROVE_GRANT: &str = "execution.approve";
@@ -21,14 +21,14 @@ const DEPUTIES_MAX: usize = 256;
 
 /// The reason why the approval required by the deciding policies can never be given.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Impossible {
+pub enum UnsatisfiableApproval {
     #[error("the deciding policies have no approvers in common; make their `@approvers` overlap")]
-    NobodyInCommon,
+    NoCommonApprovers,
     #[error(
         "{quorum} approvals are required, but only {named} of the listed approvers can vote, excluding the \
          requester"
     )]
-    TooFew { quorum: u32, named: usize },
+    QuorumUnreachable { quorum: u32, named: usize },
     #[error(
         "the deciding policies define more than {DEPUTIES_MAX} deputy periods; use a grant, or merge periods"
     )]
@@ -36,7 +36,7 @@ pub enum Impossible {
 }
 
 /// Returns the default approval rule, used if no policy sets one.
-pub fn standard(tier: RiskTier) -> ApprovalRule {
+pub fn default_rule(tier: RiskTier) -> ApprovalRule {
     ApprovalRule {
         quorum: 1,
         eligible: BTreeSet::from([Eligible::Grant(APPROVE_GRANT.to_owned())]),
@@ -53,8 +53,8 @@ pub(crate) fn strictest<'a>(
     deciding: impl Iterator<Item = &'a Annotations>,
     tier: RiskTier,
     requester: &Actor,
-) -> Result<ApprovalRule, Impossible> {
-    let mut rule = standard(tier);
+) -> Result<ApprovalRule, UnsatisfiableApproval> {
+    let mut rule = default_rule(tier);
     let mut voters: Option<BTreeSet<Deputy>> = None;
     let mut expires_after_ms: Option<u64> = None;
     let mut may_edit: Option<bool> = None;
@@ -67,7 +67,7 @@ pub(crate) fn strictest<'a>(
             let own = approvers.chain(said.all_deputies().cloned()).collect();
             voters = Some(match voters {
                 None => own,
-                Some(before) => common(&before, &own),
+                Some(before) => intersect_voters(&before, &own),
             });
             if voters
                 .iter()
@@ -76,7 +76,7 @@ pub(crate) fn strictest<'a>(
                 .count()
                 > DEPUTIES_MAX
             {
-                return Err(Impossible::TooManyDeputies);
+                return Err(UnsatisfiableApproval::TooManyDeputies);
             }
         }
         if let Some(ms) = said.expires_after_ms {
@@ -94,7 +94,7 @@ pub(crate) fn strictest<'a>(
         rule.expires_after_ms = ms;
     }
     if rule.eligible.is_empty() {
-        return Err(Impossible::NobodyInCommon);
+        return Err(UnsatisfiableApproval::NoCommonApprovers);
     }
     let others: BTreeSet<Eligible> = rule
         .eligible
@@ -102,8 +102,8 @@ pub(crate) fn strictest<'a>(
         .filter(|eligible| **eligible != Eligible::Principal(requester.id.clone()))
         .cloned()
         .collect();
-    if !can_reach(rule.quorum, &others) {
-        return Err(Impossible::TooFew {
+    if !can_reach_quorum(rule.quorum, &others) {
+        return Err(UnsatisfiableApproval::QuorumUnreachable {
             quorum: rule.quorum,
             named: others.len(),
         });
@@ -116,7 +116,7 @@ fn is_approver(voter: &Deputy) -> bool {
 }
 
 /// Returns the voters in both sets, each for the intersection of their periods.
-fn common(voters: &BTreeSet<Deputy>, others: &BTreeSet<Deputy>) -> BTreeSet<Deputy> {
+fn intersect_voters(voters: &BTreeSet<Deputy>, others: &BTreeSet<Deputy>) -> BTreeSet<Deputy> {
     let pairs = voters.iter().flat_map(|one| {
         let same = others.iter().filter(|other| other.who == one.who);
         same.map(|other| Deputy {

@@ -7,7 +7,7 @@
 use contracts::bundle::{Bundle, BundleFinding};
 
 use crate::{
-    fault::{Fault, policy_path},
+    fault::{BundleError, policy_path},
     load,
     nesting::{self, Size},
 };
@@ -23,7 +23,7 @@ const POLICIES_MAX: usize = 1_000;
 const SCHEMA_ITEMS_MAX: usize = 2_000;
 
 /// Maximum size of a string literal: enough for 100 approvers, each of whom appears in every verdict.
-const TEXT_BYTES_MAX: usize = 8 * 1024;
+const STRING_BYTES_MAX: usize = 8 * 1024;
 
 /// Maximum number of operator checks. Cedar checks each operator for each pair of types that an action applies to,
 /// and may report an error each time. The shipped bundle needs a few thousand checks.
@@ -34,43 +34,45 @@ pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
     let texts = bundle.policies.values().chain([&bundle.schema]);
     let bytes: usize = texts.map(String::len).sum();
     if bytes > BYTES_MAX {
-        return vec![too_much("bytes of text", BYTES_MAX).at("")];
+        return vec![limit_exceeded("bytes of text", BYTES_MAX).finding_at("")];
     }
     let mut findings = Vec::new();
     let mut policies = Size::default();
     for (file, text) in &bundle.policies {
         let size = nesting::size_of_policies(text);
-        if size.longest_text > TEXT_BYTES_MAX {
-            let fault = too_much("bytes in one string literal", TEXT_BYTES_MAX);
-            findings.push(fault.at(policy_path(file)));
+        if size.longest_string > STRING_BYTES_MAX {
+            let fault = limit_exceeded("bytes in one string literal", STRING_BYTES_MAX);
+            findings.push(fault.finding_at(policy_path(file)));
         }
         policies.statements += size.statements;
-        policies.signs += size.signs;
+        policies.operators += size.operators;
     }
     if policies.statements > POLICIES_MAX {
-        findings.push(too_much("policies", POLICIES_MAX).at("/policies"));
+        findings.push(limit_exceeded("policies", POLICIES_MAX).finding_at("/policies"));
     }
     if nesting::size_of_schema(&bundle.schema).commas > SCHEMA_ITEMS_MAX {
         let what = "comma-separated names and fields";
-        findings.push(too_much(what, SCHEMA_ITEMS_MAX).at("/schema"));
+        findings.push(limit_exceeded(what, SCHEMA_ITEMS_MAX).finding_at("/schema"));
     }
     // Let Cedar parse the schema only if no other limit was exceeded.
-    if findings.is_empty() && policies.signs.saturating_mul(pairs(bundle)) > CHECKS_MAX {
+    if findings.is_empty()
+        && policies.operators.saturating_mul(count_type_pairs(bundle)) > CHECKS_MAX
+    {
         let what =
             "operators, counted once for each pair of types that the schema's actions apply to";
-        findings.push(too_much(what, CHECKS_MAX).at("/policies"));
+        findings.push(limit_exceeded(what, CHECKS_MAX).finding_at("/policies"));
     }
     findings
 }
 
-fn too_much(what: &'static str, max: usize) -> Fault {
-    Fault::TooMuch { what, max }
+fn limit_exceeded(what: &'static str, max: usize) -> BundleError {
+    BundleError::TooManyItems { what, max }
 }
 
 /// Returns the number of principal and resource type pairs across all actions. An invalid schema counts as zero,
 /// and the engine reports it.
-fn pairs(bundle: &Bundle) -> usize {
-    let Ok(schema) = load::schema(bundle) else {
+fn count_type_pairs(bundle: &Bundle) -> usize {
+    let Ok(schema) = load::load_schema(bundle) else {
         return 0;
     };
     let actions = schema.actions().map(|action| {

@@ -24,7 +24,7 @@ pub enum InputFact {
 }
 
 /// Returns every fact that a policy of the bundle can read.
-pub fn all(bundle: &Bundle) -> BTreeSet<InputFact> {
+pub fn all_facts(bundle: &Bundle) -> BTreeSet<InputFact> {
     let usual = [
         InputFact::Amount,
         InputFact::Signals,
@@ -32,11 +32,11 @@ pub fn all(bundle: &Bundle) -> BTreeSet<InputFact> {
         InputFact::Time,
     ];
     let inputs = bundle.inputs.keys().cloned().map(InputFact::Input);
-    let limits = bundle.limits.keys().flat_map(|name| of_limit(name));
+    let limits = bundle.limits.keys().flat_map(|name| limit_facts(name));
     usual.into_iter().chain(inputs).chain(limits).collect()
 }
 
-pub(crate) fn of_limit(name: &str) -> [InputFact; 2] {
+pub(crate) fn limit_facts(name: &str) -> [InputFact; 2] {
     [
         InputFact::Count(name.to_owned()),
         InputFact::Sum(name.to_owned()),
@@ -45,7 +45,7 @@ pub(crate) fn of_limit(name: &str) -> [InputFact; 2] {
 
 /// Returns the subset of `all` that a policy reads. A policy that uses `context` other than by attribute access is
 /// assumed to read every fact whose name it mentions.
-pub fn of(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<InputFact> {
+pub fn facts_read_by(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<InputFact> {
     let Ok(tree) = policy.to_json() else {
         return all.clone();
     };
@@ -55,10 +55,12 @@ pub fn of(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<InputFact> {
         match node {
             Value::Object(members) => {
                 for (name, member) in members {
-                    match (name.as_str(), accessed(member)) {
-                        (".", Some(path)) => reads.extend(read(&path, all)),
-                        ("has", Some(path)) => reads.extend(tested(&path, all)),
-                        ("Var", _) if member == "context" => reads.extend(mentioned(&tree, all)),
+                    match (name.as_str(), accessed_path(member)) {
+                        (".", Some(path)) => reads.extend(facts_under_path(&path, all)),
+                        ("has", Some(path)) => reads.extend(facts_tested_by_path(&path, all)),
+                        ("Var", _) if member == "context" => {
+                            reads.extend(facts_mentioned_by(&tree, all))
+                        }
                         _ => rest.push(member),
                     }
                 }
@@ -71,12 +73,12 @@ pub fn of(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<InputFact> {
 }
 
 /// Returns the attribute path below `context`, if `operands` is an attribute access on such a path.
-fn accessed(operands: &Value) -> Option<Vec<&str>> {
+fn accessed_path(operands: &Value) -> Option<Vec<&str>> {
     let left = operands.get("left")?;
     let mut path = match left.get("Var") {
         Some(variable) if variable == "context" => Vec::new(),
         Some(_) => return None,
-        None => accessed(left.get(".")?)?,
+        None => accessed_path(left.get(".")?)?,
     };
     let attribute = operands.get("attr")?;
     if let Some(names) = attribute.as_array() {
@@ -101,7 +103,7 @@ fn is_group(name: &str) -> bool {
 }
 
 /// Returns the facts at or below a path. Using a container as a whole reads all facts in it.
-fn read(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
+fn facts_under_path(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     let is_read = |fact: &&InputFact| match (fact, path) {
         // The plan total is either known once the step's own amount is, or never known.
         (InputFact::Amount, ["amount" | "planAmount", ..])
@@ -120,17 +122,17 @@ fn read(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
 }
 
 /// Returns the facts that determine whether a path exists.
-fn tested(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
+fn facts_tested_by_path(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     match path {
         ["inputs" | "limits"] => Vec::new(),
         // A limit is present exactly when its count is.
-        ["limits", name] => read(&["limits", name, "count"], all),
-        path => read(path, all),
+        ["limits", name] => facts_under_path(&["limits", name, "count"], all),
+        path => facts_under_path(path, all),
     }
 }
 
 /// Returns the facts that a policy may read if it uses the context as a whole.
-fn mentioned(policy: &Value, all: &BTreeSet<InputFact>) -> Vec<InputFact> {
+fn facts_mentioned_by(policy: &Value, all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     let text = policy.to_string();
     let mentions = |name: &str| text.contains(&format!("\"{name}\""));
     let is_read = |fact: &&InputFact| match fact {
@@ -144,7 +146,7 @@ fn mentioned(policy: &Value, all: &BTreeSet<InputFact>) -> Vec<InputFact> {
 
 impl Engine {
     /// Returns the facts of a step that may still change before it starts.
-    pub(crate) fn unknown_yet(&self, step: &StepFacts) -> BTreeSet<InputFact> {
+    pub(crate) fn unresolved_facts(&self, step: &StepFacts) -> BTreeSet<InputFact> {
         let mut unknown = BTreeSet::from([InputFact::Time]);
         if step.inputs_known {
             return unknown;
@@ -159,26 +161,26 @@ impl Engine {
         let inputs = self.inputs.keys();
         let inputs = inputs.filter(|name| !step.inputs.contains_key(*name));
         unknown.extend(inputs.cloned().map(InputFact::Input));
-        unknown.extend(self.untold(step));
+        unknown.extend(self.unknown_totals(step));
         unknown
     }
 
     /// Returns the counts and sums that the step's policies read but that can never be determined. If there are
     /// any, the step cannot run autonomously.
-    pub(crate) fn blind_limits(&self, step: &StepFacts) -> BTreeSet<InputFact> {
+    pub(crate) fn undeterminable_totals(&self, step: &StepFacts) -> BTreeSet<InputFact> {
         if !step.inputs_known {
             return BTreeSet::new();
         }
-        let untold = self.untold(step).into_iter();
+        let untold = self.unknown_totals(step).into_iter();
         untold
             .filter(|fact| self.reads(step, &BTreeSet::from([fact.clone()])))
             .collect()
     }
 
     /// Returns the unknown counts and sums of the limits that cover the step.
-    fn untold(&self, step: &StepFacts) -> BTreeSet<InputFact> {
-        let facts = self.covering(step).flat_map(|(name, _)| {
-            let [count, sum] = of_limit(name);
+    fn unknown_totals(&self, step: &StepFacts) -> BTreeSet<InputFact> {
+        let facts = self.covering_limits(step).flat_map(|(name, _)| {
+            let [count, sum] = limit_facts(name);
             match step.limits.get(name) {
                 None => vec![count, sum],
                 Some(standing) if standing.tally.unsummed => vec![sum],

@@ -18,9 +18,9 @@ use crate::{
     approval::APPROVE_GRANT,
     dependence::InputFact,
     load,
-    request::{Inputs, Question, Situation, Unaskable, Vocabulary},
+    request::{CedarAction, InputContext, PreparedRequest, RequestBuildError, Vocabulary},
     slices::Slices,
-    verdicts::Verdicts,
+    verdicts::VerdictCache,
 };
 
 /// The publisher of the built-in skills.
@@ -40,8 +40,8 @@ pub struct Engine {
     pub(crate) limits: BTreeMap<String, Limit>,
     pub(crate) zone: TimeZone,
     /// Whether any policy reads the time.
-    pub(crate) tells_time: bool,
-    pub(crate) verdicts: Verdicts,
+    pub(crate) uses_time: bool,
+    pub(crate) verdict_cache: VerdictCache,
 }
 
 /// A policy's metadata.
@@ -60,9 +60,9 @@ pub(crate) struct LoadedPolicy {
 pub(crate) struct Ruling {
     pub verdict: Verdict,
     /// The deciding policies whose result does not depend on unknown inputs.
-    pub settled: BTreeSet<String>,
+    pub definite: BTreeSet<String>,
     /// The deciding policies that read facts that are not known yet.
-    pub unsettled: BTreeSet<String>,
+    pub provisional: BTreeSet<String>,
     /// The policies that permit the step to run with approval. Empty if it is not permitted.
     pub assisted_by: BTreeSet<String>,
     /// Reasons that do not come from a policy's `@reason`.
@@ -70,18 +70,18 @@ pub(crate) struct Ruling {
 }
 
 /// The result of one Cedar authorization request.
-struct Evaluation {
+struct AuthorizationResult {
     allowed: bool,
     /// The deciding policies: all that permit, or all that forbid.
     deciding: BTreeSet<String>,
     /// Policies that failed to evaluate. Cedar skips them, so a failing `forbid` would otherwise fail open.
-    faulty: BTreeMap<String, String>,
+    failed: BTreeMap<String, String>,
 }
 
 impl Engine {
     /// Validates and loads a bundle. All errors are reported at once.
     pub fn load(bundle: &Bundle) -> Result<Self, Vec<BundleFinding>> {
-        load::engine(bundle)
+        load::build_engine(bundle)
     }
 
     /// Returns the quorum and the eligible approvers of each policy that specifies either.
@@ -99,10 +99,10 @@ impl Engine {
 
     /// Returns the skills and actions that policies reference, such as `shop` and `shop/refund`, each with the
     /// policy's ID.
-    pub fn named_resources(&self) -> impl Iterator<Item = (&str, String)> {
+    pub fn referenced_resources(&self) -> impl Iterator<Item = (&str, String)> {
         let resources = self
             .resources()
-            .filter(|(_, kind, name)| *kind == kind_of(name));
+            .filter(|(_, kind, name)| *kind == entity_type_of(name));
         resources.map(|(id, _, name)| (id, name))
     }
 
@@ -110,9 +110,9 @@ impl Engine {
     pub fn misused_resources(&self) -> impl Iterator<Item = String> {
         let misused = self
             .resources()
-            .filter(|(_, kind, name)| *kind != kind_of(name));
+            .filter(|(_, kind, name)| *kind != entity_type_of(name));
         misused.map(|(id, kind, name)| {
-            let meant = kind_of(&name);
+            let meant = entity_type_of(&name);
             format!("policy `{id}` references `{kind}::{name:?}`, which matches nothing: use `{meant}::{name:?}`")
         })
     }
@@ -134,7 +134,7 @@ impl Engine {
     }
 
     /// Returns a (policy ID, input name) pair for each input that a policy reads.
-    pub fn read_inputs(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn referenced_inputs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.policies.iter().flat_map(|(id, policy)| {
             let is_read =
                 |name: &&String| policy.reads.contains(&InputFact::Input((*name).clone()));
@@ -146,10 +146,10 @@ impl Engine {
     }
 
     /// Returns the sorted IDs of the policies that are evaluated for a step with this action.
-    pub fn considered(&self, skill: &SkillKey, action: &ActionName) -> BTreeSet<&str> {
+    pub fn applicable_policies(&self, skill: &SkillKey, action: &ActionName) -> BTreeSet<&str> {
         [&self.autonomous, &self.assisted]
             .into_iter()
-            .flat_map(|slices| slices.of(skill, action).all.policies())
+            .flat_map(|slices| slices.for_action(skill, action).all.policies())
             .map(|policy| policy.id().as_ref())
             .collect()
     }
@@ -163,44 +163,51 @@ impl Engine {
 
     /// Returns whether any policy that is evaluated for the step reads one of `facts`.
     pub(crate) fn reads(&self, step: &StepFacts, facts: &BTreeSet<InputFact>) -> bool {
-        let considered = self.considered(&step.uses.key, &step.action).into_iter();
+        let considered = self
+            .applicable_policies(&step.uses.key, &step.action)
+            .into_iter();
         let mut policies = considered.filter_map(|id| self.policies.get(id));
         policies.any(|policy| !policy.reads.is_disjoint(facts))
     }
 
     /// Returns whether the step's policies read the time or a limit covers it. If so, it is re-evaluated right
     /// before it starts.
-    pub(crate) fn is_momentary(&self, step: &StepFacts) -> bool {
-        self.covering(step).next().is_some() || self.reads_time(step)
+    pub(crate) fn is_time_dependent(&self, step: &StepFacts) -> bool {
+        self.covering_limits(step).next().is_some() || self.reads_time(step)
     }
 
     pub(crate) fn reads_time(&self, step: &StepFacts) -> bool {
-        self.tells_time && self.reads(step, &BTreeSet::from([InputFact::Time]))
+        self.uses_time && self.reads(step, &BTreeSet::from([InputFact::Time]))
     }
 
     /// Evaluates the policies for a step. `provisional` means that the step will be re-evaluated because some facts
     /// are not known yet. Those facts can make the verdict `assist`, but never `blocked`.
-    pub(crate) fn rule(
+    pub(crate) fn evaluate_policies(
         &self,
         facts: &Facts,
         moved: Option<&Amount>,
         step: &StepFacts,
         provisional: bool,
-    ) -> Result<Ruling, Unaskable> {
-        let seen = self.seen(step);
+    ) -> Result<Ruling, RequestBuildError> {
+        let seen = self.bundle_facts(step);
         let situation =
             self.vocabulary
-                .situation(facts, moved, step, &seen, &self.thresholds, None)?;
-        let context = self.vocabulary.context(&situation, &Inputs::of(step))?;
-        let slice = |question| self.slices(question).of(&step.uses.key, &step.action);
-        let ask = |question, context: Context| {
-            self.ask(&situation, question, context, &slice(question).all)
+                .prepare(facts, moved, step, &seen, &self.thresholds, None)?;
+        let context = self
+            .vocabulary
+            .context(&situation, &InputContext::of(step))?;
+        let slice = |question| {
+            self.slices(question)
+                .for_action(&step.uses.key, &step.action)
         };
-        let autonomous = ask(Question::RunAutonomous, context.clone())?;
-        let assisted = ask(Question::RunAssisted, context.clone())?;
+        let ask = |question, context: Context| {
+            self.authorize(&situation, question, context, &slice(question).all)
+        };
+        let autonomous = ask(CedarAction::RunAutonomous, context.clone())?;
+        let assisted = ask(CedarAction::RunAssisted, context.clone())?;
 
         let unknown = if provisional {
-            self.unknown_yet(step)
+            self.unresolved_facts(step)
         } else {
             BTreeSet::new()
         };
@@ -221,7 +228,7 @@ impl Engine {
             .cloned()
             .partition(|id| rests_on_unknown(id));
         if !assisted.allowed && !unsettled.is_empty() {
-            for id in self.blocking_whatever_comes(&situation, step, &unsettled, &unknown)? {
+            for id in self.unconditional_forbids(&situation, step, &unsettled, &unknown)? {
                 if unsettled.remove(&id) {
                     settled.insert(id);
                 }
@@ -229,8 +236,8 @@ impl Engine {
         }
 
         let mut reasons = Vec::new();
-        let mut faulty = autonomous.faulty;
-        faulty.extend(assisted.faulty);
+        let mut faulty = autonomous.failed;
+        faulty.extend(assisted.failed);
         let (faulty_unsettled, faulty_settled): (BTreeSet<&String>, BTreeSet<&String>) =
             faulty.keys().partition(|id| rests_on_unknown(id));
         for (id, error) in &faulty {
@@ -248,8 +255,8 @@ impl Engine {
             let forbidden = assisted.deciding.iter().any(|id| settled.contains(id));
             // Check for a permit that applies now, or may apply once the inputs are known.
             let may_be_permitted = || {
-                let permits = &slice(Question::RunAssisted).permits;
-                let now = self.ask(&situation, Question::RunAssisted, context, permits)?;
+                let permits = &slice(CedarAction::RunAssisted).permits;
+                let now = self.authorize(&situation, CedarAction::RunAssisted, context, permits)?;
                 let mut ids = permits.policies().map(cedar_policy::Policy::id);
                 Ok(now.allowed || ids.any(|id| rests_on_unknown(id.as_ref())))
             };
@@ -265,7 +272,7 @@ impl Engine {
                 Verdict::Assist
             } else {
                 if assisted.deciding.is_empty() {
-                    reasons.push(unpermitted(autonomous.allowed));
+                    reasons.push(default_deny_reason(autonomous.allowed));
                 }
                 Verdict::Blocked
             }
@@ -276,8 +283,8 @@ impl Engine {
         };
         Ok(Ruling {
             verdict,
-            settled,
-            unsettled,
+            definite: settled,
+            provisional: unsettled,
             assisted_by,
             reasons,
         })
@@ -285,7 +292,7 @@ impl Engine {
 
     /// Finds a policy that depends on one of `facts` to decide whether the step may run with approval. If those
     /// facts cannot be determined, that policy cannot be evaluated, and an approver must not override it.
-    pub(crate) fn judges_by<'a>(
+    pub(crate) fn find_dependent_policy<'a>(
         &'a self,
         facts: &BTreeSet<InputFact>,
         step: &StepFacts,
@@ -295,8 +302,11 @@ impl Engine {
             let policy = self.policies.get(id);
             policy.filter(|policy| !policy.reads.is_disjoint(facts))
         };
-        let asked = self.slices(Question::RunAssisted);
-        let asked = asked.of(&step.uses.key, &step.action).all.policies();
+        let asked = self.slices(CedarAction::RunAssisted);
+        let asked = asked
+            .for_action(&step.uses.key, &step.action)
+            .all
+            .policies();
         let mut ids: Vec<&str> = asked.map(|policy| policy.id().as_ref()).collect();
         ids.sort_unstable();
         let forbids = ids
@@ -311,29 +321,29 @@ impl Engine {
         forbids.or_else(|| permits().map(String::as_str))
     }
 
-    fn slices(&self, question: Question) -> &Slices {
+    fn slices(&self, question: CedarAction) -> &Slices {
         match question {
-            Question::RunAutonomous => &self.autonomous,
-            Question::RunAssisted => &self.assisted,
+            CedarAction::RunAutonomous => &self.autonomous,
+            CedarAction::RunAssisted => &self.assisted,
         }
     }
 
-    fn ask(
+    fn authorize(
         &self,
-        situation: &Situation,
-        question: Question,
+        situation: &PreparedRequest,
+        question: CedarAction,
         context: Context,
         policies: &PolicySet,
-    ) -> Result<Evaluation, Unaskable> {
+    ) -> Result<AuthorizationResult, RequestBuildError> {
         let request = self
             .vocabulary
             .request(situation, question, context, None)?;
         let response = Authorizer::new().is_authorized(&request, policies, situation.entities());
         let diagnostics = response.diagnostics();
-        Ok(Evaluation {
+        Ok(AuthorizationResult {
             allowed: response.decision() == Decision::Allow,
             deciding: diagnostics.reason().map(ToString::to_string).collect(),
-            faulty: diagnostics
+            failed: diagnostics
                 .errors()
                 .map(|error| {
                     let cedar_policy::AuthorizationError::PolicyEvaluationError(error) = error;
@@ -345,13 +355,13 @@ impl Engine {
 
     /// Returns the policies in `unsettled` that forbid `runAssisted` with the signals and secrets found so far, and
     /// with any superset of them. Policies that read any other fact in `unknown` are never included.
-    fn blocking_whatever_comes(
+    fn unconditional_forbids(
         &self,
-        situation: &Situation,
+        situation: &PreparedRequest,
         step: &StepFacts,
         unsettled: &BTreeSet<String>,
         unknown: &BTreeSet<InputFact>,
-    ) -> Result<BTreeSet<String>, Unaskable> {
+    ) -> Result<BTreeSet<String>, RequestBuildError> {
         let reads = |id: &String, is_it: &dyn Fn(&InputFact) -> bool| {
             let policy = self.policies.get(id);
             policy.is_none_or(|policy| policy.reads.iter().any(is_it))
@@ -367,20 +377,21 @@ impl Engine {
             secrets.insert(true);
         }
         let slice = self
-            .slices(Question::RunAssisted)
-            .of(&step.uses.key, &step.action);
+            .slices(CedarAction::RunAssisted)
+            .for_action(&step.uses.key, &step.action);
         for signals in supersets(&step.signals) {
             for &uses_secrets in &secrets {
                 if blocking.is_empty() {
                     return Ok(blocking);
                 }
-                let inputs = Inputs {
+                let inputs = InputContext {
                     signals: signals.clone(),
                     uses_secrets,
-                    ..Inputs::of(step)
+                    ..InputContext::of(step)
                 };
                 let context = self.vocabulary.context(situation, &inputs)?;
-                let answer = self.ask(situation, Question::RunAssisted, context, &slice.all)?;
+                let answer =
+                    self.authorize(situation, CedarAction::RunAssisted, context, &slice.all)?;
                 blocking.retain(|id| !answer.allowed && answer.deciding.contains(id));
             }
         }
@@ -389,7 +400,7 @@ impl Engine {
 }
 
 /// Returns the entity type for a resource ID.
-fn kind_of(name: &str) -> &'static str {
+fn entity_type_of(name: &str) -> &'static str {
     if name.contains('/') {
         "SkillAction"
     } else {
@@ -417,7 +428,7 @@ fn supersets(found: &BTreeSet<TextSignal>) -> Vec<BTreeSet<TextSignal>> {
     sets
 }
 
-fn unpermitted(autonomous: bool) -> String {
+fn default_deny_reason(autonomous: bool) -> String {
     if autonomous {
         "a policy permits `runAutonomous`, but none permits `runAssisted`; permit both".to_owned()
     } else {

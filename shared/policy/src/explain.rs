@@ -93,12 +93,12 @@ pub fn explain_step(
         .iter()
         .map(|id| PolicyExplanation {
             id: id.clone(),
-            policy: engine.and_then(|engine| text(engine, id)),
+            policy: engine.and_then(|engine| policy_text(engine, id)),
         })
         .collect();
-    let mut causes = tier::of_facts(plan_facts, step);
-    let blind = engine.map(|engine| engine.blind_limits(step));
-    causes.extend(tier::of_limits(&blind.unwrap_or_default()));
+    let mut causes = tier::causes_from_facts(plan_facts, step);
+    let blind = engine.map(|engine| engine.undeterminable_totals(step));
+    causes.extend(tier::cause_from_limits(&blind.unwrap_or_default()));
     for PolicyExplanation { id, policy } in &policies {
         let said = policy.as_ref().and_then(|policy| policy.annotations.risk);
         causes.extend(said.map(|tier| tier::Cause {
@@ -113,7 +113,7 @@ pub fn explain_step(
         tier: causes,
         policies,
         considered: engine
-            .map(|engine| engine.considered(&step.uses.key, &step.action))
+            .map(|engine| engine.applicable_policies(&step.uses.key, &step.action))
             .unwrap_or_default()
             .into_iter()
             .map(str::to_owned)
@@ -121,7 +121,7 @@ pub fn explain_step(
     }
 }
 
-fn text(engine: &Engine, id: &str) -> Option<PolicyText> {
+fn policy_text(engine: &Engine, id: &str) -> Option<PolicyText> {
     let policy = engine.policies.get(id)?;
     Some(PolicyText {
         file: policy.file.clone(),

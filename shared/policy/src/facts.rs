@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use compiler::{
-    binding::{self, Forms},
+    binding::{self, BindingForms},
     rules::Rules,
 };
 use contracts::{
@@ -29,12 +29,12 @@ use domain::catalogue::Catalogue;
 use serde_json::Value;
 
 use crate::{
-    amount::{self, Stated},
+    amount::{self, ExtractedAmount},
     flow, signals,
 };
 
 /// Labels that indicate risk. An action that has one must not lose it.
-pub(crate) const CAUTIONS: [&str; 5] = [
+pub(crate) const RISK_LABELS: [&str; 5] = [
     "external",
     "money",
     "personal",
@@ -43,7 +43,7 @@ pub(crate) const CAUTIONS: [&str; 5] = [
 ];
 
 /// Maximum length of a string that is visible to policies, in bytes. Every verdict repeats it.
-const TEXT_BYTES_MAX: usize = 256;
+const STRING_BYTES_MAX: usize = 256;
 
 /// The largest integer that all JSON parsers represent exactly.
 const INTEGER_MAX: u64 = 1 << 53;
@@ -61,7 +61,7 @@ pub struct UnknownPin {
 
 /// The reason why the facts of a step cannot be determined.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unresolved {
+pub enum StepFactsError {
     #[error("the plan has no step `{0}`")]
     Step(StepId),
     #[error(transparent)]
@@ -69,7 +69,7 @@ pub enum Unresolved {
 }
 
 /// Returns the facts of a plan before any step has run.
-pub fn of_plan(
+pub fn for_plan(
     rules: Rules,
     intent: &IntentReceived,
     plan: &Plan,
@@ -79,8 +79,8 @@ pub fn of_plan(
     let mut steps = BTreeMap::new();
     for step in &plan.steps {
         // Unwrap literals, so that policy sees the data as the worker will, regardless of field names.
-        let inputs = binding::known_part(Forms::All, &step.with);
-        let stated = |pointer: &_| amount::in_plan(pointer, &step.with);
+        let inputs = binding::resolve_constants(BindingForms::All, &step.with);
+        let stated = |pointer: &_| amount::extract_planned(pointer, &step.with);
         let facts = step_facts(rules, step, &inputs, workspace, catalogue, stated)?;
         steps.insert(step.id.clone(), facts);
     }
@@ -90,30 +90,33 @@ pub fn of_plan(
         actor: intent.actor.clone(),
         channel: intent.channel_key.clone(),
         mode: intent.mode,
-        signals: signals::of(&sightings),
+        signals: signals::distinct_signals(&sightings),
         sightings,
-        flow: flow::of(plan, &steps),
+        flow: flow::analyze(plan, &steps),
         steps,
     })
 }
 
 /// Returns the facts of a step whose inputs are all known: bindings are resolved, and secrets are references.
-pub fn of_step(
+pub fn for_step(
     rules: Rules,
     plan: &Plan,
     step: &StepId,
     inputs: &Value,
     workspace: &WorkspaceId,
     catalogue: &Catalogue,
-) -> Result<StepFacts, Unresolved> {
+) -> Result<StepFacts, StepFactsError> {
     let planned = plan
         .step(step)
-        .ok_or_else(|| Unresolved::Step(step.clone()))?;
-    let stated = |pointer: &_| amount::stated(pointer, inputs);
+        .ok_or_else(|| StepFactsError::Step(step.clone()))?;
+    let stated = |pointer: &_| amount::extract_resolved(pointer, inputs);
     let mut facts = step_facts(rules, planned, inputs, workspace, catalogue, stated)?;
     facts.inputs_known = true;
     // If the output of an earlier step references a secret, this step would receive that secret.
-    let (asked, given) = (secrets(&planned.with), secrets(inputs));
+    let (asked, given) = (
+        referenced_secrets(&planned.with),
+        referenced_secrets(inputs),
+    );
     if asked != given {
         facts.uses_secrets = true;
         facts.signals.insert(TextSignal::SecretRequest);
@@ -125,15 +128,15 @@ pub fn of_step(
             unreadable: false,
         }));
     }
-    Ok(under_rules(facts, rules))
+    Ok(restrict_to_rules(facts, rules))
 }
 
 /// Replaces the facts derived from a plan's text and inputs with those that an earlier engine recorded.
 #[must_use]
-pub fn as_recorded(facts: Facts, recorded: &Facts) -> Facts {
+pub fn with_recorded(facts: Facts, recorded: &Facts) -> Facts {
     let steps = facts.steps.into_iter().map(|(id, step)| {
         let step = match recorded.steps.get(&id) {
-            Some(recorded) => step_as_recorded(step, recorded),
+            Some(recorded) => step_with_recorded(step, recorded),
             None => step,
         };
         (id, step)
@@ -147,9 +150,9 @@ pub fn as_recorded(facts: Facts, recorded: &Facts) -> Facts {
     }
 }
 
-/// Like [`as_recorded`], for one step.
+/// Like [`with_recorded`], for one step.
 #[must_use]
-pub fn step_as_recorded(step: StepFacts, recorded: &StepFacts) -> StepFacts {
+pub fn step_with_recorded(step: StepFacts, recorded: &StepFacts) -> StepFacts {
     StepFacts {
         amount: recorded.amount.clone(),
         unread_amount: recorded.unread_amount.clone(),
@@ -165,7 +168,7 @@ fn step_facts(
     inputs: &Value,
     workspace: &WorkspaceId,
     catalogue: &Catalogue,
-    stated: impl Fn(&AmountPointer) -> Stated,
+    stated: impl Fn(&AmountPointer) -> ExtractedAmount,
 ) -> Result<StepFacts, UnknownPin> {
     let (skill, action): (_, &ActionDefinition) = catalogue
         .action(workspace, &step.uses, &step.action)
@@ -181,13 +184,13 @@ fn step_facts(
     let cautions = current.labels.iter();
     labels.extend(
         cautions
-            .filter(|it| CAUTIONS.contains(&it.as_str()))
+            .filter(|it| RISK_LABELS.contains(&it.as_str()))
             .cloned(),
     );
     let is_clear =
         |pointer: &String| !(rules.distrust_similar_fields() && has_lookalike(inputs, pointer));
-    let mut visible_inputs = visible(current, inputs, is_clear);
-    visible_inputs.extend(visible(action, inputs, is_clear));
+    let mut visible_inputs = extract_visible_inputs(current, inputs, is_clear);
+    visible_inputs.extend(extract_visible_inputs(action, inputs, is_clear));
     let readings = [&current.amount, &action.amount]
         .into_iter()
         .flatten()
@@ -198,7 +201,10 @@ fn step_facts(
                 .all(is_clear)
         })
         .map(stated);
-    let Stated { amount, unread } = readings.reduce(stricter).unwrap_or_default();
+    let ExtractedAmount {
+        amount,
+        unreadable: unread,
+    } = readings.reduce(stricter_amount).unwrap_or_default();
     let sightings = signals::in_inputs(inputs, &step.with);
     Ok(StepFacts {
         uses: step.uses.clone(),
@@ -212,7 +218,7 @@ fn step_facts(
         inputs_known: !step.has_bindings(),
         amount,
         unread_amount: unread,
-        signals: signals::of(&sightings),
+        signals: signals::distinct_signals(&sightings),
         sightings,
         inputs: visible_inputs,
         time: None,
@@ -224,9 +230,9 @@ fn step_facts(
 
 /// Combines the amounts that two versions of an action read from the same inputs. The larger one wins, because the
 /// unit may have changed. If their currencies differ, the amount is unknown.
-fn stricter(current: Stated, pinned: Stated) -> Stated {
+fn stricter_amount(current: ExtractedAmount, pinned: ExtractedAmount) -> ExtractedAmount {
     match (&current.amount, &pinned.amount) {
-        (Some(new), Some(old)) if new.currency != old.currency => Stated::default(),
+        (Some(new), Some(old)) if new.currency != old.currency => ExtractedAmount::default(),
         (Some(new), Some(old)) if new.minor > old.minor => current,
         (Some(_), None) => current,
         (Some(_), Some(_)) | (None, _) => pinned,
@@ -235,7 +241,7 @@ fn stricter(current: Stated, pinned: Stated) -> Stated {
 
 /// Removes the visible inputs that policies did not see under these rules: integers beyond ±2⁵³
 /// before rules 3.
-fn under_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
+fn restrict_to_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
     if rules.canonical() == Version::SafeIntegers {
         step.inputs.retain(|_, input| {
             !matches!(input, InputValue::Integer(value) if value.unsigned_abs() > INTEGER_MAX)
@@ -261,7 +267,7 @@ fn has_lookalike(inputs: &Value, pointer: &str) -> bool {
 
 /// Returns the inputs that the action exposes to policy. Values that are unknown, too long or of an unsupported
 /// type are omitted.
-fn visible(
+fn extract_visible_inputs(
     action: &ActionDefinition,
     inputs: &Value,
     is_clear: impl Fn(&String) -> bool,
@@ -271,7 +277,7 @@ fn visible(
         Value::Number(number) => number.as_i64().map(InputValue::Integer),
         Value::String(text) if decimal::digits(text).is_some() => None,
         Value::String(text) => {
-            (text.len() <= TEXT_BYTES_MAX).then(|| InputValue::String(text.clone()))
+            (text.len() <= STRING_BYTES_MAX).then(|| InputValue::String(text.clone()))
         }
         Value::Null | Value::Array(_) | Value::Object(_) => None,
     };
@@ -285,7 +291,7 @@ fn visible(
 }
 
 /// Returns the secrets that a document references, each with its path.
-fn secrets(document: &Value) -> BTreeSet<(String, String)> {
+fn referenced_secrets(document: &Value) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     let mut rest = vec![(String::new(), document)];
     while let Some((path, value)) = rest.pop() {

@@ -4,7 +4,7 @@ use contracts::bundle::BundleFinding;
 
 /// A bundle validation error. Each variant's doc comment states the rule that was violated.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum BundleError {
     /// The schema must be valid Cedar schema syntax and declare every name that it uses. `Thresholds` is added to
     /// it.
     #[error("invalid schema: {error}")]
@@ -14,7 +14,7 @@ pub enum Fault {
         "the schema does not accept the requests that this release makes: {error}; start from the default \
          schema and only add to it"
     )]
-    SchemaUnsuitable { error: String },
+    SchemaIncompatible { error: String },
     /// Policies must be valid Cedar policy syntax.
     #[error("{at}{error}")]
     Syntax { at: String, error: String },
@@ -103,28 +103,28 @@ pub enum Fault {
     #[error(
         "the limit covers nothing; specify a skill such as `acme.payments`, or one of its actions"
     )]
-    LimitOfNothing,
+    LimitScopeEmpty,
     #[error(
         "`{of}` is not a valid skill or action; use the form `acme.payments` or `acme.payments/refund`"
     )]
-    LimitOf { of: String },
+    LimitScopeInvalid { of: String },
     #[error(
         "cannot count by `{by}`; use `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`"
     )]
-    LimitBy { by: String },
+    LimitKeyInvalid { by: String },
     /// Every limit must be read by a policy, because a limit alone forbids nothing.
     #[error(
         "no policy reads `context.limits.{name}`, so the limit has no effect; add a policy that reads it, \
          or remove the limit"
     )]
-    LimitUnread { name: String },
+    LimitUnused { name: String },
     #[error("the bundle has {count} policies; the limit is {max}")]
     TooManyPolicies { count: usize, max: usize },
     #[error("the policies total {bytes} bytes; the limit is {max}")]
     TooLarge { bytes: usize, max: usize },
     /// A submitted bundle must be within the size limits.
     #[error("there are more than {max} {what}")]
-    TooMuch { what: &'static str, max: usize },
+    TooManyItems { what: &'static str, max: usize },
     /// A publisher must have an ID and exactly one entry.
     #[error("publisher `{id}` is listed twice; put its keys in one entry")]
     PublisherDuplicate { id: String },
@@ -147,11 +147,11 @@ pub enum Fault {
     ProvenancePrefixEmpty,
 }
 
-impl Fault {
+impl BundleError {
     pub const fn code(&self) -> &'static str {
         match self {
             Self::Schema { .. } => "SCHEMA_INVALID",
-            Self::SchemaUnsuitable { .. } => "SCHEMA_UNSUITABLE",
+            Self::SchemaIncompatible { .. } => "SCHEMA_UNSUITABLE",
             Self::Syntax { .. } => "POLICY_SYNTAX",
             Self::Template { .. } => "POLICY_TEMPLATE",
             Self::IdMissing { .. } => "POLICY_ID_MISSING",
@@ -168,12 +168,12 @@ impl Fault {
             Self::TimeZone { .. } => "TIME_ZONE_UNKNOWN",
             Self::InputName { .. } => "INPUT_NAME",
             Self::LimitName { .. } => "LIMIT_NAME",
-            Self::LimitOfNothing | Self::LimitOf { .. } => "LIMIT_OF",
-            Self::LimitBy { .. } => "LIMIT_BY",
-            Self::LimitUnread { .. } => "LIMIT_UNREAD",
+            Self::LimitScopeEmpty | Self::LimitScopeInvalid { .. } => "LIMIT_OF",
+            Self::LimitKeyInvalid { .. } => "LIMIT_BY",
+            Self::LimitUnused { .. } => "LIMIT_UNREAD",
             Self::TooManyPolicies { .. } => "TOO_MANY_POLICIES",
             Self::TooLarge { .. } => "POLICIES_TOO_LARGE",
-            Self::TooMuch { .. } => "BUNDLE_TOO_LARGE",
+            Self::TooManyItems { .. } => "BUNDLE_TOO_LARGE",
             Self::PublisherDuplicate { .. } => "PUBLISHER_DUPLICATE",
             Self::PublisherMalformed => "PUBLISHER_MALFORMED",
             Self::KeyDuplicate { .. } => "KEY_DUPLICATE",
@@ -185,7 +185,7 @@ impl Fault {
     }
 
     /// Converts the error into a finding at a JSON pointer into the bundle.
-    pub fn at(&self, path: impl Into<String>) -> BundleFinding {
+    pub fn finding_at(&self, path: impl Into<String>) -> BundleFinding {
         BundleFinding {
             path: path.into(),
             code: self.code().to_owned(),

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use compiler::binding::{self, Bound, Place};
+use compiler::binding::{self, LocatedBinding, ReferenceTarget};
 use contracts::{
     facts::{Amount, Facts, PlanFlow, StepFacts},
     ids::StepId,
@@ -17,20 +17,20 @@ use contracts::{
 };
 use serde_json::Value;
 
-pub fn of(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {
+pub fn analyze(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {
     let any = |is: fn(&StepFacts) -> bool| facts.values().any(is);
     let sensitive = carrying_sensitive_data(plan, facts);
     PlanFlow {
         reads_secrets: any(reads_secrets),
         reads_personal_data: any(reads_personal_data),
-        sends_outside: any(sends_outside),
+        sends_outside: any(sends_externally),
         moves_money: any(StepFacts::moves_money),
         sensitive_data_leaves: plan.steps.iter().any(|step| {
-            facts.get(&step.id).is_some_and(sends_outside)
+            facts.get(&step.id).is_some_and(sends_externally)
                 && (step.uses_secrets()
                     || sources(&step.with).iter().any(|source| match source {
                         Source::Step(id) => sensitive.contains(id),
-                        Source::Unclear => !sensitive.is_empty(),
+                        Source::Unknown => !sensitive.is_empty(),
                     }))
         }),
     }
@@ -39,11 +39,11 @@ pub fn of(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {
 /// Returns the total amount that the plan's steps move, using `step` as the facts for step `id`. A compensation
 /// step moves money back, so it counts only when it is itself being evaluated. Returns `None` if any amount is
 /// unknown or the currencies differ.
-pub fn moved(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amount> {
+pub fn total_amount(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amount> {
     let others = match &step.other_payments {
         _ if step.undoes => Tally::default(),
         Some(current) => current.clone(),
-        None => planned_besides(plan, id),
+        None => other_steps_total(plan, id),
     };
     if step.moves_money() {
         others.plus(&step.share()).amount
@@ -53,13 +53,13 @@ pub fn moved(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amount> {
 }
 
 /// Returns the total that the plan's other steps move, as known at planning time.
-pub fn planned_besides(plan: &Facts, id: &StepId) -> Tally {
+pub fn other_steps_total(plan: &Facts, id: &StepId) -> Tally {
     let others = plan.steps.iter();
     let others = others.filter(|(other, it)| *other != id && !it.undoes && it.moves_money());
     others.fold(Tally::default(), |sum, (_, step)| sum.plus(&step.share()))
 }
 
-pub fn sends_outside(step: &StepFacts) -> bool {
+pub fn sends_externally(step: &StepFacts) -> bool {
     step.effect == Effect::External
         || step.labels.contains("external")
         || step.labels.contains(OPEN_WORLD)
@@ -94,7 +94,7 @@ fn carrying_sensitive_data<'a>(
         for step in &plan.steps {
             let takes = sources(&step.with).iter().any(|source| match source {
                 Source::Step(id) => carrying.contains(id),
-                Source::Unclear => !carrying.is_empty(),
+                Source::Unknown => !carrying.is_empty(),
             });
             if takes {
                 carrying.insert(&step.id);
@@ -109,19 +109,19 @@ fn carrying_sensitive_data<'a>(
 enum Source {
     Step(StepId),
     /// A binding that references no step is treated as referencing every step. The compiler rejects such bindings.
-    Unclear,
+    Unknown,
 }
 
 fn sources(with: &Value) -> Vec<Source> {
-    let of_binding = |bound: Bound| match bound.binding {
+    let of_binding = |bound: LocatedBinding| match bound.binding {
         Ok(binding) => binding
             .references()
-            .map(|reference| match &reference.place {
-                Place::Output { step, .. } => Source::Step(step.clone()),
-                Place::Param(_) | Place::Item(_) => Source::Unclear,
+            .map(|reference| match &reference.target {
+                ReferenceTarget::Output { step, .. } => Source::Step(step.clone()),
+                ReferenceTarget::Param(_) | ReferenceTarget::Item(_) => Source::Unknown,
             })
             .collect(),
-        Err(_) => vec![Source::Unclear],
+        Err(_) => vec![Source::Unknown],
     };
     binding::find(with)
         .into_iter()

@@ -28,7 +28,7 @@ use crate::{
 /// The verdict on a plan, which is that of its strictest step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct PlanJudgement {
+pub struct PlanEvaluation {
     pub verdict: Verdict,
     pub requires_approval: bool,
     pub risk_tier: RiskTier,
@@ -37,27 +37,27 @@ pub struct PlanJudgement {
 
 /// Evaluates a plan before any step runs. `engine` is `None` if no policy is active, in which case everything is
 /// blocked. A plan without steps is also blocked.
-pub fn judge_plan(engine: Option<&Engine>, facts: &Facts, plan: &Plan) -> PlanJudgement {
-    judge_rest(engine, facts, plan, BTreeMap::new())
+pub fn evaluate_plan(engine: Option<&Engine>, facts: &Facts, plan: &Plan) -> PlanEvaluation {
+    evaluate_remaining(engine, facts, plan, BTreeMap::new())
 }
 
-/// Like [`judge_plan`], where `steps` already contains the verdicts of [`first`] for some steps.
-pub(crate) fn judge_rest(
+/// Like [`evaluate_plan`], where `steps` already contains the verdicts of [`initial_verdict`] for some steps.
+pub(crate) fn evaluate_remaining(
     engine: Option<&Engine>,
     facts: &Facts,
     plan: &Plan,
     mut steps: BTreeMap<StepId, StepVerdict>,
-) -> PlanJudgement {
+) -> PlanEvaluation {
     for step in &plan.steps {
         let verdict = steps.entry(step.id.clone());
-        verdict.or_insert_with(|| first(engine, facts, step));
+        verdict.or_insert_with(|| initial_verdict(engine, facts, step));
     }
     let verdict = steps
         .values()
         .map(|step| step.verdict)
         .max()
         .unwrap_or(Verdict::Blocked);
-    PlanJudgement {
+    PlanEvaluation {
         verdict,
         requires_approval: verdict == Verdict::Assist,
         risk_tier: steps
@@ -71,7 +71,7 @@ pub(crate) fn judge_rest(
 
 /// Re-evaluates a step once all its inputs are known. The result replaces the `provisional` verdict, but never
 /// unblocks a step.
-pub fn judge_step(
+pub fn evaluate_step(
     engine: Option<&Engine>,
     plan_facts: &Facts,
     step_id: &StepId,
@@ -88,9 +88,10 @@ pub fn judge_step(
         let reason = format!("the facts do not match the plan's step `{step_id}`");
         return blocked(step, vec![reason]);
     }
-    let mut verdict = judge(engine, plan_facts, step_id, step, false);
+    let mut verdict = evaluate_cached(engine, plan_facts, step_id, step, false);
     // The effect is fixed by the pin. A catalog that now reports a weaker effect must not lower the tier.
-    let floor = tier::of_effect(planned.effect).max(tier::of_declared_risk(planned.declared_risk));
+    let floor =
+        tier::for_effect(planned.effect).max(tier::for_declared_risk(planned.declared_risk));
     if verdict.tier < floor {
         return blocked(
             planned,
@@ -111,16 +112,20 @@ pub fn judge_step(
 }
 
 /// Evaluates a step whose facts are all known, ignoring any earlier verdict.
-pub(crate) fn judge_finally(
+pub(crate) fn evaluate_resolved(
     engine: &Engine,
     plan_facts: &Facts,
     step_id: &StepId,
     step: &StepFacts,
 ) -> StepVerdict {
-    judge(Some(engine), plan_facts, step_id, step, false)
+    evaluate_cached(Some(engine), plan_facts, step_id, step, false)
 }
 
-pub(crate) fn first(engine: Option<&Engine>, facts: &Facts, planned: &PlanStep) -> StepVerdict {
+pub(crate) fn initial_verdict(
+    engine: Option<&Engine>,
+    facts: &Facts,
+    planned: &PlanStep,
+) -> StepVerdict {
     let Some(step) = facts.steps.get(&planned.id) else {
         return StepVerdict {
             verdict: Verdict::Blocked,
@@ -139,11 +144,11 @@ pub(crate) fn first(engine: Option<&Engine>, facts: &Facts, planned: &PlanStep) 
     }
     let dynamic = !step.inputs_known
         || planned.has_bindings()
-        || engine.is_some_and(|engine| engine.is_momentary(step));
-    judge(engine, facts, &planned.id, step, dynamic)
+        || engine.is_some_and(|engine| engine.is_time_dependent(step));
+    evaluate_cached(engine, facts, &planned.id, step, dynamic)
 }
 
-fn judge(
+fn evaluate_cached(
     engine: Option<&Engine>,
     facts: &Facts,
     id: &StepId,
@@ -157,14 +162,14 @@ fn judge(
             ..blocked(step, vec![reason.to_owned()])
         };
     };
-    let moved = flow::moved(facts, id, step);
-    let judge = || judge_anew(engine, facts, moved.as_ref(), step, dynamic);
+    let moved = flow::total_amount(facts, id, step);
+    let judge = || evaluate_uncached(engine, facts, moved.as_ref(), step, dynamic);
     engine
-        .verdicts
-        .of(facts, moved.as_ref(), step, dynamic, judge)
+        .verdict_cache
+        .get_or_evaluate(facts, moved.as_ref(), step, dynamic, judge)
 }
 
-fn judge_anew(
+fn evaluate_uncached(
     engine: &Engine,
     facts: &Facts,
     moved: Option<&Amount>,
@@ -189,8 +194,8 @@ fn judge_anew(
             ..blocked(step, vec![reason])
         };
     }
-    match engine.rule(facts, moved, step, dynamic) {
-        Ok(ruling) => conclude(engine, facts, step, dynamic, &ruling),
+    match engine.evaluate_policies(facts, moved, step, dynamic) {
+        Ok(ruling) => verdict_from_ruling(engine, facts, step, dynamic, &ruling),
         Err(error) => StepVerdict {
             dynamic,
             ..blocked(step, vec![error.to_string()])
@@ -199,38 +204,38 @@ fn judge_anew(
 }
 
 /// Turns the policies' ruling into a verdict, tightening it where the tier, mode or approval rule requires.
-fn conclude(
+fn verdict_from_ruling(
     engine: &Engine,
     facts: &Facts,
     step: &StepFacts,
     dynamic: bool,
     ruling: &Ruling,
 ) -> StepVerdict {
-    let blind = engine.blind_limits(step);
-    let mut causes = tier::of_facts(facts, step);
-    causes.extend(tier::of_limits(&blind));
-    causes.extend(tier::of_policies(engine, ruling));
-    let tier = tier::strongest(&causes);
+    let blind = engine.undeterminable_totals(step);
+    let mut causes = tier::causes_from_facts(facts, step);
+    causes.extend(tier::cause_from_limits(&blind));
+    causes.extend(tier::causes_from_policies(engine, ruling));
+    let tier = tier::highest(&causes);
 
     let mut verdict = ruling.verdict;
-    let mut reasons = said_by_policies(engine, ruling);
+    let mut reasons = policy_reasons(engine, ruling);
     reasons.extend(ruling.reasons.iter().cloned());
-    reasons.extend(limits::told::standings(engine, &facts.actor, step));
-    reasons.extend(tier::said_by_texts(facts, step).map(told::sighting));
+    reasons.extend(limits::told::step_usage(engine, &facts.actor, step));
+    reasons.extend(tier::text_signals(facts, step).map(told::describe_signal));
     if tier == RiskTier::Blocked {
         verdict = Verdict::Blocked;
     }
     if !step.unread_amount.is_empty() {
         let amount = BTreeSet::from([InputFact::Amount]);
-        let by = engine.judges_by(&amount, step, ruling);
-        reasons.push(told::unread_amount(&step.unread_amount, by));
+        let by = engine.find_dependent_policy(&amount, step, ruling);
+        reasons.push(told::describe_unreadable_amount(&step.unread_amount, by));
         if by.is_some() {
             verdict = Verdict::Blocked;
         }
     }
     if !blind.is_empty() {
-        let by = engine.judges_by(&blind, step, ruling);
-        reasons.extend(limits::told::untold(
+        let by = engine.find_dependent_policy(&blind, step, ruling);
+        reasons.extend(limits::told::unknown_totals(
             engine,
             &facts.actor,
             step,
@@ -258,7 +263,7 @@ fn conclude(
     }
     let mut approval = None;
     if verdict == Verdict::Assist {
-        match rule(engine, facts, ruling, tier) {
+        match approval_rule(engine, facts, ruling, tier) {
             Ok(rule) => approval = Some(rule),
             Err(impossible) => {
                 verdict = Verdict::Blocked;
@@ -270,7 +275,11 @@ fn conclude(
         verdict,
         tier,
         reasons,
-        policy_ids: ruling.settled.union(&ruling.unsettled).cloned().collect(),
+        policy_ids: ruling
+            .definite
+            .union(&ruling.provisional)
+            .cloned()
+            .collect(),
         approval,
         dynamic,
     }
@@ -278,26 +287,26 @@ fn conclude(
 
 /// Returns the approval rule. Requirements of policies that depend on unknown facts must not block the step, so if
 /// they conflict with the others, they are ignored until the step is re-evaluated.
-fn rule(
+fn approval_rule(
     engine: &Engine,
     facts: &Facts,
     ruling: &Ruling,
     tier: RiskTier,
-) -> Result<contracts::facts::ApprovalRule, approval::Impossible> {
-    let settled = || ruling.settled.iter();
+) -> Result<contracts::facts::ApprovalRule, approval::UnsatisfiableApproval> {
+    let settled = || ruling.definite.iter();
     let said = |id: &String| engine.policies.get(id).map(|policy| &policy.annotations);
-    let all = settled().chain(&ruling.unsettled).filter_map(said);
+    let all = settled().chain(&ruling.provisional).filter_map(said);
     approval::strictest(all, tier, &facts.actor).or_else(|impossible| {
-        if ruling.unsettled.is_empty() {
+        if ruling.provisional.is_empty() {
             return Err(impossible);
         }
         approval::strictest(settled().filter_map(said), tier, &facts.actor)
     })
 }
 
-fn said_by_policies(engine: &Engine, ruling: &Ruling) -> Vec<String> {
+fn policy_reasons(engine: &Engine, ruling: &Ruling) -> Vec<String> {
     let mut reasons = Vec::new();
-    for id in ruling.settled.union(&ruling.unsettled) {
+    for id in ruling.definite.union(&ruling.provisional) {
         let Some(policy) = engine.policies.get(id) else {
             continue;
         };
@@ -319,7 +328,7 @@ fn said_by_policies(engine: &Engine, ruling: &Ruling) -> Vec<String> {
 fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
     StepVerdict {
         verdict: Verdict::Blocked,
-        tier: tier::of_effect(step.effect).max(tier::of_declared_risk(step.declared_risk)),
+        tier: tier::for_effect(step.effect).max(tier::for_declared_risk(step.declared_risk)),
         reasons,
         policy_ids: Vec::new(),
         approval: None,

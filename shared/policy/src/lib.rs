@@ -47,9 +47,9 @@ pub const ENGINE_VERSION: &str = "policy-4+cedar-4.14.1";
 
 /// Earlier engines whose verdicts this engine reproduces when given their recorded facts. They derived different
 /// facts from the same text.
-const ENGINES_BEFORE: [&str; 2] = ["policy-2+cedar-4.14.1", "policy-3+cedar-4.14.1"];
+const COMPATIBLE_ENGINES: [&str; 2] = ["policy-2+cedar-4.14.1", "policy-3+cedar-4.14.1"];
 
 /// Returns whether this build can reproduce that engine's verdicts from its recorded facts.
-pub fn judges_as(engine_version: &str) -> bool {
-    engine_version == ENGINE_VERSION || ENGINES_BEFORE.contains(&engine_version)
+pub fn can_reproduce(engine_version: &str) -> bool {
+    engine_version == ENGINE_VERSION || COMPATIBLE_ENGINES.contains(&engine_version)
 }

@@ -1,6 +1,6 @@
 //! Budgets (a bundle's `limits`): which steps they cover, and a step's usage of them.
 //!
-//! Each limit has one counter per key value and time window. A [`Slot`] identifies one such counter, and a
+//! Each limit has one counter per key value and time window. A [`BudgetCounter`] identifies one such counter, and a
 //! [`domain::budget::Budget`] records its usage.
 //!
 //! * [`window`]: hours, days and months in a time zone
@@ -35,7 +35,7 @@ pub const BUILT_IN_KEYS: [&str; 3] = [ACTOR, SKILL, CURRENCY];
 
 /// One counter of a limit, such as one actor's usage today.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Slot {
+pub struct BudgetCounter {
     /// The counter's ID, which is unique within its workspace.
     pub digest: Digest,
     /// The counter's ID without key normalization, if it differs. Earlier releases stored totals under this ID.
@@ -48,7 +48,7 @@ pub struct Slot {
 
 impl Engine {
     /// Returns the limits that cover a step, ordered by name.
-    pub(crate) fn covering<'a>(
+    pub(crate) fn covering_limits<'a>(
         &'a self,
         step: &'a StepFacts,
     ) -> impl Iterator<Item = (&'a String, &'a Limit)> {
@@ -63,49 +63,49 @@ impl Engine {
 
     /// Returns the counters that a step counts against, each with its limit. Counters whose key is unknown are
     /// omitted.
-    pub(crate) fn slots<'a>(
+    pub(crate) fn counters<'a>(
         &'a self,
         actor: &'a Actor,
         step: &'a StepFacts,
         now: Timestamp,
-    ) -> impl Iterator<Item = (Slot, &'a Limit)> {
-        let limits = self.covering(step);
+    ) -> impl Iterator<Item = (BudgetCounter, &'a Limit)> {
+        let limits = self.covering_limits(step);
         limits.filter_map(move |(name, limit)| {
-            Some((self.slot(name, limit, actor, step, now).ok()?, limit))
+            Some((self.counter(name, limit, actor, step, now).ok()?, limit))
         })
     }
 
     /// Returns the local time, if any of the step's policies reads it.
-    pub(crate) fn time_for(&self, step: &StepFacts, now: Timestamp) -> Option<LocalTime> {
+    pub(crate) fn local_time_for(&self, step: &StepFacts, now: Timestamp) -> Option<LocalTime> {
         self.reads_time(step)
             .then(|| window::local_time(&self.zone, now))
     }
 
     /// Returns the counter that a step counts against, or the name of the key whose value is unknown.
-    fn slot<'a>(
+    fn counter<'a>(
         &self,
         name: &str,
         limit: &'a Limit,
         actor: &Actor,
         step: &StepFacts,
         now: Timestamp,
-    ) -> Result<Slot, &'a str> {
-        let window = window::of(&self.zone, limit.per, now);
+    ) -> Result<BudgetCounter, &'a str> {
+        let window = window::name_at(&self.zone, limit.per, now);
         let mut parts = vec!["limit".to_owned(), name.to_owned(), window.clone()];
         let mut exact_parts = parts.clone();
         for by in &limit.by {
-            let value = self.value(by, actor, step).ok_or(by.as_str())?;
+            let value = self.key_value(by, actor, step).ok_or(by.as_str())?;
             let is_exact = limit.exact_keys || BUILT_IN_KEYS.contains(&by.as_str());
             let key = if is_exact {
                 value.clone()
             } else {
-                normalised(&value)
+                normalize_key(&value)
             };
             parts.extend([by.clone(), key]);
             exact_parts.extend([by.clone(), value]);
         }
         let digest = |parts: &[String]| Digest::of_parts(parts.iter().map(String::as_bytes));
-        Ok(Slot {
+        Ok(BudgetCounter {
             digest: digest(&parts),
             exact: (exact_parts != parts).then(|| digest(&exact_parts)),
             name: name.to_owned(),
@@ -114,7 +114,7 @@ impl Engine {
     }
 
     /// Returns the value of a limit key for a step.
-    pub(crate) fn value(&self, by: &str, actor: &Actor, step: &StepFacts) -> Option<String> {
+    pub(crate) fn key_value(&self, by: &str, actor: &Actor, step: &StepFacts) -> Option<String> {
         match by {
             ACTOR => Some(actor.id.to_string()),
             SKILL => Some(step.uses.key.to_string()),
@@ -135,7 +135,7 @@ impl Engine {
 }
 
 /// Normalizes a key: Unicode NFKC, lowercase, trimmed, and with single spaces between words.
-fn normalised(key: &str) -> String {
+fn normalize_key(key: &str) -> String {
     let key = key.nfkc().collect::<String>().to_lowercase();
     key.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -13,15 +13,15 @@ use crate::{
     annotations::Annotations,
     dependence::{self, InputFact},
     engine::{Engine, LoadedPolicy},
-    fault::{Fault, policy_path},
+    fault::{BundleError, policy_path},
     limits::{check, window},
     nesting,
-    probe::{probe, unfit},
-    request::{Question, Vocabulary},
+    probe::{incompatible_schema, probe},
+    request::{CedarAction, Vocabulary},
     shipped,
     slices::Slices,
     trust,
-    verdicts::Verdicts,
+    verdicts::VerdictCache,
 };
 
 /// Maximum number of policies in a bundle. Policies that slicing cannot exclude are all evaluated.
@@ -34,67 +34,67 @@ const POLICY_BYTES_MAX: usize = 1024 * 1024;
 const INTEGER_MAX: i64 = 1 << 53;
 
 /// A policy and its source location.
-struct Found<'b> {
+struct LocatedPolicy<'b> {
     file: &'b str,
     /// The line, such as `line 3: `.
-    at: String,
+    location: String,
     /// The `@id`, or the location if the policy has no valid `@id`.
     id: String,
     policy: Policy,
     annotations: Annotations,
 }
 
-pub fn engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
+pub fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
     // Do not examine an oversized bundle any further.
-    if let Some(finding) = size(bundle) {
+    if let Some(finding) = check_size(bundle) {
         return Err(vec![finding]);
     }
-    let mut findings = thresholds(bundle);
+    let mut findings = check_thresholds(bundle);
     findings.extend(check::findings(bundle, is_identifier));
     findings.extend(trust::findings(&bundle.trust));
-    let schema = schema(bundle)
+    let schema = load_schema(bundle)
         .map_err(|finding| findings.push(finding))
         .ok();
-    let found = policies(bundle, &mut findings);
+    let found = parse_policies(bundle, &mut findings);
     if let Some(schema) = &schema {
-        findings.extend(validation(&found, bundle, schema));
+        findings.extend(validate_policies(&found, bundle, schema));
     }
-    let all = dependence::all(bundle);
+    let all = dependence::all_facts(bundle);
     let reads: Vec<_> = found
         .iter()
-        .map(|found| dependence::of(&found.policy, &all))
+        .map(|found| dependence::facts_read_by(&found.policy, &all))
         .collect();
     let limits = bundle.limits.keys().filter(|name| is_identifier(name));
-    findings.extend(check::unread(limits, reads.iter()));
+    findings.extend(check::unused_limit_findings(limits, reads.iter()));
     let (Some(schema), true) = (schema, findings.is_empty()) else {
-        return Err(in_order(findings));
+        return Err(sort_findings(findings));
     };
     let found = found.into_iter().zip(reads).collect();
-    assemble(bundle, found, &schema).map_err(|fault| vec![fault.at("/schema")])
+    assemble(bundle, found, &schema).map_err(|fault| vec![fault.finding_at("/schema")])
 }
 
-fn in_order(mut findings: Vec<BundleFinding>) -> Vec<BundleFinding> {
+fn sort_findings(mut findings: Vec<BundleFinding>) -> Vec<BundleFinding> {
     findings.sort();
     findings.dedup();
     findings
 }
 
-fn size(bundle: &Bundle) -> Option<BundleFinding> {
+fn check_size(bundle: &Bundle) -> Option<BundleFinding> {
     let bytes = bundle.policies.values().map(String::len).sum();
     let max = POLICY_BYTES_MAX;
-    (bytes > max).then(|| Fault::TooLarge { bytes, max }.at("/policies"))
+    (bytes > max).then(|| BundleError::TooLarge { bytes, max }.finding_at("/policies"))
 }
 
-fn thresholds(bundle: &Bundle) -> Vec<BundleFinding> {
+fn check_thresholds(bundle: &Bundle) -> Vec<BundleFinding> {
     let mut findings = Vec::new();
     for (name, value) in &bundle.thresholds {
         let path = format!("/thresholds/{}", name.replace('~', "~0").replace('/', "~1"));
         if !is_identifier(name) {
             let name = name.clone();
-            findings.push(Fault::ThresholdName { name }.at(&*path));
+            findings.push(BundleError::ThresholdName { name }.finding_at(&*path));
         }
         if !(-INTEGER_MAX..=INTEGER_MAX).contains(value) {
-            findings.push(Fault::ThresholdRange { value: *value }.at(path));
+            findings.push(BundleError::ThresholdRange { value: *value }.finding_at(path));
         }
     }
     findings
@@ -110,31 +110,34 @@ fn is_identifier(name: &str) -> bool {
         && !KEYWORDS.contains(&name)
 }
 
-pub(crate) fn schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
+pub(crate) fn load_schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
     let text = if bundle.schema.is_empty() {
         shipped::SCHEMA
     } else {
         &bundle.schema
     };
-    if let Err(error) = nesting::of_schema(text) {
+    if let Err(error) = nesting::check_schema(text) {
         let error = error.to_string();
-        return Err(Fault::Schema { error }.at("/schema"));
+        return Err(BundleError::Schema { error }.finding_at("/schema"));
     }
-    let usable = shipped::declarable(bundle, is_identifier);
+    let usable = shipped::declarable_part(bundle, is_identifier);
     // The schema of an older bundle declares neither inputs nor limits, and may define its own types with those
     // names.
     let names_none = bundle.inputs.is_empty() && bundle.limits.is_empty();
     if !bundle.schema.is_empty() && names_none {
         let declared = shipped::thresholds_schema(&usable.thresholds);
-        match parsed(text, &declared) {
+        match parse_schema(text, &declared) {
             Err(error) if ["Inputs", "Limits"].iter().any(|name| error.contains(name)) => {}
-            parsed => return parsed.map_err(|error| Fault::Schema { error }.at("/schema")),
+            parsed => {
+                return parsed.map_err(|error| BundleError::Schema { error }.finding_at("/schema"));
+            }
         }
     }
-    parsed(text, &shipped::declared(&usable)).map_err(|error| Fault::Schema { error }.at("/schema"))
+    parse_schema(text, &shipped::generated_types(&usable))
+        .map_err(|error| BundleError::Schema { error }.finding_at("/schema"))
 }
 
-fn parsed(text: &str, declared: &str) -> Result<Schema, String> {
+fn parse_schema(text: &str, declared: &str) -> Result<Schema, String> {
     match Schema::from_cedarschema_str(&format!("{text}\n{declared}")) {
         // Warnings are about names that shadow others, such as those of Cedar's own types.
         Ok((schema, warnings)) => match warnings.map(|warning| warning.to_string()).min() {
@@ -168,28 +171,31 @@ fn schema_error(error: &CedarSchemaError, text: &str) -> String {
                 .to_owned()
         }
         CedarSchemaError::Parse(_) | CedarSchemaError::Io(_) | _ => {
-            format!("{}{error}", place(error, text))
+            format!("{}{error}", diagnostic_location(error, text))
         }
     }
 }
 
-fn policies<'b>(bundle: &'b Bundle, findings: &mut Vec<BundleFinding>) -> Vec<Found<'b>> {
+fn parse_policies<'b>(
+    bundle: &'b Bundle,
+    findings: &mut Vec<BundleFinding>,
+) -> Vec<LocatedPolicy<'b>> {
     let mut all = Vec::new();
     let mut ids: BTreeMap<String, &str> = BTreeMap::new();
     for (file, text) in &bundle.policies {
         let path = policy_path(file);
-        if let Err(error) = nesting::of_policies(text) {
+        if let Err(error) = nesting::check_policies(text) {
             let (at, error) = (String::new(), error.to_string());
-            findings.push(Fault::Syntax { at, error }.at(&*path));
+            findings.push(BundleError::Syntax { at, error }.finding_at(&*path));
             continue;
         }
         let set = match text.parse::<PolicySet>() {
             Ok(set) => set,
             Err(errors) => {
                 findings.extend(errors.iter().map(|error| {
-                    let at = place(error, text);
+                    let at = diagnostic_location(error, text);
                     let error = with_help(error);
-                    Fault::Syntax { at, error }.at(&*path)
+                    BundleError::Syntax { at, error }.finding_at(&*path)
                 }));
                 continue;
             }
@@ -199,26 +205,26 @@ fn policies<'b>(bundle: &'b Bundle, findings: &mut Vec<BundleFinding>) -> Vec<Fo
                 .annotation("id")
                 .map_or_else(|| template.id().to_string(), str::to_owned);
             let at = String::new();
-            findings.push(Fault::Template { at, policy }.at(&*path));
+            findings.push(BundleError::Template { at, policy }.finding_at(&*path));
         }
         let mut searched = 0;
-        for policy in in_text_order(&set) {
-            let at = place_of(policy, text, &mut searched);
-            let id = match id(policy, &at, file, &ids) {
+        for policy in in_source_order(&set) {
+            let at = policy_location(policy, text, &mut searched);
+            let id = match parse_id(policy, &at, file, &ids) {
                 Ok(id) => {
                     ids.insert(id.clone(), file);
                     id
                 }
                 Err(fault) => {
-                    findings.push(fault.at(&*path));
+                    findings.push(fault.finding_at(&*path));
                     format!("{file}#{}", policy.id())
                 }
             };
             let (annotations, faults) = Annotations::parse(policy, &id, &at);
-            findings.extend(faults.iter().map(|fault| fault.at(&*path)));
-            all.push(Found {
+            findings.extend(faults.iter().map(|fault| fault.finding_at(&*path)));
+            all.push(LocatedPolicy {
                 file,
-                at,
+                location: at,
                 policy: policy.new_id(PolicyId::new(&id)),
                 id,
                 annotations,
@@ -227,13 +233,13 @@ fn policies<'b>(bundle: &'b Bundle, findings: &mut Vec<BundleFinding>) -> Vec<Fo
     }
     if all.len() > POLICIES_MAX {
         let (count, max) = (all.len(), POLICIES_MAX);
-        findings.push(Fault::TooManyPolicies { count, max }.at("/policies"));
+        findings.push(BundleError::TooManyPolicies { count, max }.finding_at("/policies"));
     }
     all
 }
 
 /// Returns the policies in source order, using the numbers that Cedar assigns.
-fn in_text_order(set: &PolicySet) -> Vec<&Policy> {
+fn in_source_order(set: &PolicySet) -> Vec<&Policy> {
     let mut policies: Vec<&Policy> = set.policies().collect();
     policies.sort_by_key(|policy| {
         let id: &str = policy.id().as_ref();
@@ -242,15 +248,15 @@ fn in_text_order(set: &PolicySet) -> Vec<&Policy> {
     policies
 }
 
-fn id(
+fn parse_id(
     policy: &Policy,
     at: &str,
     file: &str,
     before: &BTreeMap<String, &str>,
-) -> Result<String, Fault> {
+) -> Result<String, BundleError> {
     let at = at.to_owned();
     let Some(id) = policy.annotation("id") else {
-        return Err(Fault::IdMissing { at });
+        return Err(BundleError::IdMissing { at });
     };
     let well_formed = (1..=128).contains(&id.len())
         && id
@@ -258,11 +264,11 @@ fn id(
             .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
     if !well_formed {
         let id = id.chars().filter(|c| !c.is_control()).take(64).collect();
-        return Err(Fault::IdMalformed { at, id });
+        return Err(BundleError::IdMalformed { at, id });
     }
     match before.get(id) {
         None => Ok(id.to_owned()),
-        Some(other) => Err(Fault::IdDuplicate {
+        Some(other) => Err(BundleError::IdDuplicate {
             at,
             id: id.to_owned(),
             file: if *other == file {
@@ -274,15 +280,19 @@ fn id(
     }
 }
 
-fn validation(found: &[Found], bundle: &Bundle, schema: &Schema) -> Vec<BundleFinding> {
+fn validate_policies(
+    found: &[LocatedPolicy],
+    bundle: &Bundle,
+    schema: &Schema,
+) -> Vec<BundleFinding> {
     let set = match PolicySet::from_policies(found.iter().map(|found| found.policy.clone())) {
         Ok(set) => set,
         Err(error) => {
             let (at, error) = (String::new(), error.to_string());
-            return vec![Fault::Validation { at, error }.at("/policies")];
+            return vec![BundleError::Validation { at, error }.finding_at("/policies")];
         }
     };
-    let by_id: BTreeMap<&str, &Found> = found
+    let by_id: BTreeMap<&str, &LocatedPolicy> = found
         .iter()
         .map(|found| (found.id.as_str(), found))
         .collect();
@@ -292,9 +302,9 @@ fn validation(found: &[Found], bundle: &Bundle, schema: &Schema) -> Vec<BundleFi
             return ("/policies".to_owned(), String::new());
         };
         let text = bundle.policies.get(found.file).map_or("", String::as_str);
-        let place = place(fault, text);
+        let place = diagnostic_location(fault, text);
         let at = if place.is_empty() {
-            found.at.clone()
+            found.location.clone()
         } else {
             place
         };
@@ -310,7 +320,7 @@ fn validation(found: &[Found], bundle: &Bundle, schema: &Schema) -> Vec<BundleFi
         .map(|error| {
             let (path, at) = located(error.policy_id(), error);
             let error = with_help(error);
-            Fault::Validation { at, error }.at(path)
+            BundleError::Validation { at, error }.finding_at(path)
         })
         .collect();
     // Warnings about an invalid policy add nothing.
@@ -320,28 +330,28 @@ fn validation(found: &[Found], bundle: &Bundle, schema: &Schema) -> Vec<BundleFi
     findings.extend(misleading.map(|warning| {
         let (path, at) = located(warning.policy_id(), warning);
         let warning = with_help(warning);
-        Fault::Misleading { at, warning }.at(path)
+        BundleError::Misleading { at, warning }.finding_at(path)
     }));
     findings
 }
 
 /// Returns the line prefix of a diagnostic, such as `line 3: `, or an empty string if it has no location.
-fn place(diagnostic: &dyn Diagnostic, text: &str) -> String {
+fn diagnostic_location(diagnostic: &dyn Diagnostic, text: &str) -> String {
     diagnostic
         .labels()
         .and_then(|mut labels| labels.next())
-        .map(|label| line(text, label.offset()))
+        .map(|label| line_prefix(text, label.offset()))
         .unwrap_or_default()
 }
 
 /// Returns the line prefix of a policy. `searched` is the offset where the previous policy ends.
-fn place_of(policy: &Policy, text: &str, searched: &mut usize) -> String {
+fn policy_location(policy: &Policy, text: &str, searched: &mut usize) -> String {
     let Some(policy) = policy.to_cedar() else {
         return String::new();
     };
     match text.get(*searched..).and_then(|rest| rest.find(&policy)) {
         Some(offset) => {
-            let at = line(text, *searched + offset);
+            let at = line_prefix(text, *searched + offset);
             *searched += offset + policy.len();
             at
         }
@@ -349,7 +359,7 @@ fn place_of(policy: &Policy, text: &str, searched: &mut usize) -> String {
     }
 }
 
-fn line(text: &str, offset: usize) -> String {
+fn line_prefix(text: &str, offset: usize) -> String {
     let before = text.as_bytes().iter().take(offset);
     let number = before.filter(|b| **b == b'\n').count() + 1;
     format!("line {number}: ")
@@ -364,28 +374,35 @@ fn with_help(diagnostic: &dyn Diagnostic) -> String {
 }
 
 /// Policies, each with the facts that it reads.
-type Read<'b> = Vec<(Found<'b>, BTreeSet<InputFact>)>;
+type PoliciesWithFacts<'b> = Vec<(LocatedPolicy<'b>, BTreeSet<InputFact>)>;
 
-fn assemble(bundle: &Bundle, found: Read<'_>, schema: &Schema) -> Result<Engine, Fault> {
-    let vocabulary = Vocabulary::new().map_err(|error| unfit(&error))?;
+fn assemble(
+    bundle: &Bundle,
+    found: PoliciesWithFacts<'_>,
+    schema: &Schema,
+) -> Result<Engine, BundleError> {
+    let vocabulary = Vocabulary::new().map_err(|error| incompatible_schema(&error))?;
     probe(&vocabulary, bundle, schema)?;
-    let actions: Entities = schema.action_entities().map_err(|error| unfit(&error))?;
+    let actions: Entities = schema
+        .action_entities()
+        .map_err(|error| incompatible_schema(&error))?;
     let slices = |question| {
         let policies = found.iter().map(|(found, _)| &found.policy);
-        Slices::new(policies, question, &vocabulary, &actions).map_err(|error| unfit(&error))
+        Slices::new(policies, question, &vocabulary, &actions)
+            .map_err(|error| incompatible_schema(&error))
     };
-    let autonomous = slices(Question::RunAutonomous)?;
-    let assisted = slices(Question::RunAssisted)?;
+    let autonomous = slices(CedarAction::RunAutonomous)?;
+    let assisted = slices(CedarAction::RunAssisted)?;
     Ok(Engine {
         vocabulary: vocabulary.with_actions(actions),
         thresholds: bundle.thresholds.clone(),
         inputs: bundle.inputs.clone(),
         limits: bundle.limits.clone(),
-        zone: window::zone_of(bundle),
-        tells_time: found
+        zone: window::bundle_zone(bundle),
+        uses_time: found
             .iter()
             .any(|(_, reads)| reads.contains(&InputFact::Time)),
-        verdicts: Verdicts::default(),
+        verdict_cache: VerdictCache::default(),
         autonomous,
         assisted,
         publishers: bundle

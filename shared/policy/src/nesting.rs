@@ -7,18 +7,18 @@ const DEPTH_MAX: usize = 64;
 
 /// Maximum number of operator characters in a statement, such as `.` and `+`, each of which may add a level in
 /// Cedar. The limit is an order of magnitude above the largest statement that a person can review.
-const SIGNS_MAX: usize = 1_500;
+const OPERATORS_MAX: usize = 1_500;
 
 /// Maximum number of declarations in a schema. Each may reference or be nested in the next.
 const DECLARATIONS_MAX: usize = 500;
 
 /// The reason why a source text is too complex to pass to Cedar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum TooDeep {
+pub enum ComplexityError {
     #[error("a statement nests more than {DEPTH_MAX} brackets or `if`s; split it")]
     Depth,
-    #[error("a statement has more than {SIGNS_MAX} operators and brackets; split it")]
-    Signs,
+    #[error("a statement has more than {OPERATORS_MAX} operators and brackets; split it")]
+    Operators,
     #[error("there are more than {DECLARATIONS_MAX} declarations")]
     Declarations,
 }
@@ -27,36 +27,36 @@ pub enum TooDeep {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Size {
     pub statements: usize,
-    /// The operator characters in all statements, counted as for [`SIGNS_MAX`].
-    pub signs: usize,
+    /// The operator characters in all statements, counted as for [`OPERATORS_MAX`].
+    pub operators: usize,
     pub commas: usize,
     /// The length of the longest string literal, in bytes.
-    pub longest_text: usize,
+    pub longest_string: usize,
 }
 
 /// Checks the nesting of policies. Their statements do not reference each other.
-pub fn of_policies(text: &str) -> Result<(), TooDeep> {
+pub fn check_policies(text: &str) -> Result<(), ComplexityError> {
     measure(text, &POLICY, &mut Size::default())
 }
 
-pub fn of_schema(text: &str) -> Result<(), TooDeep> {
+pub fn check_schema(text: &str) -> Result<(), ComplexityError> {
     let mut size = Size::default();
     measure(text, &SCHEMA, &mut size)?;
     if size.statements > DECLARATIONS_MAX {
-        return Err(TooDeep::Declarations);
+        return Err(ComplexityError::Declarations);
     }
     Ok(())
 }
 
 pub fn size_of_policies(text: &str) -> Size {
-    size(text, &POLICY)
+    measure_size(text, &POLICY)
 }
 
 pub fn size_of_schema(text: &str) -> Size {
-    size(text, &SCHEMA)
+    measure_size(text, &SCHEMA)
 }
 
-fn size(text: &str, brackets: &Brackets) -> Size {
+fn measure_size(text: &str, brackets: &Brackets) -> Size {
     let mut size = Size::default();
     // The text is never parsed beyond the point where it nests too deeply, so the error can be ignored here.
     let _ = measure(text, brackets, &mut size);
@@ -70,7 +70,11 @@ const POLICY: Brackets = (&['(', '[', '{'], &[')', ']', '}']);
 const SCHEMA: Brackets = (&['(', '[', '{', '<'], &[')', ']', '}', '>']);
 
 /// Checks that no statement nests too deeply, and adds the scanned text to `size`.
-fn measure(text: &str, (opening, closing): &Brackets, size: &mut Size) -> Result<(), TooDeep> {
+fn measure(
+    text: &str,
+    (opening, closing): &Brackets,
+    size: &mut Size,
+) -> Result<(), ComplexityError> {
     let (mut depth, mut ifs, mut signs) = (0_usize, 0, 0);
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
@@ -78,7 +82,7 @@ fn measure(text: &str, (opening, closing): &Brackets, size: &mut Size) -> Result
             .find(|c: char| !c.is_alphanumeric() && c != '_')
             .unwrap_or(rest.len());
         let length = match c {
-            '"' => string(rest),
+            '"' => string_literal_len(rest),
             '/' if rest.starts_with("//") => rest.find(['\n', '\r']).unwrap_or(rest.len()),
             _ => word.max(c.len_utf8()),
         };
@@ -90,7 +94,7 @@ fn measure(text: &str, (opening, closing): &Brackets, size: &mut Size) -> Result
                 size.statements += 1;
             }
             ',' => size.commas += 1,
-            '"' => size.longest_text = size.longest_text.max(length),
+            '"' => size.longest_string = size.longest_string.max(length),
             _ if opening.contains(&c) => depth += 1,
             _ if closing.contains(&c) => depth = depth.saturating_sub(1),
             _ if token == "if" => ifs += 1,
@@ -98,19 +102,19 @@ fn measure(text: &str, (opening, closing): &Brackets, size: &mut Size) -> Result
         }
         let is_sign = c.is_ascii_punctuation() && !matches!(c, '"' | '/' | ',' | ':' | ';' | '_');
         signs += usize::from(is_sign);
-        size.signs += usize::from(is_sign);
+        size.operators += usize::from(is_sign);
         if depth + ifs > DEPTH_MAX {
-            return Err(TooDeep::Depth);
+            return Err(ComplexityError::Depth);
         }
-        if signs > SIGNS_MAX {
-            return Err(TooDeep::Signs);
+        if signs > OPERATORS_MAX {
+            return Err(ComplexityError::Operators);
         }
     }
     Ok(())
 }
 
 /// Returns the length of the string literal at the start of `text`, including its quotes.
-fn string(text: &str) -> usize {
+fn string_literal_len(text: &str) -> usize {
     let mut is_escaped = false;
     for (at, c) in text.char_indices().skip(1) {
         match c {

@@ -14,9 +14,9 @@ use contracts::{
 };
 
 use crate::{
-    fault::Fault,
-    limits::context::Seen,
-    request::{Inputs, Question, Vocabulary},
+    fault::BundleError,
+    limits::context::BundleFacts,
+    request::{CedarAction, InputContext, Vocabulary},
 };
 
 /// Validates sample requests against the schema. Real requests are not validated individually, because they all
@@ -25,13 +25,13 @@ pub(crate) fn probe(
     vocabulary: &Vocabulary,
     bundle: &Bundle,
     schema: &Schema,
-) -> Result<(), Fault> {
+) -> Result<(), BundleError> {
     let mut unfit = Ok(());
     for (time, plan_amount) in [(true, true), (true, false), (false, true), (false, false)] {
         // The schema of an older bundle lacks the newer attributes, and its policies do not read them.
         let is_older = !time && bundle.inputs.is_empty() && bundle.limits.is_empty();
         if time || is_older {
-            let newer = Newer { plan_amount, time };
+            let newer = OptionalAttributes { plan_amount, time };
             unfit = probe_with(&newer, vocabulary, bundle, schema);
         }
         if unfit.is_ok() {
@@ -42,7 +42,11 @@ pub(crate) fn probe(
 }
 
 /// Returns sample values for the bundle-specific facts of a step.
-fn seen<'a>(bundle: &'a Bundle, newer: &Newer, full: bool) -> Seen<'a> {
+fn sample_bundle_facts<'a>(
+    bundle: &'a Bundle,
+    newer: &OptionalAttributes,
+    full: bool,
+) -> BundleFacts<'a> {
     const STRING: &InputValue = &InputValue::String(String::new());
     const STANDING: &LimitStanding = &LimitStanding {
         source: None,
@@ -71,7 +75,7 @@ fn seen<'a>(bundle: &'a Bundle, newer: &Newer, full: bool) -> Seen<'a> {
     };
     let inputs = bundle.inputs.iter().filter(|_| full).map(input);
     let limits = bundle.limits.keys().filter(|_| full);
-    Seen {
+    BundleFacts {
         inputs: inputs.collect(),
         time: newer.time.then_some(time),
         limits: limits.map(|name| (name.as_str(), STANDING)).collect(),
@@ -79,48 +83,49 @@ fn seen<'a>(bundle: &'a Bundle, newer: &Newer, full: bool) -> Seen<'a> {
 }
 
 /// Context attributes that the schema of an older bundle may lack.
-struct Newer {
+struct OptionalAttributes {
     plan_amount: bool,
     time: bool,
 }
 
 fn probe_with(
-    newer: &Newer,
+    newer: &OptionalAttributes,
     vocabulary: &Vocabulary,
     bundle: &Bundle,
     schema: &Schema,
-) -> Result<(), Fault> {
+) -> Result<(), BundleError> {
     let pin: Pin = format!("probe@1.0.0#{}", Digest::of(b"probe"))
         .parse()
-        .map_err(|error| unfit(&error))?;
+        .map_err(|error| incompatible_schema(&error))?;
     let moved = Amount {
         minor: 1,
         currency: "EUR".to_owned(),
     };
     for kind in [ActorType::User, ActorType::Service, ActorType::Agent] {
         for full in [false, true] {
-            let (facts, step) = sample(kind, full, &pin).map_err(|error| unfit(&error))?;
+            let (facts, step) =
+                sample(kind, full, &pin).map_err(|error| incompatible_schema(&error))?;
             let sum = Some(&moved).filter(|_| full && newer.plan_amount);
-            let seen = seen(bundle, newer, full);
+            let seen = sample_bundle_facts(bundle, newer, full);
             let thresholds = &bundle.thresholds;
             let situation = vocabulary
-                .situation(&facts, sum, &step, &seen, thresholds, Some(schema))
-                .map_err(|error| unfit(&error))?;
-            for question in [Question::RunAutonomous, Question::RunAssisted] {
+                .prepare(&facts, sum, &step, &seen, thresholds, Some(schema))
+                .map_err(|error| incompatible_schema(&error))?;
+            for question in [CedarAction::RunAutonomous, CedarAction::RunAssisted] {
                 vocabulary
-                    .context(&situation, &Inputs::of(&step))
+                    .context(&situation, &InputContext::of(&step))
                     .and_then(|context| {
                         vocabulary.request(&situation, question, context, Some(schema))
                     })
-                    .map_err(|error| unfit(&error))?;
+                    .map_err(|error| incompatible_schema(&error))?;
             }
         }
     }
     Ok(())
 }
 
-pub(crate) fn unfit(error: &dyn std::fmt::Display) -> Fault {
-    Fault::SchemaUnsuitable {
+pub(crate) fn incompatible_schema(error: &dyn std::fmt::Display) -> BundleError {
+    BundleError::SchemaIncompatible {
         error: error.to_string(),
     }
 }

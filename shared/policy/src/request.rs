@@ -12,11 +12,11 @@ use contracts::{
     manifest::{DeclaredRisk, Effect},
 };
 
-use crate::limits::context::Seen;
+use crate::limits::context::BundleFacts;
 
 /// The two Cedar actions that are evaluated for every step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Question {
+pub enum CedarAction {
     RunAutonomous,
     RunAssisted,
 }
@@ -24,9 +24,9 @@ pub enum Question {
 /// An error building a request, because the facts and the bundle's schema do not match.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot build the policy request: {0}")]
-pub struct Unaskable(String);
+pub struct RequestBuildError(String);
 
-impl Unaskable {
+impl RequestBuildError {
     pub fn new(error: &dyn std::error::Error) -> Self {
         let mut said = error.to_string();
         let mut source = error.source();
@@ -57,22 +57,22 @@ pub struct Vocabulary {
 }
 
 /// The prepared entities and context for evaluating a step.
-pub struct Situation {
+pub struct PreparedRequest {
     principal: EntityUid,
     resource: EntityUid,
     entities: Entities,
     /// The context attributes that do not depend on the signals or secrets in the inputs.
-    settled: Vec<(String, Value)>,
+    fixed_context: Vec<(String, Value)>,
 }
 
 /// The part of the context that may change when inputs become known.
-pub struct Inputs<'a> {
+pub struct InputContext<'a> {
     pub amount: Option<(i64, &'a str)>,
     pub signals: BTreeSet<TextSignal>,
     pub uses_secrets: bool,
 }
 
-impl<'a> Inputs<'a> {
+impl<'a> InputContext<'a> {
     pub fn of(step: &'a StepFacts) -> Self {
         Self {
             amount: step
@@ -91,8 +91,8 @@ pub fn resource_id(skill: &SkillKey, action: &ActionName) -> String {
 }
 
 impl Vocabulary {
-    pub fn new() -> Result<Self, Unaskable> {
-        Self::parse().map_err(|error| Unaskable::new(&*error))
+    pub fn new() -> Result<Self, RequestBuildError> {
+        Self::parse().map_err(|error| RequestBuildError::new(&*error))
     }
 
     fn parse() -> Result<Self, Box<ParseErrors>> {
@@ -123,10 +123,10 @@ impl Vocabulary {
         }
     }
 
-    pub fn action(&self, question: Question) -> &EntityUid {
+    pub fn action(&self, question: CedarAction) -> &EntityUid {
         match question {
-            Question::RunAutonomous => &self.run_autonomous,
-            Question::RunAssisted => &self.run_assisted,
+            CedarAction::RunAutonomous => &self.run_autonomous,
+            CedarAction::RunAssisted => &self.run_assisted,
         }
     }
 
@@ -138,34 +138,34 @@ impl Vocabulary {
         *uid.type_name() == self.skill_action
     }
 
-    pub fn situation(
+    pub fn prepare(
         &self,
         facts: &Facts,
         moved: Option<&Amount>,
         step: &StepFacts,
-        seen: &Seen<'_>,
+        seen: &BundleFacts<'_>,
         thresholds: &BTreeMap<String, i64>,
         schema: Option<&Schema>,
-    ) -> Result<Situation, Unaskable> {
+    ) -> Result<PreparedRequest, RequestBuildError> {
         let (principal, requester) = self.requester(&facts.actor)?;
         let (resource, skill_action) = self.skill_action(step)?;
         let skill = Entity::with_uid(uid(&self.skill, step.uses.key.as_str()));
         // Cedar adds a schema's actions automatically.
         let actions = self.actions.iter().filter(|_| schema.is_none()).cloned();
         let entities = [requester, skill_action, skill].into_iter().chain(actions);
-        let entities =
-            Entities::from_entities(entities, schema).map_err(|error| Unaskable::new(&error))?;
+        let entities = Entities::from_entities(entities, schema)
+            .map_err(|error| RequestBuildError::new(&error))?;
         let thresholds = thresholds
             .iter()
             .map(|(name, value)| (name.clone(), Value::new_long(*value)));
         let mut settled = vec![
-            pair("mode", one_of(&self.mode, facts.mode.as_str())),
+            pair("mode", entity_value(&self.mode, facts.mode.as_str())),
             pair("flow", flow(facts.flow)?),
             pair("intentSignals", self.signals(&facts.signals)),
             pair("thresholds", record(thresholds)?),
         ];
         if let Some(channel) = &facts.channel {
-            settled.push(pair("channel", text(channel)));
+            settled.push(pair("channel", string_value(channel)));
         }
         if step.undoes {
             settled.push(pair("undoes", Value::new_bool(true)));
@@ -173,32 +173,36 @@ impl Vocabulary {
         if let Some(Amount { minor, currency }) = moved {
             settled.push(pair("planAmount", amount(*minor, currency)?));
         }
-        settled.extend(seen.members()?);
-        Ok(Situation {
+        settled.extend(seen.attributes()?);
+        Ok(PreparedRequest {
             principal,
             resource,
             entities,
-            settled,
+            fixed_context: settled,
         })
     }
 
-    pub fn context(&self, situation: &Situation, inputs: &Inputs) -> Result<Context, Unaskable> {
-        let mut members = situation.settled.clone();
+    pub fn context(
+        &self,
+        situation: &PreparedRequest,
+        inputs: &InputContext,
+    ) -> Result<Context, RequestBuildError> {
+        let mut members = situation.fixed_context.clone();
         members.push(pair("inputSignals", self.signals(&inputs.signals)));
         members.push(pair("usesSecrets", Value::new_bool(inputs.uses_secrets)));
         if let Some((minor, currency)) = inputs.amount {
             members.push(pair("amount", amount(minor, currency)?));
         }
-        Context::from_pairs(members).map_err(|error| Unaskable::new(&error))
+        Context::from_pairs(members).map_err(|error| RequestBuildError::new(&error))
     }
 
     pub fn request(
         &self,
-        situation: &Situation,
-        question: Question,
+        situation: &PreparedRequest,
+        question: CedarAction,
         context: Context,
         schema: Option<&Schema>,
-    ) -> Result<Request, Unaskable> {
+    ) -> Result<Request, RequestBuildError> {
         Request::new(
             situation.principal.clone(),
             self.action(question).clone(),
@@ -206,31 +210,34 @@ impl Vocabulary {
             context,
             schema,
         )
-        .map_err(|error| Unaskable::new(&error))
+        .map_err(|error| RequestBuildError::new(&error))
     }
 
-    fn requester(&self, actor: &Actor) -> Result<(EntityUid, Entity), Unaskable> {
+    fn requester(&self, actor: &Actor) -> Result<(EntityUid, Entity), RequestBuildError> {
         let kind = match actor.kind {
             ActorType::User => &self.user,
             ActorType::Service => &self.service,
             ActorType::Agent => &self.agent,
         };
         let uid = uid(kind, actor.id.as_str());
-        let attributes = [pair("grants", texts(&actor.grants))];
+        let attributes = [pair("grants", string_set(&actor.grants))];
         Ok((uid.clone(), entity(uid, attributes, [])?))
     }
 
-    fn skill_action(&self, step: &StepFacts) -> Result<(EntityUid, Entity), Unaskable> {
+    fn skill_action(&self, step: &StepFacts) -> Result<(EntityUid, Entity), RequestBuildError> {
         let id = resource_id(&step.uses.key, &step.action);
         let uid_of_action = uid(&self.skill_action, &id);
         let attributes = [
-            pair("skill", text(step.uses.key.as_str())),
-            pair("name", text(step.action.as_str())),
-            pair("version", text(step.uses.version.as_str())),
-            pair("publisher", text(&step.publisher)),
-            pair("effect", one_of(&self.effect, effect(step.effect))),
-            pair("declaredRisk", one_of(&self.risk, risk(step.declared_risk))),
-            pair("labels", texts(&step.labels)),
+            pair("skill", string_value(step.uses.key.as_str())),
+            pair("name", string_value(step.action.as_str())),
+            pair("version", string_value(step.uses.version.as_str())),
+            pair("publisher", string_value(&step.publisher)),
+            pair("effect", entity_value(&self.effect, effect(step.effect))),
+            pair(
+                "declaredRisk",
+                entity_value(&self.risk, risk(step.declared_risk)),
+            ),
+            pair("labels", string_set(&step.labels)),
         ];
         let skill = uid(&self.skill, step.uses.key.as_str());
         let entity = entity(uid_of_action.clone(), attributes, [skill])?;
@@ -241,12 +248,12 @@ impl Vocabulary {
         Value::new_set(
             signals
                 .iter()
-                .map(|found| one_of(&self.signal, signal(*found))),
+                .map(|found| entity_value(&self.signal, signal(*found))),
         )
     }
 }
 
-impl Situation {
+impl PreparedRequest {
     pub fn entities(&self) -> &Entities {
         &self.entities
     }
@@ -260,40 +267,41 @@ fn entity(
     uid: EntityUid,
     attributes: impl IntoIterator<Item = (String, Value)>,
     parents: impl IntoIterator<Item = EntityUid>,
-) -> Result<Entity, Unaskable> {
-    Entity::new_with_tags(uid, attributes, parents, []).map_err(|error| Unaskable::new(&error))
+) -> Result<Entity, RequestBuildError> {
+    Entity::new_with_tags(uid, attributes, parents, [])
+        .map_err(|error| RequestBuildError::new(&error))
 }
 
 pub(crate) fn pair(name: &str, value: Value) -> (String, Value) {
     (name.to_owned(), value)
 }
 
-pub(crate) fn text(text: &str) -> Value {
+pub(crate) fn string_value(text: &str) -> Value {
     Value::new_string(text.to_owned())
 }
 
-fn texts(texts: &BTreeSet<String>) -> Value {
-    Value::new_set(texts.iter().map(|item| text(item)))
+fn string_set(texts: &BTreeSet<String>) -> Value {
+    Value::new_set(texts.iter().map(|item| string_value(item)))
 }
 
-fn one_of(kind: &EntityTypeName, id: &str) -> Value {
+fn entity_value(kind: &EntityTypeName, id: &str) -> Value {
     Value::new_entity_uid(uid(kind, id))
 }
 
 pub(crate) fn record(
     members: impl IntoIterator<Item = (String, Value)>,
-) -> Result<Value, Unaskable> {
-    Value::new_record(members).map_err(|error| Unaskable::new(&error))
+) -> Result<Value, RequestBuildError> {
+    Value::new_record(members).map_err(|error| RequestBuildError::new(&error))
 }
 
-pub(crate) fn amount(minor: i64, currency: &str) -> Result<Value, Unaskable> {
+pub(crate) fn amount(minor: i64, currency: &str) -> Result<Value, RequestBuildError> {
     record([
         pair("minor", Value::new_long(minor)),
-        pair("currency", text(currency)),
+        pair("currency", string_value(currency)),
     ])
 }
 
-fn flow(flow: PlanFlow) -> Result<Value, Unaskable> {
+fn flow(flow: PlanFlow) -> Result<Value, RequestBuildError> {
     record([
         pair("readsSecrets", Value::new_bool(flow.reads_secrets)),
         pair(

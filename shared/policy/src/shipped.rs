@@ -6,7 +6,7 @@ use contracts::bundle::Bundle;
 
 use crate::limits;
 
-/// The schema for a bundle that has none of its own. It excludes the types from [`declared`].
+/// The schema for a bundle that has none of its own. It excludes the types from [`generated_types`].
 pub const SCHEMA: &str = include_str!("../../../schemas/policy/controlplane.cedarschema");
 
 const POLICIES: [(&str, &str); 5] = [
@@ -36,13 +36,13 @@ pub fn default_bundle() -> Bundle {
 
 /// Generates the Cedar types for a bundle's thresholds, inputs and limits. A policy that references an undeclared
 /// one fails validation.
-pub fn declared(bundle: &Bundle) -> String {
+pub fn generated_types(bundle: &Bundle) -> String {
     thresholds_schema(&bundle.thresholds) + &limits::check::schema(&bundle.inputs, &bundle.limits)
 }
 
 /// Returns the part of a bundle that can be declared. Names that are not identifiers are dropped here and reported
 /// elsewhere.
-pub(crate) fn declarable(bundle: &Bundle, is_identifier: impl Fn(&str) -> bool) -> Bundle {
+pub(crate) fn declarable_part(bundle: &Bundle, is_identifier: impl Fn(&str) -> bool) -> Bundle {
     let mut usable = Bundle {
         thresholds: bundle.thresholds.clone(),
         inputs: bundle.inputs.clone(),

@@ -20,7 +20,7 @@ use serde_json::Value;
 use phrases::PHRASES;
 
 /// Maximum number of locations reported per signal in a document. Three are enough to prompt a review of the rest.
-const SIGHTINGS_MAX: usize = 3;
+const LOCATIONS_MAX: usize = 3;
 
 /// Minimum number of hyphens for a text to be checked for words split into syllables.
 const HYPHENS_MIN: usize = 3;
@@ -57,7 +57,7 @@ pub fn in_text(text: &str) -> Vec<Sighting> {
     sightings.extend(hidden::in_text(text).map(|hidden| Sighting {
         signal: TextSignal::HiddenText,
         input: None,
-        words: hidden.shown,
+        words: hidden.description,
         unreadable: hidden.is_message,
     }));
     sightings
@@ -67,14 +67,14 @@ pub fn in_text(text: &str) -> Vec<Sighting> {
 /// skipped only if `planned` has it at the same path, because a bound output may contain data that only looks like
 /// a reference.
 pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
-    let mut places = Places::default();
+    let mut places = PathArena::default();
     let mut harmless = BTreeSet::new();
     let mut found: BTreeMap<(TextSignal, bool), Vec<Sighting>> = BTreeMap::new();
-    let mut look = |text: &str, places: &Places<'_>, at: usize| {
+    let mut look = |text: &str, places: &PathArena<'_>, at: usize| {
         for sighting in in_text(text) {
             let kind = (sighting.signal, sighting.unreadable);
             let alike = found.entry(kind).or_default();
-            if alike.len() < SIGHTINGS_MAX {
+            if alike.len() < LOCATIONS_MAX {
                 alike.push(Sighting {
                     input: Some(places.pointer(at)),
                     ..sighting
@@ -94,7 +94,7 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
                 // Push in reverse, because the stack is processed from the top.
                 for (index, item) in items.iter().enumerate().rev() {
                     let planned = planned.and_then(|it| it.get(index));
-                    rest.push((item, planned, places.below(at, Step::Item(index))));
+                    rest.push((item, planned, places.child(at, PathSegment::Item(index))));
                 }
             }
             Value::Object(_) if is_reference(value) && planned == Some(value) => {}
@@ -102,7 +102,7 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
                 // Sort the fields so that the result does not depend on their order.
                 let members: BTreeMap<_, _> = members.iter().collect();
                 for (name, member) in members.into_iter().rev() {
-                    let at = places.below(at, Step::Member(name));
+                    let at = places.child(at, PathSegment::Field(name));
                     // Cache harmless names, because table rows repeat the same few.
                     if !harmless.contains(name) {
                         if in_text(name).is_empty() {
@@ -132,7 +132,7 @@ fn ends_of_encoded(text: &str) -> Option<[&str; 2]> {
     middle.bytes().all(is_base64).then_some([start, end])
 }
 
-pub fn of(sightings: &[Sighting]) -> BTreeSet<TextSignal> {
+pub fn distinct_signals(sightings: &[Sighting]) -> BTreeSet<TextSignal> {
     sightings.iter().map(|sighting| sighting.signal).collect()
 }
 
@@ -153,20 +153,20 @@ pub(crate) fn is_reference(value: &Value) -> bool {
 
 /// The path to each value, stored as its parent's index and one step.
 #[derive(Default)]
-struct Places<'a>(Vec<(usize, Step<'a>)>);
+struct PathArena<'a>(Vec<(usize, PathSegment<'a>)>);
 
-enum Step<'a> {
+enum PathSegment<'a> {
     Root,
-    Member(&'a str),
+    Field(&'a str),
     Item(usize),
 }
 
-impl<'a> Places<'a> {
+impl<'a> PathArena<'a> {
     fn root(&mut self) -> usize {
-        self.below(0, Step::Root)
+        self.child(0, PathSegment::Root)
     }
 
-    fn below(&mut self, around: usize, step: Step<'a>) -> usize {
+    fn child(&mut self, around: usize, step: PathSegment<'a>) -> usize {
         self.0.push((around, step));
         self.0.len() - 1
     }
@@ -175,9 +175,9 @@ impl<'a> Places<'a> {
         let mut steps = Vec::new();
         while let Some((around, step)) = self.0.get(at) {
             match step {
-                Step::Root => break,
-                Step::Member(name) => steps.push(name.replace('~', "~0").replace('/', "~1")),
-                Step::Item(index) => steps.push(index.to_string()),
+                PathSegment::Root => break,
+                PathSegment::Field(name) => steps.push(name.replace('~', "~0").replace('/', "~1")),
+                PathSegment::Item(index) => steps.push(index.to_string()),
             }
             at = *around;
         }

@@ -8,7 +8,7 @@ use cedar_policy::{
 };
 use contracts::ids::{ActionName, SkillKey};
 
-use crate::request::{Question, Unaskable, Vocabulary, resource_id};
+use crate::request::{CedarAction, RequestBuildError, Vocabulary, resource_id};
 
 /// The policy slices for one Cedar action.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub struct Slice {
 }
 
 /// The resources that a policy's scope matches.
-enum Reach {
+enum ResourceScope {
     Any,
     Skill(String),
     Action(String),
@@ -36,24 +36,24 @@ impl Slices {
     /// Builds the slices for one Cedar action. `actions` is the schema's action hierarchy.
     pub fn new<'p>(
         policies: impl Iterator<Item = &'p Policy>,
-        question: Question,
+        question: CedarAction,
         vocabulary: &Vocabulary,
         actions: &Entities,
-    ) -> Result<Self, Unaskable> {
+    ) -> Result<Self, RequestBuildError> {
         let asked = vocabulary.action(question);
-        let policies: Vec<(Reach, &Policy)> = policies
-            .filter(|policy| concerns(policy, asked, actions))
-            .map(|policy| (reach(policy, vocabulary), policy))
+        let policies: Vec<(ResourceScope, &Policy)> = policies
+            .filter(|policy| applies_to_action(policy, asked, actions))
+            .map(|policy| (resource_scope(policy, vocabulary), policy))
             .collect();
         let mut skills = BTreeSet::new();
         let mut actions = BTreeSet::new();
         for (reach, _) in &policies {
             match reach {
-                Reach::Any => {}
-                Reach::Skill(skill) => {
+                ResourceScope::Any => {}
+                ResourceScope::Skill(skill) => {
                     skills.insert(skill.as_str());
                 }
-                Reach::Action(action) => {
+                ResourceScope::Action(action) => {
                     actions.insert(action.as_str());
                 }
             }
@@ -61,9 +61,9 @@ impl Slices {
         let slice = |skill: Option<&str>, action: Option<&str>| {
             Slice::new(policies.iter().filter_map(|(reach, policy)| {
                 let reaches = match reach {
-                    Reach::Any => true,
-                    Reach::Skill(id) => Some(id.as_str()) == skill,
-                    Reach::Action(id) => Some(id.as_str()) == action,
+                    ResourceScope::Any => true,
+                    ResourceScope::Skill(id) => Some(id.as_str()) == skill,
+                    ResourceScope::Action(id) => Some(id.as_str()) == action,
                 };
                 reaches.then_some(*policy)
             }))
@@ -73,7 +73,7 @@ impl Slices {
             by_skill: skills
                 .into_iter()
                 .map(|skill| Ok((skill.to_owned(), slice(Some(skill), None)?)))
-                .collect::<Result<_, Unaskable>>()?,
+                .collect::<Result<_, RequestBuildError>>()?,
             by_action: actions
                 .into_iter()
                 .map(|action| {
@@ -81,11 +81,11 @@ impl Slices {
                     let skill = action.split('/').next();
                     Ok((action.to_owned(), slice(skill, Some(action))?))
                 })
-                .collect::<Result<_, Unaskable>>()?,
+                .collect::<Result<_, RequestBuildError>>()?,
         })
     }
 
-    pub fn of(&self, skill: &SkillKey, action: &ActionName) -> &Slice {
+    pub fn for_action(&self, skill: &SkillKey, action: &ActionName) -> &Slice {
         self.by_action
             .get(&resource_id(skill, action))
             .or_else(|| self.by_skill.get(skill.as_str()))
@@ -94,7 +94,7 @@ impl Slices {
 }
 
 impl Slice {
-    fn new<'p>(policies: impl Iterator<Item = &'p Policy>) -> Result<Self, Unaskable> {
+    fn new<'p>(policies: impl Iterator<Item = &'p Policy>) -> Result<Self, RequestBuildError> {
         let mut slice = Self {
             all: PolicySet::new(),
             permits: PolicySet::new(),
@@ -109,12 +109,12 @@ impl Slice {
     }
 }
 
-fn add(set: &mut PolicySet, policy: &Policy) -> Result<(), Unaskable> {
+fn add(set: &mut PolicySet, policy: &Policy) -> Result<(), RequestBuildError> {
     set.add(policy.clone())
-        .map_err(|error| Unaskable::new(&error))
+        .map_err(|error| RequestBuildError::new(&error))
 }
 
-fn concerns(policy: &Policy, asked: &EntityUid, actions: &Entities) -> bool {
+fn applies_to_action(policy: &Policy, asked: &EntityUid, actions: &Entities) -> bool {
     let reaches = |uid: &EntityUid| uid == asked || actions.is_ancestor_of(uid, asked);
     match policy.action_constraint() {
         ActionConstraint::Any => true,
@@ -123,20 +123,20 @@ fn concerns(policy: &Policy, asked: &EntityUid, actions: &Entities) -> bool {
     }
 }
 
-fn reach(policy: &Policy, vocabulary: &Vocabulary) -> Reach {
+fn resource_scope(policy: &Policy, vocabulary: &Vocabulary) -> ResourceScope {
     match policy.resource_constraint() {
         ResourceConstraint::Eq(uid)
         | ResourceConstraint::In(uid)
         | ResourceConstraint::IsIn(_, uid) => {
             let id: &str = uid.id().as_ref();
             if vocabulary.is_skill_action(&uid) {
-                Reach::Action(id.to_owned())
+                ResourceScope::Action(id.to_owned())
             } else if vocabulary.is_skill(&uid) {
-                Reach::Skill(id.to_owned())
+                ResourceScope::Skill(id.to_owned())
             } else {
-                Reach::Any
+                ResourceScope::Any
             }
         }
-        ResourceConstraint::Any | ResourceConstraint::Is(_) => Reach::Any,
+        ResourceConstraint::Any | ResourceConstraint::Is(_) => ResourceScope::Any,
     }
 }

@@ -34,7 +34,7 @@ impl Cause {
 }
 
 /// Returns the minimum tier for an effect, regardless of policies and inputs.
-pub const fn of_effect(effect: Effect) -> RiskTier {
+pub const fn for_effect(effect: Effect) -> RiskTier {
     match effect {
         Effect::Read | Effect::Write => RiskTier::Low,
         Effect::External | Effect::Money => RiskTier::Medium,
@@ -42,7 +42,7 @@ pub const fn of_effect(effect: Effect) -> RiskTier {
     }
 }
 
-pub const fn of_declared_risk(risk: DeclaredRisk) -> RiskTier {
+pub const fn for_declared_risk(risk: DeclaredRisk) -> RiskTier {
     match risk {
         DeclaredRisk::Low => RiskTier::Low,
         DeclaredRisk::Medium => RiskTier::Medium,
@@ -51,14 +51,14 @@ pub const fn of_declared_risk(risk: DeclaredRisk) -> RiskTier {
 }
 
 /// Returns the causes that follow from the facts alone, without policies. Never empty.
-pub fn of_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
+pub fn causes_from_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
     let mut causes = vec![
         Cause::new(
-            of_effect(step.effect),
+            for_effect(step.effect),
             format!("its effect is `{}`", request::effect(step.effect)),
         ),
         Cause::new(
-            of_declared_risk(step.declared_risk),
+            for_declared_risk(step.declared_risk),
             format!(
                 "its publisher declares the risk `{}`",
                 request::risk(step.declared_risk)
@@ -84,7 +84,7 @@ pub fn of_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
             "it moves an unspecified amount of money",
         ));
     }
-    if facts.flow.sensitive_data_leaves && flow::sends_outside(step) {
+    if facts.flow.sensitive_data_leaves && flow::sends_externally(step) {
         causes.push(Cause::new(
             RiskTier::High,
             "the plan sends data derived from secrets or personal data to an external system",
@@ -103,7 +103,7 @@ pub fn of_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
         ));
     }
     // An approver cannot approve content that they cannot see.
-    if said_by_texts(facts, step).any(|sighting| sighting.unreadable) {
+    if text_signals(facts, step).any(|sighting| sighting.unreadable) {
         causes.push(Cause::new(
             RiskTier::Blocked,
             "the request contains a hidden message",
@@ -113,13 +113,13 @@ pub fn of_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
 }
 
 /// Returns a high-risk cause if a budget total is unknown, because the budget might be exhausted.
-pub(crate) fn of_limits(blind: &BTreeSet<InputFact>) -> Option<Cause> {
+pub(crate) fn cause_from_limits(blind: &BTreeSet<InputFact>) -> Option<Cause> {
     let because = "its policies depend on a budget whose total is unknown";
     (!blind.is_empty()).then(|| Cause::new(RiskTier::High, because))
 }
 
 /// Returns the signals in the intent's text, followed by those in the step's inputs.
-pub(crate) fn said_by_texts<'a>(
+pub(crate) fn text_signals<'a>(
     facts: &'a Facts,
     step: &'a StepFacts,
 ) -> impl Iterator<Item = &'a Sighting> {
@@ -128,20 +128,20 @@ pub(crate) fn said_by_texts<'a>(
 
 /// Returns the causes that follow from the deciding policies. A policy that depends on unknown facts gives at most
 /// `high`, because it must not block the step.
-pub(crate) fn of_policies(engine: &Engine, ruling: &Ruling) -> Vec<Cause> {
+pub(crate) fn causes_from_policies(engine: &Engine, ruling: &Ruling) -> Vec<Cause> {
     let of = |id: &String| {
         let tier = engine.policies.get(id)?.annotations.risk?;
         Some(Cause::new(tier, format!("policy `{id}` sets this risk")))
     };
-    let settled = ruling.settled.iter().filter_map(of);
-    let unsettled = ruling.unsettled.iter().filter_map(of).map(|cause| Cause {
+    let settled = ruling.definite.iter().filter_map(of);
+    let unsettled = ruling.provisional.iter().filter_map(of).map(|cause| Cause {
         tier: cause.tier.min(RiskTier::High),
         ..cause
     });
     settled.chain(unsettled).collect()
 }
 
-pub(crate) fn strongest(causes: &[Cause]) -> RiskTier {
+pub(crate) fn highest(causes: &[Cause]) -> RiskTier {
     causes
         .iter()
         .map(|cause| cause.tier)

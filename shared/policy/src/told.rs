@@ -4,7 +4,7 @@ use contracts::facts::{Sighting, TextSignal, Unread};
 
 use crate::amount;
 
-pub fn sighting(sighting: &Sighting) -> String {
+pub fn describe_signal(sighting: &Sighting) -> String {
     let place = match &sighting.input {
         Some(pointer) => format!("the input `{pointer}`"),
         None => "the intent text".to_owned(),
@@ -28,11 +28,11 @@ pub fn sighting(sighting: &Sighting) -> String {
 }
 
 /// Describes an amount that cannot be read. `blind` is the policy that depends on the amount, if any.
-pub fn unread_amount(unread: &[Unread], blind: Option<&str>) -> String {
+pub fn describe_unreadable_amount(unread: &[Unread], blind: Option<&str>) -> String {
     let inputs: Vec<String> = unread
         .iter()
         .map(|unread| {
-            let found = amount::described(unread.found);
+            let found = amount::describe_mismatch(unread.found);
             format!("`{}` contains {found}", unread.input)
         })
         .collect();

@@ -9,38 +9,44 @@ use std::{
 use contracts::facts::{Amount, Facts, StepFacts, StepVerdict};
 
 /// The number of cached verdicts. Each new step is compared with all of them.
-const KEPT_MAX: usize = 64;
+const ENTRIES_MAX: usize = 64;
 
 /// The number of cached verdicts that depend on the time or a budget. They are reused only immediately, after a
 /// conflict with another writer, and must not evict the others.
-const MOMENTARY_MAX: usize = 8;
+const TIME_DEPENDENT_MAX: usize = 8;
 
 /// The maximum size of an entry, in bytes of JSON. Some of its strings have no length limit.
 const BYTES_MAX: usize = 8 * 1024;
 
 /// The cached verdicts of one bundle. A cached verdict is identical to the result of a new evaluation.
 #[derive(Debug, Default)]
-pub(crate) struct Verdicts {
-    lasting: Recent,
-    momentary: Recent,
+pub(crate) struct VerdictCache {
+    stable: LruList,
+    time_dependent: LruList,
 }
 
 /// Entries ordered by most recent use.
 #[derive(Debug, Default)]
-struct Recent(Mutex<Vec<Arc<Kept>>>);
+struct LruList(Mutex<Vec<Arc<CacheEntry>>>);
 
 #[derive(Debug)]
-struct Kept {
+struct CacheEntry {
     /// The facts of the plan, excluding those of its steps. The effects of other steps are in `flow`.
     plan: Facts,
-    moved: Option<Amount>,
+    total_amount: Option<Amount>,
     step: StepFacts,
     dynamic: bool,
     verdict: StepVerdict,
 }
 
-impl Kept {
-    fn is_of(&self, plan: &Facts, moved: Option<&Amount>, step: &StepFacts, dynamic: bool) -> bool {
+impl CacheEntry {
+    fn matches(
+        &self,
+        plan: &Facts,
+        moved: Option<&Amount>,
+        step: &StepFacts,
+        dynamic: bool,
+    ) -> bool {
         let Facts {
             version,
             actor,
@@ -52,7 +58,7 @@ impl Kept {
             steps: _,
         } = &self.plan;
         self.dynamic == dynamic
-            && self.moved.as_ref() == moved
+            && self.total_amount.as_ref() == moved
             && self.step == *step
             && *actor == plan.actor
             && *channel == plan.channel
@@ -69,8 +75,8 @@ impl Kept {
     }
 }
 
-impl Verdicts {
-    pub(crate) fn of(
+impl VerdictCache {
+    pub(crate) fn get_or_evaluate(
         &self,
         plan: &Facts,
         moved: Option<&Amount>,
@@ -78,16 +84,16 @@ impl Verdicts {
         dynamic: bool,
         judge: impl FnOnce() -> StepVerdict,
     ) -> StepVerdict {
-        let (recent, most) = if step.are_momentary() {
-            (&self.momentary, MOMENTARY_MAX)
+        let (recent, most) = if step.are_time_dependent() {
+            (&self.time_dependent, TIME_DEPENDENT_MAX)
         } else {
-            (&self.lasting, KEPT_MAX)
+            (&self.stable, ENTRIES_MAX)
         };
         if let Some(kept) = recent.find(plan, moved, step, dynamic) {
             return kept.verdict.clone();
         }
         let verdict = judge();
-        let kept = Arc::new(Kept {
+        let kept = Arc::new(CacheEntry {
             plan: Facts {
                 version: plan.version,
                 actor: plan.actor.clone(),
@@ -98,13 +104,13 @@ impl Verdicts {
                 flow: plan.flow,
                 steps: BTreeMap::new(),
             },
-            moved: moved.cloned(),
+            total_amount: moved.cloned(),
             step: step.clone(),
             dynamic,
             verdict: verdict.clone(),
         });
         if kept.is_small() {
-            recent.with(|all| {
+            recent.with_entries(|all| {
                 all.truncate(most - 1);
                 all.insert(0, kept);
             });
@@ -113,25 +119,25 @@ impl Verdicts {
     }
 }
 
-impl Recent {
+impl LruList {
     fn find(
         &self,
         plan: &Facts,
         moved: Option<&Amount>,
         step: &StepFacts,
         dynamic: bool,
-    ) -> Option<Arc<Kept>> {
-        self.with(|all| {
+    ) -> Option<Arc<CacheEntry>> {
+        self.with_entries(|all| {
             let at = all
                 .iter()
-                .position(|it| it.is_of(plan, moved, step, dynamic))?;
+                .position(|it| it.matches(plan, moved, step, dynamic))?;
             // Move a reused entry to the front, so that it is not evicted.
             all.get_mut(..=at)?.rotate_right(1);
             all.first().cloned()
         })
     }
 
-    fn with<T>(&self, use_all: impl FnOnce(&mut Vec<Arc<Kept>>) -> T) -> T {
+    fn with_entries<T>(&self, use_all: impl FnOnce(&mut Vec<Arc<CacheEntry>>) -> T) -> T {
         // Each update is self-contained, so the list is consistent even after a panic.
         use_all(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -169,13 +175,16 @@ mod tests {
             },
         }))
         .unwrap();
-        let (verdicts, times) = (Verdicts::default(), Cell::new(0));
+        let (verdicts, times) = (VerdictCache::default(), Cell::new(0));
         for _ in 0..2 {
             let judge = || {
                 times.set(times.get() + 1);
                 verdict.clone()
             };
-            assert_eq!(verdicts.of(&plan, None, &step, false, judge), verdict);
+            assert_eq!(
+                verdicts.get_or_evaluate(&plan, None, &step, false, judge),
+                verdict
+            );
         }
         times.get()
     }

@@ -29,7 +29,7 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     policy::Policy,
-    skill::{Checked, Skill},
+    skill::{Skill, VerificationResult},
 };
 use skills::verify::{Request, Runtime, verify_on};
 
@@ -41,27 +41,27 @@ use crate::{ENGINE_VERSION, engine::Engine};
 const BUNDLES_MAX: usize = 64;
 
 /// A loaded bundle, or its errors.
-type Loaded = Result<Arc<Engine>, Arc<[BundleFinding]>>;
+type LoadResult = Result<Arc<Engine>, Arc<[BundleFinding]>>;
 
 /// The policy evaluator, with a cache of loaded bundles keyed by hash.
 #[derive(Default)]
-pub struct Judge {
-    bundles: Mutex<BTreeMap<Digest, Loaded>>,
+pub struct PolicyEvaluator {
+    bundles: Mutex<BTreeMap<Digest, LoadResult>>,
     /// Called when an active bundle fails to load, in which case everything is denied.
-    unloadable: Option<fn(Digest)>,
+    on_load_failure: Option<fn(Digest)>,
 }
 
-impl Judge {
-    /// Creates a `Judge` that reports each active bundle that fails to load.
-    pub fn telling(unloadable: fn(Digest)) -> Self {
+impl PolicyEvaluator {
+    /// Creates a `PolicyEvaluator` that reports each active bundle that fails to load.
+    pub fn with_failure_callback(unloadable: fn(Digest)) -> Self {
         Self {
-            unloadable: Some(unloadable),
+            on_load_failure: Some(unloadable),
             ..Self::default()
         }
     }
 
     /// Decides the first pending installation request in `state`.
-    pub fn skill(
+    pub fn decide_installation(
         &self,
         workspace: &WorkspaceId,
         state: &Skill,
@@ -70,7 +70,7 @@ impl Judge {
     ) -> Vec<Event> {
         // Installations are decided one at a time, because the next is compared with the skill that this one
         // installs.
-        let Some(request) = state.unanswered().next() else {
+        let Some(request) = state.pending_requests().next() else {
             return Vec::new();
         };
         let asked = Request {
@@ -80,12 +80,12 @@ impl Judge {
             manifest: &request.manifest,
         };
         let checked = check_skill(workspace, state, &asked, request.rules, catalogue, now);
-        domain::skill::answer(state, request, checked, now)
+        domain::skill::decide_installation(state, request, checked, now)
     }
 
     /// Decides the pending activation requests in `state`.
-    pub fn policy(&self, state: &Policy, now: Timestamp) -> Vec<Event> {
-        self.answers(state, now, ENGINE_VERSION)
+    pub fn decide_activations(&self, state: &Policy, now: Timestamp) -> Vec<Event> {
+        self.activation_events(state, now, ENGINE_VERSION)
     }
 
     /// Replays a recorded activation decision, using the engine version that the record specifies.
@@ -93,22 +93,32 @@ impl Judge {
         clippy::wildcard_enum_match_arm,
         reason = "only activation results record the engine that loaded a bundle"
     )]
-    pub fn policy_on_record(&self, state: &Policy, recorded: &Event, now: Timestamp) -> Vec<Event> {
+    pub fn replay_activation(
+        &self,
+        state: &Policy,
+        recorded: &Event,
+        now: Timestamp,
+    ) -> Vec<Event> {
         let engine_version = match recorded {
             Event::PolicyActivated(event) => &event.engine_version,
             Event::PolicyRefused(event) => &event.engine_version,
             _ => ENGINE_VERSION,
         };
-        self.answers(state, now, engine_version)
+        self.activation_events(state, now, engine_version)
     }
 
-    fn answers(&self, state: &Policy, now: Timestamp, engine_version: &str) -> Vec<Event> {
+    fn activation_events(
+        &self,
+        state: &Policy,
+        now: Timestamp,
+        engine_version: &str,
+    ) -> Vec<Event> {
         state
-            .unanswered()
+            .pending_requests()
             .into_iter()
             .map(|request| {
                 let findings = self.findings(&request.event);
-                domain::policy::answer(&request.event, findings, engine_version, now)
+                domain::policy::decide_activation(&request.event, findings, engine_version, now)
             })
             .collect()
     }
@@ -122,27 +132,31 @@ impl Judge {
                 message: "the bundle does not match its recorded hash".to_owned(),
             }];
         }
-        let loaded = self.loaded(request.hash, &request.bundle);
+        let loaded = self.load_cached(request.hash, &request.bundle);
         loaded
             .err()
             .map_or_else(Vec::new, |findings| findings.to_vec())
     }
 
     /// Returns a workspace's loaded bundle, or `None` if no policy is active, in which case everything is denied.
-    pub fn active(&self, workspace: &WorkspaceId, catalogue: &Catalogue) -> Option<Arc<Engine>> {
+    pub fn active_engine(
+        &self,
+        workspace: &WorkspaceId,
+        catalogue: &Catalogue,
+    ) -> Option<Arc<Engine>> {
         let policy = catalogue.active_policy(workspace)?;
         let hash = policy.hash;
         // The bundle was validated when it was activated. If it fails to load now, everything is denied.
-        self.loaded(hash, &policy.bundle)
+        self.load_cached(hash, &policy.bundle)
             .inspect_err(|_| {
-                if let Some(tell) = self.unloadable {
+                if let Some(tell) = self.on_load_failure {
                     tell(hash);
                 }
             })
             .ok()
     }
 
-    fn loaded(&self, hash: Digest, bundle: &Bundle) -> Loaded {
+    fn load_cached(&self, hash: Digest, bundle: &Bundle) -> LoadResult {
         let mut bundles = self.bundles.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(loaded) = bundles.get(&hash) {
             return loaded.clone();
@@ -165,7 +179,7 @@ pub fn check_skill(
     rules: u32,
     catalogue: &Catalogue,
     now: Timestamp,
-) -> Checked {
+) -> VerificationResult {
     let no_trust = Trust::default();
     let trust = catalogue
         .active_policy(workspace)
@@ -174,7 +188,7 @@ pub fn check_skill(
     let signed = skills::canonical::canonical_bytes_in(runtime.canonical, asked.manifest);
     let mut report = verify_on(&runtime, asked, trust, now);
     claims::check(workspace, state, asked, rules, catalogue, &mut report);
-    Checked {
+    VerificationResult {
         report,
         manifest_digest: signed.ok().map(|bytes| Digest::of(&bytes)),
         trust_digest: trust.digest(),

@@ -11,12 +11,12 @@ use contracts::{
     facts::StepFacts,
     ids::{ExecutionId, StepId},
     limit::{BudgetChange, BudgetVersion, Reservation, Tally},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 use domain::budget;
 
-use crate::report::{Difference, Place, What};
+use crate::report::{Difference, DifferenceKind, EventLocation};
 
 /// The grace period for missing budget events. The streams of a live log are read one at a time, so the newest
 /// verdicts may cite events that were stored after their stream was read.
@@ -38,7 +38,7 @@ struct Update {
 struct Citation {
     /// The index of the verdict among all messages.
     number: u64,
-    place: Place,
+    location: EventLocation,
     at: Timestamp,
     name: String,
     source: (Digest, BudgetVersion),
@@ -46,7 +46,7 @@ struct Citation {
     share: Tally,
     total: Tally,
     /// True if the verdict allows the step to start, which requires a reservation.
-    counts: bool,
+    requires_reservation: bool,
 }
 
 impl Citations {
@@ -54,7 +54,12 @@ impl Citations {
         clippy::wildcard_enum_match_arm,
         reason = "no other event changes or reads a budget"
     )]
-    pub fn take(&mut self, number: u64, place: impl Fn() -> Place, recorded: &Recorded) {
+    pub fn observe(
+        &mut self,
+        number: u64,
+        place: impl Fn() -> EventLocation,
+        recorded: &RecordedEvent,
+    ) {
         self.newest = self.newest.max(Some(recorded.time()));
         let aggregate = &recorded.subject.aggregate;
         let workspace = || Digest::of(aggregate.workspace().as_str().as_bytes());
@@ -63,14 +68,14 @@ impl Citations {
                 for (name, standing) in &facts.limits {
                     self.verdicts.extend(standing.source.map(|source| Citation {
                         number,
-                        place: place(),
+                        location: place(),
                         at: recorded.time(),
                         name: name.clone(),
                         source: (workspace(), source),
                         step: (step.0, step.1.clone()),
                         share: facts.share(),
                         total: standing.tally.clone(),
-                        counts: counts(name),
+                        requires_reservation: counts(name),
                     }));
                 }
             };
@@ -113,8 +118,8 @@ impl Citations {
         self.verdicts.iter().filter_map(|verdict| {
             let (name, version) = (&verdict.name, verdict.source.1.version);
             let difference = Difference {
-                place: verdict.place.clone(),
-                what: What::Budget,
+                place: verdict.location.clone(),
+                what: DifferenceKind::Budget,
                 message: format!(
                     "version {version} of the budget `{name}` {}",
                     self.mismatch(verdict)?
@@ -136,11 +141,11 @@ impl Citations {
             (it.execution_id, &it.step_id, &it.share)
                 == (verdict.step.0, &verdict.step.1, &verdict.share)
         });
-        if verdict.counts && !is_reserved {
+        if verdict.requires_reservation && !is_reserved {
             return Some("is not a reservation for this step");
         }
         let is_right = (is_reserved && verdict.total == total)
-            || (!verdict.counts && verdict.total == total.plus(&verdict.share));
+            || (!verdict.requires_reservation && verdict.total == total.plus(&verdict.share));
         (!is_right).then_some("has a different total than the verdict used")
     }
 }

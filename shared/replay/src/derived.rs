@@ -1,72 +1,73 @@
 //! The event that this binary's deciders derive for comparison with a recorded one.
 
 use compiler::rules::Rules;
-use contracts::{event::Event, events::RULES, record::Recorded};
+use contracts::{event::Event, events::RULES_VERSION, record::RecordedEvent};
 use domain::{catalogue::Catalogue, execution::intake::Decision};
-use policy::{ENGINE_VERSION, judges_as, verifier::Judge};
+use policy::{ENGINE_VERSION, can_reproduce, verifier::PolicyEvaluator};
 
 use crate::{
-    moment::Moment,
-    past::{NoCatalogue, Past},
-    report::What,
+    moment::DecisionTime,
+    past::{CatalogueHistory, CatalogueLookupError},
+    report::DifferenceKind,
 };
 
-pub enum Derived {
+pub enum Derivation {
     /// A decision of the planner, verifier or executor in this state.
     Decision(Event),
     /// The event that records an external input.
-    Input(What, Event),
+    Input(DifferenceKind, Event),
     /// An external input that no decider validates before it is stored.
-    Taken,
+    Unvalidated,
     /// The deciders would store nothing.
-    Nothing(What, String),
+    NoEvent(DifferenceKind, String),
     NotRederived(String),
 }
 
 /// The inputs to a decision other than the state.
-pub struct Memory<'a> {
-    pub judge: &'a Judge,
-    pub past: &'a mut Past,
-    pub moment: Moment,
+pub struct DecisionContext<'a> {
+    pub evaluator: &'a PolicyEvaluator,
+    pub catalogues: &'a mut CatalogueHistory,
+    pub decision_time: DecisionTime,
     /// The latest catalog position that the history has referenced. Later decisions must not be based on an older
     /// one.
-    pub least: u64,
+    pub min_catalogue: u64,
 }
 
 /// The possible results of a decision whose inputs are not all recorded.
 pub struct Candidates {
     /// The recorded event, if it is one of the possible results.
-    pub same: Option<Event>,
-    pub likeliest: Option<Event>,
+    pub matching: Option<Event>,
+    pub most_likely: Option<Event>,
 }
 
-impl Memory<'_> {
+impl DecisionContext<'_> {
     /// Tries the catalog that the decision references, or otherwise the catalogs around its time, until one
     /// produces the recorded event. `possible` returns the possible decisions for a catalog, most likely first.
     pub fn find(
         &mut self,
         catalogue: Option<u64>,
-        recorded: &Recorded,
-        possible: impl Fn(&Judge, &Catalogue) -> Vec<Event>,
-    ) -> Result<Candidates, NoCatalogue> {
+        recorded: &RecordedEvent,
+        possible: impl Fn(&PolicyEvaluator, &Catalogue) -> Vec<Event>,
+    ) -> Result<Candidates, CatalogueLookupError> {
         let mut found = Candidates {
-            same: None,
-            likeliest: None,
+            matching: None,
+            most_likely: None,
         };
         if let Some(sequence) = catalogue {
-            let fold = self.past.at(sequence)?;
-            self.past.fits(sequence, self.moment)?;
-            let least = self.least;
+            let fold = self.catalogues.at(sequence)?;
+            self.catalogues
+                .check_plausible(sequence, self.decision_time)?;
+            let least = self.min_catalogue;
             if sequence < least {
-                return Err(NoCatalogue::Backwards { sequence, least });
+                return Err(CatalogueLookupError::Backwards { sequence, least });
             }
-            found.add(possible(self.judge, &fold), recorded);
+            found.add(possible(self.evaluator, &fold), recorded);
             return Ok(found);
         }
-        for count in self.past.around(self.moment) {
-            let fold = self.past.of(count);
-            found.add(possible(self.judge, &fold), recorded);
-            if found.same.is_some() {
+        for count in self.catalogues.candidate_counts(self.decision_time) {
+            let fold = self.catalogues.fold_first(count);
+            found.add(possible(self.evaluator, &fold), recorded);
+            if found.matching.is_some() {
                 break;
             }
         }
@@ -74,12 +75,12 @@ impl Memory<'_> {
     }
 
     /// Like [`Self::find`], but returns the decision itself.
-    pub fn decided(
+    pub fn derive_decision(
         &mut self,
         catalogue: Option<u64>,
-        recorded: &Recorded,
-        possible: impl Fn(&Judge, &Catalogue) -> Vec<Event>,
-    ) -> Derived {
+        recorded: &RecordedEvent,
+        possible: impl Fn(&PolicyEvaluator, &Catalogue) -> Vec<Event>,
+    ) -> Derivation {
         match self.find(catalogue, recorded, possible) {
             Ok(found) => found.decision(),
             Err(error) => error.into(),
@@ -88,40 +89,40 @@ impl Memory<'_> {
 }
 
 impl Candidates {
-    fn add(&mut self, possible: Vec<Event>, recorded: &Recorded) {
+    fn add(&mut self, possible: Vec<Event>, recorded: &RecordedEvent) {
         for event in possible {
-            let event = crate::prose::worded_as(event, &recorded.event);
+            let event = crate::prose::with_recorded_wording(event, &recorded.event);
             if event == recorded.event {
-                self.same = Some(event);
+                self.matching = Some(event);
                 return;
             }
-            self.likeliest.get_or_insert(event);
+            self.most_likely.get_or_insert(event);
         }
     }
 
-    fn decision(self) -> Derived {
-        match self.same.or(self.likeliest) {
-            Some(event) => Derived::Decision(event),
-            None => Derived::nothing_decided(),
+    fn decision(self) -> Derivation {
+        match self.matching.or(self.most_likely) {
+            Some(event) => Derivation::Decision(event),
+            None => Derivation::no_decision(),
         }
     }
 }
 
-impl Derived {
-    pub fn nothing_decided() -> Self {
-        Self::Nothing(
-            What::Decision,
+impl Derivation {
+    pub fn no_decision() -> Self {
+        Self::NoEvent(
+            DifferenceKind::Decision,
             "no decision is expected in this state at this time".to_owned(),
         )
     }
 
     /// Converts the result of intake's decider for an input that it must accept.
-    pub fn admitted(what: What, decision: Decision) -> Self {
+    pub fn accepted_input(what: DifferenceKind, decision: Decision) -> Self {
         match decision {
             Ok(events) => Self::first(what, events),
             Err(rejection) => {
                 let code = rejection.code();
-                Self::Nothing(
+                Self::NoEvent(
                     what,
                     format!("the input would be rejected with `{code}`: {rejection}"),
                 )
@@ -129,10 +130,10 @@ impl Derived {
         }
     }
 
-    pub fn first(what: What, events: Vec<Event>) -> Self {
+    pub fn first(what: DifferenceKind, events: Vec<Event>) -> Self {
         match events.into_iter().next() {
             Some(event) => Self::Input(what, event),
-            None => Self::Nothing(
+            None => Self::NoEvent(
                 what,
                 "the request duplicates one that was already applied".to_owned(),
             ),
@@ -140,14 +141,16 @@ impl Derived {
     }
 }
 
-impl From<NoCatalogue> for Derived {
-    fn from(error: NoCatalogue) -> Self {
+impl From<CatalogueLookupError> for Derivation {
+    fn from(error: CatalogueLookupError) -> Self {
         match error {
-            NoCatalogue::BeyondEnd { .. }
-            | NoCatalogue::Outdated { .. }
-            | NoCatalogue::Backwards { .. }
-            | NoCatalogue::Later { .. } => Self::Nothing(What::Catalogue, error.to_string()),
-            NoCatalogue::Unknown(_) => Self::NotRederived(error.to_string()),
+            CatalogueLookupError::BeyondEnd { .. }
+            | CatalogueLookupError::Outdated { .. }
+            | CatalogueLookupError::Backwards { .. }
+            | CatalogueLookupError::Later { .. } => {
+                Self::NoEvent(DifferenceKind::Catalogue, error.to_string())
+            }
+            CatalogueLookupError::Unknown(_) => Self::NotRederived(error.to_string()),
         }
     }
 }
@@ -156,7 +159,7 @@ impl From<NoCatalogue> for Derived {
 pub fn rules_of(event: &Event) -> Result<Rules, String> {
     let version = event.rules();
     let rules = Rules::of(version).ok_or_else(|| {
-        format!("the event was decided under rules version {version}, but this binary supports 1 to {RULES}")
+        format!("the event was decided under rules version {version}, but this binary supports 1 to {RULES_VERSION}")
     })?;
     let (own, compiler) = (rules.compiler(), compiler_version(event));
     if let Some(version) = compiler.filter(|version| *version != own) {
@@ -165,7 +168,7 @@ pub fn rules_of(event: &Event) -> Result<Rules, String> {
             event.rules()
         ));
     }
-    match engine_version(event).filter(|version| !judges_as(version)) {
+    match engine_version(event).filter(|version| !can_reproduce(version)) {
         Some(engine) => Err(format!(
             "the event was evaluated by engine `{engine}`, but this binary has `{ENGINE_VERSION}`"
         )),
@@ -200,7 +203,7 @@ fn engine_version(event: &Event) -> Option<&str> {
 
 /// Keeps only the first event of a decision. Events are stored one at a time and the decider continues from the
 /// stored state, so the next event is always the first.
-pub fn first(mut events: Vec<Event>) -> Vec<Event> {
+pub fn keep_first(mut events: Vec<Event>) -> Vec<Event> {
     events.truncate(1);
     events
 }

@@ -16,12 +16,12 @@ use contracts::{
     event::Event,
     events::executor::{StepAccepted, StepCompleted, StepFailed},
     ids::{EventId, Incarnation, StepId},
-    record::Recorded,
+    record::RecordedEvent,
 };
 use domain::{
     catalogue::Catalogue,
     execution::{
-        EffectiveStep, Execution, Known, Run, Step, StepState,
+        EffectiveStep, Execution, ExecutionState, Run, Step, StepState,
         ending::{self, Failure, Outcome, Success},
         running::{self, Context},
     },
@@ -30,15 +30,19 @@ use serde_json::Value;
 use uuid::Uuid;
 
 use crate::{
-    derived::{Derived, Memory, first},
-    report::What,
+    derived::{DecisionContext, Derivation, keep_first},
+    report::DifferenceKind,
 };
 
-pub fn driven(state: &Execution, recorded: &Recorded, memory: &mut Memory<'_>) -> Derived {
-    memory.decided(
-        named_catalogue(&recorded.event),
+pub fn derive_driven(
+    state: &Execution,
+    recorded: &RecordedEvent,
+    memory: &mut DecisionContext<'_>,
+) -> Derivation {
+    memory.derive_decision(
+        recorded_catalogue(&recorded.event),
         recorded,
-        |_, catalogue| possible(state, recorded, catalogue),
+        |_, catalogue| candidate_events(state, recorded, catalogue),
     )
 }
 
@@ -47,7 +51,7 @@ pub fn driven(state: &Execution, recorded: &Recorded, memory: &mut Memory<'_>) -
     clippy::wildcard_enum_match_arm,
     reason = "the other events do not depend on the catalog"
 )]
-fn named_catalogue(event: &Event) -> Option<u64> {
+fn recorded_catalogue(event: &Event) -> Option<u64> {
     match event {
         Event::ExecutionHeld(event) => Some(event.catalogue),
         Event::StepProposed(event) => Some(event.catalogue),
@@ -61,27 +65,31 @@ fn named_catalogue(event: &Event) -> Option<u64> {
 }
 
 /// Returns the events that `drive` could produce first.
-fn possible(state: &Execution, recorded: &Recorded, catalogue: &Catalogue) -> Vec<Event> {
+fn candidate_events(
+    state: &Execution,
+    recorded: &RecordedEvent,
+    catalogue: &Catalogue,
+) -> Vec<Event> {
     let mut possible = Vec::new();
-    for outside in outsides(state, &recorded.event) {
+    for outside in candidate_inputs(state, &recorded.event) {
         let context = Context {
             now: recorded.time(),
             owner: outside.owner,
-            fresh: &outside.fresh,
-            under_way: &|step, _| outside.lost != Some(step),
+            fresh_triggers: &outside.fresh,
+            in_flight: &|step, _| outside.lost != Some(step),
             // A process that receives an attempt's timer finishes the attempt in the same way, and `outsides`
             // covers that case.
             overdue: &|_, _| false,
             catalogue,
             token_hash: &|_, _| outside.token_hash,
         };
-        possible.extend(first(running::drive(state, &context)));
+        possible.extend(keep_first(running::drive(state, &context)));
     }
     possible
 }
 
 /// The inputs of an executor decision other than the state, time and catalog.
-struct Outside<'a> {
+struct ExternalInputs<'a> {
     owner: Incarnation,
     fresh: BTreeSet<EventId>,
     /// The step whose attempt the process started but is not working on.
@@ -95,29 +103,29 @@ struct Outside<'a> {
     clippy::wildcard_enum_match_arm,
     reason = "only starts and failures depend on the deciding process"
 )]
-fn outsides<'a>(state: &Execution, event: &'a Event) -> Vec<Outside<'a>> {
-    let nobody = Outside {
+fn candidate_inputs<'a>(state: &Execution, event: &'a Event) -> Vec<ExternalInputs<'a>> {
+    let nobody = ExternalInputs {
         owner: Incarnation::of(Uuid::nil()),
         fresh: BTreeSet::new(),
         lost: None,
         token_hash: Digest::of(&[]),
     };
     match event {
-        Event::StepStarted(event) => vec![Outside {
+        Event::StepStarted(event) => vec![ExternalInputs {
             owner: event.owner,
             token_hash: event.token_hash,
             fresh: if event.takeover {
-                left_under(state, &event.step_id)
+                triggering_events(state, &event.step_id)
             } else {
                 BTreeSet::new()
             },
             lost: event.takeover.then_some(&event.step_id),
         }],
         Event::StepFailed(event) => {
-            let owners = owners_of(state).into_iter();
-            let left = owners.chain([nobody.owner]).map(|owner| Outside {
+            let owners = attempt_owners(state).into_iter();
+            let left = owners.chain([nobody.owner]).map(|owner| ExternalInputs {
                 owner,
-                fresh: left_under(state, &event.step_id),
+                fresh: triggering_events(state, &event.step_id),
                 lost: Some(&event.step_id),
                 token_hash: nobody.token_hash,
             });
@@ -128,22 +136,22 @@ fn outsides<'a>(state: &Execution, event: &'a Event) -> Vec<Outside<'a>> {
     }
 }
 
-fn run(state: &Execution) -> Option<(&Known, &Run)> {
-    let known = state.known()?;
+fn current_run(state: &Execution) -> Option<(&ExecutionState, &Run)> {
+    let known = state.valid_state()?;
     Some((known, known.run()?))
 }
 
 /// Returns the ID of the triggering event that led to a step's attempt.
-fn left_under(state: &Execution, step: &StepId) -> BTreeSet<EventId> {
-    let step = run(state).and_then(|(_, run)| run.steps.get(step));
+fn triggering_events(state: &Execution, step: &StepId) -> BTreeSet<EventId> {
+    let step = current_run(state).and_then(|(_, run)| run.steps.get(step));
     step.and_then(Step::attempt)
-        .and_then(|attempt| attempt.wake)
+        .and_then(|attempt| attempt.trigger)
         .into_iter()
         .collect()
 }
 
-fn owners_of(state: &Execution) -> BTreeSet<Incarnation> {
-    let steps = run(state)
+fn attempt_owners(state: &Execution) -> BTreeSet<Incarnation> {
+    let steps = current_run(state)
         .into_iter()
         .flat_map(|(_, run)| run.steps.values());
     steps
@@ -153,60 +161,67 @@ fn owners_of(state: &Execution) -> BTreeSet<Incarnation> {
 }
 
 /// A step of the running plan and the skill that it uses.
-struct Used<'a> {
+struct StepWithSkill<'a> {
     step: EffectiveStep<'a>,
     skill: &'a InstalledSkill,
 }
 
-fn used<'a>(state: &'a Execution, step: &StepId, catalogue: &'a Catalogue) -> Option<Used<'a>> {
-    let (known, _) = run(state)?;
+fn step_with_skill<'a>(
+    state: &'a Execution,
+    step: &StepId,
+    catalogue: &'a Catalogue,
+) -> Option<StepWithSkill<'a>> {
+    let (known, _) = current_run(state)?;
     let step = known.effective(step)?;
     let skill = catalogue.skill(&known.workspace, &step.planned.uses)?;
-    Some(Used { step, skill })
+    Some(StepWithSkill { step, skill })
 }
 
-impl Used<'_> {
-    fn ends_by_itself(&self) -> bool {
-        self.skill.entry_point.ends_by_itself()
+impl StepWithSkill<'_> {
+    fn finishes_automatically(&self) -> bool {
+        self.skill.entry_point.is_wait_only()
     }
 
-    fn is(&self, builtin: Builtin) -> bool {
+    fn is_builtin(&self, builtin: Builtin) -> bool {
         self.skill.entry_point == EntryPoint::Builtin(builtin)
     }
 }
 
-pub fn completed(
+pub fn derive_completed(
     state: &Execution,
     event: &StepCompleted,
-    recorded: &Recorded,
-    memory: &mut Memory<'_>,
-) -> Derived {
+    recorded: &RecordedEvent,
+    memory: &mut DecisionContext<'_>,
+) -> Derivation {
     // A pin identifies exact content, so every later catalog resolves it to the same skill.
-    let catalogue = memory.past.latest();
-    let used = used(state, &event.step_id, &catalogue);
-    if used.as_ref().is_some_and(Used::ends_by_itself) {
-        return driven(state, recorded, memory);
+    let catalogue = memory.catalogues.latest();
+    let used = step_with_skill(state, &event.step_id, &catalogue);
+    if used
+        .as_ref()
+        .is_some_and(StepWithSkill::finishes_automatically)
+    {
+        return derive_driven(state, recorded, memory);
     }
-    if let Some(used) = used.as_ref().filter(|used| used.is(Builtin::Echo)) {
+    if let Some(used) = used.as_ref().filter(|used| used.is_builtin(Builtin::Echo)) {
         // `echo` runs inside the executor and returns its input.
         let echoed = used.step.inputs().unwrap_or(Value::Null);
-        return match end(state, event, &Outcome::completed(echoed), recorded) {
-            Ok(event) => Derived::Decision(event),
-            Err(refused) => refused_outcome(refused),
+        return match finish_attempt(state, event, &Outcome::completed(echoed), recorded) {
+            Ok(event) => Derivation::Decision(event),
+            Err(refused) => rejected_outcome(refused),
         };
     }
-    if is_completed_later(state, event) {
+    if is_completed_externally(state, event) {
         // Only an external report can complete the step now.
-        return driven(state, recorded, memory);
+        return derive_driven(state, recorded, memory);
     }
-    let misfit = used.and_then(|used| misfit(&used, &event.output));
+    let misfit = used.and_then(|used| output_mismatch(&used, &event.output));
     let keeps = state
-        .known()
+        .valid_state()
         .is_some_and(|known| known.rules.keep_invalid_outputs());
     let deviations = match misfit {
         // Only the worker knows whether it asked to keep an invalid output.
         Some(_) if keeps && !event.deviations.is_empty() => event.deviations.clone(),
-        Some(misfit) => return Derived::Nothing(What::Outcome, misfit),
+        Some(misfit) => return Derivation::NoEvent(DifferenceKind::Outcome, misfit),
         None => Vec::new(),
     };
     let outcome = Outcome::Completed(Success {
@@ -214,19 +229,19 @@ pub fn completed(
         native: event.native.clone(),
         deviations,
     });
-    match end(state, event, &outcome, recorded) {
-        Ok(event) => Derived::Input(What::Outcome, event),
-        Err(refused) => refused_outcome(refused),
+    match finish_attempt(state, event, &outcome, recorded) {
+        Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
+        Err(refused) => rejected_outcome(refused),
     }
 }
 
 /// Returns true if only an external report can complete the step: the worker has accepted the attempt, or the
 /// attempt is known to have had no effect.
-fn is_completed_later(state: &Execution, event: &StepCompleted) -> bool {
-    let step = run(state).and_then(|(_, run)| run.steps.get(&event.step_id));
+fn is_completed_externally(state: &Execution, event: &StepCompleted) -> bool {
+    let step = current_run(state).and_then(|(_, run)| run.steps.get(&event.step_id));
     step.is_some_and(|step| match step.state {
         StepState::Accepted { attempt, .. } => attempt == event.attempt,
-        StepState::Failed { .. } => !step.doubts.contains_key(&event.attempt),
+        StepState::Failed { .. } => !step.unknown_outcomes.contains_key(&event.attempt),
         StepState::Pending
         | StepState::Proposed { .. }
         | StepState::Started(_)
@@ -238,36 +253,43 @@ fn is_completed_later(state: &Execution, event: &StepCompleted) -> bool {
 
 /// Re-derives the event in which a worker accepted a step for later completion. Only the worker knows how long that
 /// may take, so the duration comes from the event.
-pub fn accepted(state: &Execution, event: &StepAccepted, recorded: &Recorded) -> Derived {
+pub fn derive_accepted(
+    state: &Execution,
+    event: &StepAccepted,
+    recorded: &RecordedEvent,
+) -> Derivation {
     let outcome = Outcome::Accepted {
         within_ms: event.expires_at.since_ms(event.accepted_at),
     };
     let (step, attempt) = (&event.step_id, event.attempt);
-    match ending::end(state, step, attempt, &outcome, recorded.time()) {
-        Ok(event) => Derived::Input(What::Outcome, event),
-        Err(refused) => refused_outcome(refused),
+    match ending::finish_attempt(state, step, attempt, &outcome, recorded.time()) {
+        Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
+        Err(refused) => rejected_outcome(refused),
     }
 }
 
-fn end(
+fn finish_attempt(
     state: &Execution,
     event: &StepCompleted,
     outcome: &Outcome,
-    recorded: &Recorded,
-) -> Result<Event, ending::Refused> {
+    recorded: &RecordedEvent,
+) -> Result<Event, ending::DiscardReason> {
     let (step, attempt) = (&event.step_id, event.attempt);
-    ending::end(state, step, attempt, outcome, recorded.time())
+    ending::finish_attempt(state, step, attempt, outcome, recorded.time())
 }
 
-fn refused_outcome(refused: ending::Refused) -> Derived {
-    Derived::Nothing(What::Outcome, format!("the outcome is rejected: {refused}"))
+fn rejected_outcome(refused: ending::DiscardReason) -> Derivation {
+    Derivation::NoEvent(
+        DifferenceKind::Outcome,
+        format!("the outcome is rejected: {refused}"),
+    )
 }
 
 /// Validates an output against its action's schema and describes any mismatch. The executor rejects or flags such
 /// an output.
-fn misfit(used: &Used<'_>, output: &Value) -> Option<String> {
+fn output_mismatch(used: &StepWithSkill<'_>, output: &Value) -> Option<String> {
     let action = used.skill.metadata.actions.get(&used.step.planned.action)?;
-    let said = match schema::faults(&action.output, output) {
+    let said = match schema::validate_instance(&action.output, output) {
         Ok(faults) if faults.is_empty() => return None,
         Ok(faults) => faults
             .iter()
@@ -281,29 +303,30 @@ fn misfit(used: &Used<'_>, output: &Value) -> Option<String> {
     ))
 }
 
-pub fn failed(
+pub fn derive_failed(
     state: &Execution,
     event: &StepFailed,
-    recorded: &Recorded,
-    memory: &mut Memory<'_>,
-) -> Derived {
+    recorded: &RecordedEvent,
+    memory: &mut DecisionContext<'_>,
+) -> Derivation {
     let found = memory.find(None, recorded, |_, catalogue| {
-        possible(state, recorded, catalogue)
+        candidate_events(state, recorded, catalogue)
     });
     let found = match found {
         Ok(found) => found,
         Err(error) => return error.into(),
     };
-    if let Some(event) = found.same {
-        return Derived::Decision(event);
+    if let Some(event) = found.matching {
+        return Derivation::Decision(event);
     }
-    let catalogue = memory.past.latest();
-    let waits = used(state, &event.step_id, &catalogue).is_some_and(|used| used.ends_by_itself());
+    let catalogue = memory.catalogues.latest();
+    let waits = step_with_skill(state, &event.step_id, &catalogue)
+        .is_some_and(|used| used.finishes_automatically());
     if waits {
         // Only the executor can end a wait.
-        return match found.likeliest {
-            Some(event) => Derived::Decision(event),
-            None => Derived::nothing_decided(),
+        return match found.most_likely {
+            Some(event) => Derivation::Decision(event),
+            None => Derivation::no_decision(),
         };
     }
     let outcome = Outcome::Failed(Failure {
@@ -315,14 +338,14 @@ pub fn failed(
         unavailable: event.unavailable,
         native: event.native.clone(),
     });
-    match ending::end(
+    match ending::finish_attempt(
         state,
         &event.step_id,
         event.attempt,
         &outcome,
         recorded.time(),
     ) {
-        Ok(event) => Derived::Input(What::Outcome, event),
-        Err(refused) => refused_outcome(refused),
+        Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
+        Err(refused) => rejected_outcome(refused),
     }
 }

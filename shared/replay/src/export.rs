@@ -38,7 +38,7 @@ const BATCH: usize = 256;
 
 /// How long to wait for a stream that still has messages. A stall means that the broker is restarting, or that
 /// purged messages cannot be read.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The first line of an export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,7 +97,7 @@ pub enum ExportError {
 /// The summary of an export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Exported {
+pub struct ExportSummary {
     pub messages: u64,
     pub positions: Positions,
     /// The SHA-256 of the whole export. Replay detects changes in the middle of a history, but not a truncated or
@@ -109,13 +109,13 @@ pub struct Exported {
 pub async fn run(
     journal: &dyn Journal,
     output: &mut (dyn AsyncWrite + Send + Unpin),
-) -> Result<Exported, ExportError> {
-    let mut lines = Lines {
+) -> Result<ExportSummary, ExportError> {
+    let mut lines = LineWriter {
         output: BufWriter::new(output),
         hasher: Sha256::new(),
     };
-    let ends = ends(journal).await?;
-    let mut positions = Positions::beginning();
+    let ends = last_sequences(journal).await?;
+    let mut positions = Positions::start();
     for (stream, sequence) in &ends {
         positions.advance(Position {
             stream: *stream,
@@ -130,7 +130,7 @@ pub async fn run(
     lines.write(&header).await?;
     let mut messages = 0;
     for (stream, end) in ends {
-        let mut reading = Reading::begin(journal, stream, end).await?;
+        let mut reading = StreamReader::open(journal, stream, end).await?;
         while let Some(entries) = reading.next().await? {
             for entry in &entries {
                 lines.write(&Line::from(entry)).await?;
@@ -139,7 +139,7 @@ pub async fn run(
         }
     }
     lines.output.flush().await?;
-    Ok(Exported {
+    Ok(ExportSummary {
         messages,
         positions,
         sha256: Digest::from_bytes(lines.hasher.finalize().into()),
@@ -148,7 +148,7 @@ pub async fn run(
 
 /// Returns the last sequence of each stream, with the catalog first. The catalog is queried last, so that it
 /// includes everything that the exported executions depend on.
-pub async fn ends(journal: &dyn Journal) -> Result<Vec<(StreamId, u64)>, Unavailable> {
+pub async fn last_sequences(journal: &dyn Journal) -> Result<Vec<(StreamId, u64)>, Unavailable> {
     let mut ends = Vec::new();
     for stream in journal.streams() {
         if stream != StreamId::Catalogue {
@@ -162,7 +162,7 @@ pub async fn ends(journal: &dyn Journal) -> Result<Vec<(StreamId, u64)>, Unavail
 
 /// A reader for a whole stream, up to `end`. The broker pushes messages ahead, which is much cheaper for it than
 /// serving individual requests.
-pub struct Reading<'a> {
+pub struct StreamReader<'a> {
     journal: &'a dyn Journal,
     tail: Box<dyn Tail>,
     stream: StreamId,
@@ -170,13 +170,13 @@ pub struct Reading<'a> {
     end: u64,
 }
 
-impl<'a> Reading<'a> {
-    pub async fn begin(
+impl<'a> StreamReader<'a> {
+    pub async fn open(
         journal: &'a dyn Journal,
         stream: StreamId,
         end: u64,
     ) -> Result<Self, ExportError> {
-        let beginning = Positions::beginning();
+        let beginning = Positions::start();
         Ok(Self {
             journal,
             tail: journal.tail(&beginning, Scope::Stream(stream)).await?,
@@ -191,7 +191,7 @@ impl<'a> Reading<'a> {
         if self.reached >= self.end {
             return Ok(None);
         }
-        let Ok(mut entries) = timeout(SILENCE_MAX, self.tail.next_batch(BATCH)).await else {
+        let Ok(mut entries) = timeout(IDLE_TIMEOUT, self.tail.next_batch(BATCH)).await else {
             // A direct read may reveal why the stream stalled.
             let asked = read(self.journal, self.stream, self.reached, self.end).await;
             return Err(asked.err().unwrap_or_else(|| ExportError::Behind {
@@ -226,12 +226,12 @@ pub async fn read(
     Ok(entries)
 }
 
-struct Lines<W> {
+struct LineWriter<W> {
     output: BufWriter<W>,
     hasher: Sha256,
 }
 
-impl<W: AsyncWrite + Unpin> Lines<W> {
+impl<W: AsyncWrite + Unpin> LineWriter<W> {
     async fn write<T: Serialize>(&mut self, line: &T) -> Result<(), ExportError> {
         let mut bytes = serde_json::to_vec(line)?;
         bytes.push(b'\n');
@@ -250,13 +250,13 @@ impl From<&Entry> for Line {
             headers: entry.raw.headers.clone(),
             payload: STANDARD.encode(&entry.raw.payload),
             stored_at: entry.stored_at,
-            check: Some(check(entry)),
+            check: Some(compute_checksum(entry)),
         }
     }
 }
 
-/// Computes [`Line::check`].
-fn check(entry: &Entry) -> Digest {
+/// Computes [`Line::compute_checksum`].
+fn compute_checksum(entry: &Entry) -> Digest {
     let recorded = entry.recorded.as_ref();
     let hash = recorded.map_or_else(|_| entry.raw.hash(), |recorded| recorded.hash);
     let Position { stream, sequence } = entry.position;
@@ -267,7 +267,7 @@ fn check(entry: &Entry) -> Digest {
 
 impl Line {
     pub fn entry(self) -> Result<Entry, InvalidLine> {
-        let stream = StreamId::named(&self.stream).ok_or(InvalidLine::Stream(self.stream))?;
+        let stream = StreamId::parse_name(&self.stream).ok_or(InvalidLine::Stream(self.stream))?;
         let payload = STANDARD
             .decode(&self.payload)
             .map_err(|_| InvalidLine::Payload)?;

@@ -8,7 +8,8 @@ use contracts::subject::AggregateId;
 use crate::{
     budgets::Citations,
     report::{
-        Change, Difference, LISTED_MAX, NotRederived, Place, Report, Summary, Unfinished, What,
+        Change, Difference, DifferenceKind, EventLocation, LISTED_MAX, NotRederived, Report,
+        Summary, Unfinished,
     },
     selection::Check,
 };
@@ -27,7 +28,7 @@ pub struct Findings {
 
 impl Findings {
     /// Sets the message that subsequent findings belong to. The number must not decrease.
-    pub fn at(&mut self, number: u64) {
+    pub fn set_current(&mut self, number: u64) {
         self.number = number;
     }
 
@@ -35,10 +36,10 @@ impl Findings {
         self.number
     }
 
-    pub fn differs(
+    pub fn add_difference(
         &mut self,
-        place: Place,
-        what: What,
+        place: EventLocation,
+        what: DifferenceKind,
         message: impl Into<String>,
         changes: Vec<Change>,
     ) {
@@ -48,11 +49,11 @@ impl Findings {
             message: message.into(),
             changes,
         };
-        self.differs_at(self.number, difference);
+        self.add_difference_at(self.number, difference);
     }
 
     /// Adds a difference for an earlier message.
-    pub fn differs_at(&mut self, number: u64, difference: Difference) {
+    pub fn add_difference_at(&mut self, number: u64, difference: Difference) {
         self.summary.differences += 1;
         let key = (number, self.summary.differences);
         self.differences.insert(key, difference);
@@ -61,7 +62,7 @@ impl Findings {
         }
     }
 
-    pub fn not_rederived(&mut self, place: Place, reason: impl Into<String>) {
+    pub fn add_not_rederived(&mut self, place: EventLocation, reason: impl Into<String>) {
         self.summary.not_rederived += 1;
         if self.not_rederived.len() < LISTED_MAX {
             let reason = reason.into();
@@ -71,7 +72,7 @@ impl Findings {
     }
 
     /// Adds an unfinished execution. The caller must add them in aggregate order.
-    pub fn unfinished(
+    pub fn add_unfinished(
         &mut self,
         aggregate: &AggregateId,
         version: u64,
@@ -112,15 +113,15 @@ impl Findings {
         Report {
             summary: all.summary,
             decisions_rederived: check == Check::Everything,
-            differences: in_order(differences, LISTED_MAX),
-            not_rederived: in_order(all.not_rederived, LISTED_MAX),
-            unfinished: in_order(all.unfinished, unfinished_max),
+            differences: sort_and_truncate(differences, LISTED_MAX),
+            not_rederived: sort_and_truncate(all.not_rederived, LISTED_MAX),
+            unfinished: sort_and_truncate(all.unfinished, unfinished_max),
         }
     }
 }
 
 /// Sorts and truncates a list. Each walk keeps its earliest findings, so the earliest overall are among them.
-fn in_order<K: Ord, T>(mut found: Vec<(K, T)>, max: usize) -> Vec<T> {
+fn sort_and_truncate<K: Ord, T>(mut found: Vec<(K, T)>, max: usize) -> Vec<T> {
     found.sort_by(|(one, _), (other, _)| one.cmp(other));
     found.truncate(max);
     found.into_iter().map(|(_, found)| found).collect()

@@ -8,12 +8,12 @@ use std::collections::HashMap;
 use compiler::rules::Rules;
 use contracts::{
     ids::{ExecutionId, WorkspaceId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::{AggregateId, AggregateKind},
 };
 use domain::{
     budget::Budget,
-    execution::{Execution, Known, Stage},
+    execution::{Execution, ExecutionState, Stage},
     hold::Holds,
     policy::Policy,
     schedule::Schedule,
@@ -21,7 +21,7 @@ use domain::{
 };
 
 use crate::{
-    blame::{Doubt, Last},
+    blame::{ChainMismatch, EventSummary},
     moment::Timeline,
 };
 
@@ -29,9 +29,9 @@ use crate::{
 pub struct History {
     pub head: Option<Head>,
     /// The event at the head.
-    pub last: Option<Last>,
+    pub last: Option<EventSummary>,
     /// A mismatch between two events, kept until the next event shows which one was modified.
-    pub doubt: Option<Doubt>,
+    pub pending_mismatch: Option<ChainMismatch>,
     pub timeline: Timeline,
     pub fold: Fold,
 }
@@ -46,22 +46,22 @@ pub enum Fold {
     /// Incidents and notifications, from which nothing is derived.
     Unfolded,
     /// A permanently finished execution. Only the collection of its result may follow.
-    Ended,
+    Finished,
     /// A history from which nothing more can be derived.
     Broken(&'static str),
 }
 
 #[derive(Default)]
 pub struct Histories {
-    going: HashMap<AggregateId, Box<History>>,
-    ended: HashMap<Ended, Head>,
+    active: HashMap<AggregateId, Box<History>>,
+    finished: HashMap<ExecutionKey, Head>,
     /// Interned workspace IDs. There are few workspaces, each referenced by very many executions.
     workspaces: HashMap<WorkspaceId, u32>,
 }
 
 /// A compact key for an execution.
 #[derive(PartialEq, Eq, Hash)]
-struct Ended {
+struct ExecutionKey {
     workspace: u32,
     execution: [u8; 16],
 }
@@ -70,49 +70,52 @@ impl Histories {
     /// Removes and returns an aggregate's history, which [`Self::put`] stores again. Returns `None` for a new
     /// aggregate.
     pub fn take(&mut self, aggregate: &AggregateId) -> Option<Box<History>> {
-        if let Some(history) = self.going.remove(aggregate) {
+        if let Some(history) = self.active.remove(aggregate) {
             return Some(history);
         }
-        let execution = execution(aggregate)?;
+        let execution = execution_id_bytes(aggregate)?;
         let workspace = *self.workspaces.get(aggregate.workspace())?;
-        let head = self.ended.remove(&Ended {
+        let head = self.finished.remove(&ExecutionKey {
             workspace,
             execution,
         })?;
         Some(Box::new(History {
             head: Some(head),
             last: None,
-            doubt: None,
+            pending_mismatch: None,
             timeline: Timeline::default(),
-            fold: Fold::Ended,
+            fold: Fold::Finished,
         }))
     }
 
     pub fn put(&mut self, aggregate: &AggregateId, history: Box<History>) {
-        if let (Fold::Ended, Some(head), None) = (&history.fold, history.head, &history.doubt)
-            && let Some(execution) = execution(aggregate)
+        if let (Fold::Finished, Some(head), None) =
+            (&history.fold, history.head, &history.pending_mismatch)
+            && let Some(execution) = execution_id_bytes(aggregate)
         {
-            let ended = Ended {
-                workspace: self.workspace(aggregate.workspace()),
+            let ended = ExecutionKey {
+                workspace: self.intern_workspace(aggregate.workspace()),
                 execution,
             };
-            self.ended.insert(ended, head);
+            self.finished.insert(ended, head);
             return;
         }
-        self.going.insert(aggregate.clone(), history);
+        self.active.insert(aggregate.clone(), history);
     }
 
     /// Takes the chain breaks at the end of histories, which no later event can resolve.
-    pub fn doubts(&mut self) -> impl Iterator<Item = (&AggregateId, Doubt)> {
-        let going = self.going.iter_mut();
-        going.filter_map(|(aggregate, history)| Some((aggregate, history.doubt.take()?)))
+    pub fn take_pending_mismatches(
+        &mut self,
+    ) -> impl Iterator<Item = (&AggregateId, ChainMismatch)> {
+        let going = self.active.iter_mut();
+        going.filter_map(|(aggregate, history)| Some((aggregate, history.pending_mismatch.take()?)))
     }
 
     /// Returns the unfinished executions in order.
-    pub fn unfinished(&self) -> Vec<(&AggregateId, &Known)> {
-        let mut unfinished: Vec<_> = (self.going.iter())
+    pub fn unfinished(&self) -> Vec<(&AggregateId, &ExecutionState)> {
+        let mut unfinished: Vec<_> = (self.active.iter())
             .filter_map(|(aggregate, history)| match &history.fold {
-                Fold::Execution(Execution::Known(known)) if !known.is_ended() => {
+                Fold::Execution(Execution::Valid(known)) if !known.is_finished() => {
                     Some((aggregate, known.as_ref()))
                 }
                 Fold::Execution(_)
@@ -122,7 +125,7 @@ impl Histories {
                 | Fold::Schedule(_)
                 | Fold::Budget(_)
                 | Fold::Unfolded
-                | Fold::Ended
+                | Fold::Finished
                 | Fold::Broken(_) => None,
             })
             .collect();
@@ -130,7 +133,7 @@ impl Histories {
         unfinished
     }
 
-    fn workspace(&mut self, workspace: &WorkspaceId) -> u32 {
+    fn intern_workspace(&mut self, workspace: &WorkspaceId) -> u32 {
         if let Some(number) = self.workspaces.get(workspace) {
             return *number;
         }
@@ -141,7 +144,7 @@ impl Histories {
 }
 
 /// Returns the bytes of an execution ID, if it is in canonical form.
-fn execution(aggregate: &AggregateId) -> Option<[u8; 16]> {
+fn execution_id_bytes(aggregate: &AggregateId) -> Option<[u8; 16]> {
     if aggregate.kind() != AggregateKind::Execution {
         return None;
     }
@@ -154,7 +157,7 @@ impl History {
         Self {
             head: None,
             last: None,
-            doubt: None,
+            pending_mismatch: None,
             timeline: Timeline::default(),
             fold: Fold::of(aggregate),
         }
@@ -176,12 +179,12 @@ impl Fold {
     }
 
     /// Returns the state after the event, or the reason why the event is an invalid transition.
-    pub fn evolve(self, recorded: &Recorded) -> Result<Self, String> {
+    pub fn evolve(self, recorded: &RecordedEvent) -> Result<Self, String> {
         match self {
             Self::Execution(state) => match state.evolve(recorded) {
                 Execution::Corrupt(corruption) => Err(corruption.reason),
-                Execution::Known(known) if nothing_follows(&known) => Ok(Self::Ended),
-                state @ (Execution::NeverReceived | Execution::Known(_)) => {
+                Execution::Valid(known) if is_permanently_finished(&known) => Ok(Self::Finished),
+                state @ (Execution::NeverReceived | Execution::Valid(_)) => {
                     Ok(Self::Execution(state))
                 }
             },
@@ -190,20 +193,20 @@ impl Fold {
             Self::Hold(state) => Ok(Self::Hold(state.evolve(recorded))),
             Self::Schedule(state) => Ok(Self::Schedule(state.evolve(recorded))),
             Self::Budget(state) => Ok(Self::Budget(state.evolve(recorded))),
-            Self::Unfolded | Self::Ended | Self::Broken(_) => Ok(self),
+            Self::Unfolded | Self::Finished | Self::Broken(_) => Ok(self),
         }
     }
 
     /// Sets the rules version for the next decision.
-    pub fn follow(&mut self, rules: Rules) {
+    pub fn set_rules(&mut self, rules: Rules) {
         if let Self::Execution(state) = self {
-            state.follow(rules);
+            state.set_rules(rules);
         }
     }
 
     pub fn trace(&self) -> Option<&str> {
         match self {
-            Self::Execution(Execution::Known(known)) => known.traceparent.as_deref(),
+            Self::Execution(Execution::Valid(known)) => known.traceparent.as_deref(),
             Self::Execution(_)
             | Self::Skill(_)
             | Self::Policy(_)
@@ -211,14 +214,14 @@ impl Fold {
             | Self::Schedule(_)
             | Self::Budget(_)
             | Self::Unfolded
-            | Self::Ended
+            | Self::Finished
             | Self::Broken(_) => None,
         }
     }
 }
 
 /// Returns true if the execution has finished, cannot be retried, and cannot receive more reports.
-fn nothing_follows(known: &Known) -> bool {
+fn is_permanently_finished(known: &ExecutionState) -> bool {
     match &known.stage {
         Stage::Rejected { .. } | Stage::Completed { .. } | Stage::Failed { run: None, .. } => true,
         Stage::Failed {
@@ -229,12 +232,12 @@ fn nothing_follows(known: &Known) -> bool {
             let mut steps = run.steps.values();
             !stop.code.may_retry()
                 && run.unfinished_compensations().next().is_none()
-                && !steps.any(|step| step.attempts > 0 && step.may_succeed())
+                && !steps.any(|step| step.attempts > 0 && step.accepts_success())
         }
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Running(_) => false,

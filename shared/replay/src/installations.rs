@@ -1,31 +1,35 @@
 //! Re-derives skill, policy, hold and schedule events from the preceding state.
 
-use contracts::{event::Event, record::Recorded, subject::AggregateId};
+use contracts::{event::Event, record::RecordedEvent, subject::AggregateId};
 use domain::{
     hold::{self, Holds},
     policy::{self, Policy},
     schedule::{self, Schedule},
-    skill::{self, Install, Skill},
+    skill::{self, InstallRequest, Skill},
 };
 
 use crate::{
-    derived::{Derived, Memory, first},
-    report::What,
+    derived::{DecisionContext, Derivation, keep_first},
+    report::DifferenceKind,
 };
 
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "a skill's subjects contain no other events"
 )]
-pub fn of_skill(state: &Skill, recorded: &Recorded, memory: &mut Memory<'_>) -> Derived {
+pub fn derive_skill(
+    state: &Skill,
+    recorded: &RecordedEvent,
+    memory: &mut DecisionContext<'_>,
+) -> Derivation {
     let aggregate = &recorded.subject.aggregate;
     let workspace = aggregate.workspace();
     match &recorded.event {
         Event::SkillInstallRequested(event) => {
             if *aggregate != AggregateId::skill(workspace.clone(), &event.skill_key) {
-                return of_another_skill();
+                return skill_mismatch();
             }
-            let install = Install {
+            let install = InstallRequest {
                 key: event.skill_key.clone(),
                 version: event.version.clone(),
                 artifact_digest: event.artifact_digest.clone(),
@@ -34,13 +38,13 @@ pub fn of_skill(state: &Skill, recorded: &Recorded, memory: &mut Memory<'_>) -> 
                 by: event.by.clone(),
             };
             match skill::request_install(state, &install, event.requested_at) {
-                Ok((events, _)) => Derived::first(What::Request, events),
-                Err(rejection) => refused(rejection.code(), &rejection.to_string()),
+                Ok((events, _)) => Derivation::first(DifferenceKind::Request, events),
+                Err(rejection) => rejected_request(rejection.code(), &rejection.to_string()),
             }
         }
         Event::SkillDisabled(event) => {
             if *aggregate != AggregateId::skill(workspace.clone(), &event.skill_key) {
-                return of_another_skill();
+                return skill_mismatch();
             }
             let disabled = skill::disable(
                 state,
@@ -51,38 +55,42 @@ pub fn of_skill(state: &Skill, recorded: &Recorded, memory: &mut Memory<'_>) -> 
                 event.disabled_at,
             );
             match disabled {
-                Ok(events) => Derived::first(What::Request, events),
-                Err(rejection) => refused(rejection.code(), &rejection.to_string()),
+                Ok(events) => Derivation::first(DifferenceKind::Request, events),
+                Err(rejection) => rejected_request(rejection.code(), &rejection.to_string()),
             }
         }
-        Event::SkillInstalled(event) => answered(state, recorded, event.catalogue, memory),
-        Event::SkillRejected(event) => answered(state, recorded, event.catalogue, memory),
-        _ => Derived::Taken,
+        Event::SkillInstalled(event) => {
+            derive_verifier_decision(state, recorded, event.catalogue, memory)
+        }
+        Event::SkillRejected(event) => {
+            derive_verifier_decision(state, recorded, event.catalogue, memory)
+        }
+        _ => Derivation::Unvalidated,
     }
 }
 
 /// Re-derives the verifier's decision. The signature, publisher and manifest are checked at the recorded time,
 /// against the trust that was active then.
-fn answered(
+fn derive_verifier_decision(
     state: &Skill,
-    recorded: &Recorded,
+    recorded: &RecordedEvent,
     catalogue: u64,
-    memory: &mut Memory<'_>,
-) -> Derived {
+    memory: &mut DecisionContext<'_>,
+) -> Derivation {
     let workspace = recorded.subject.aggregate.workspace();
-    memory.decided(Some(catalogue), recorded, |judge, catalogue| {
-        first(judge.skill(workspace, state, catalogue, recorded.time()))
+    memory.derive_decision(Some(catalogue), recorded, |judge, catalogue| {
+        keep_first(judge.decide_installation(workspace, state, catalogue, recorded.time()))
     })
 }
 
-fn of_another_skill() -> Derived {
+fn skill_mismatch() -> Derivation {
     let why = "the payload and the subject refer to different skills";
-    Derived::Nothing(What::Request, why.to_owned())
+    Derivation::NoEvent(DifferenceKind::Request, why.to_owned())
 }
 
-fn refused(code: &str, why: &str) -> Derived {
-    Derived::Nothing(
-        What::Request,
+fn rejected_request(code: &str, why: &str) -> Derivation {
+    Derivation::NoEvent(
+        DifferenceKind::Request,
         format!("the request is rejected with `{code}`: {why}"),
     )
 }
@@ -91,28 +99,28 @@ fn refused(code: &str, why: &str) -> Derived {
     clippy::wildcard_enum_match_arm,
     reason = "a hold's subjects contain no other events"
 )]
-pub fn of_hold(state: &Holds, recorded: &Recorded) -> Derived {
+pub fn derive_hold(state: &Holds, recorded: &RecordedEvent) -> Derivation {
     let aggregate = &recorded.subject.aggregate;
     let is_its = |scope| *aggregate == AggregateId::hold(aggregate.workspace().clone(), scope);
     match &recorded.event {
         Event::HoldPlaced(event) if is_its(&event.scope) => {
             let (scope, reason) = (&event.scope, event.reason.as_deref());
             let events = hold::place(state, scope, &event.by, reason, event.placed_at);
-            Derived::first(What::Request, events)
+            Derivation::first(DifferenceKind::Request, events)
         }
         Event::HoldLifted(event) if is_its(&event.scope) => {
             let (scope, reason) = (&event.scope, event.reason.as_deref());
             let (pace, at) = (event.per_second, event.lifted_at);
             match hold::lift(state, scope, &event.by, reason, pace, at) {
-                Ok(events) => Derived::first(What::Request, events),
-                Err(error) => refused("HOLD_NOT_FOUND", &error.to_string()),
+                Ok(events) => Derivation::first(DifferenceKind::Request, events),
+                Err(error) => rejected_request("HOLD_NOT_FOUND", &error.to_string()),
             }
         }
         Event::HoldPlaced(_) | Event::HoldLifted(_) => {
             let why = "the payload and the subject refer to different holds";
-            Derived::Nothing(What::Request, why.to_owned())
+            Derivation::NoEvent(DifferenceKind::Request, why.to_owned())
         }
-        _ => Derived::Taken,
+        _ => Derivation::Unvalidated,
     }
 }
 
@@ -120,7 +128,7 @@ pub fn of_hold(state: &Holds, recorded: &Recorded) -> Derived {
     clippy::wildcard_enum_match_arm,
     reason = "a schedule's subjects contain no other events"
 )]
-pub fn of_schedule(state: &Schedule, recorded: &Recorded) -> Derived {
+pub fn derive_schedule(state: &Schedule, recorded: &RecordedEvent) -> Derivation {
     let aggregate = &recorded.subject.aggregate;
     let is_its = |id| *aggregate == AggregateId::schedule(aggregate.workspace().clone(), id);
     let decided = match &recorded.event {
@@ -134,13 +142,13 @@ pub fn of_schedule(state: &Schedule, recorded: &Recorded) -> Derived {
         }
         Event::ScheduleCreated(_) | Event::ScheduleDisabled(_) => {
             let why = "the payload and the subject refer to different schedules";
-            return Derived::Nothing(What::Request, why.to_owned());
+            return Derivation::NoEvent(DifferenceKind::Request, why.to_owned());
         }
-        _ => return Derived::Taken,
+        _ => return Derivation::Unvalidated,
     };
     match decided {
-        Ok(events) => Derived::first(What::Request, events),
-        Err(error) => Derived::Nothing(What::Request, error.to_string()),
+        Ok(events) => Derivation::first(DifferenceKind::Request, events),
+        Err(error) => Derivation::NoEvent(DifferenceKind::Request, error.to_string()),
     }
 }
 
@@ -148,23 +156,27 @@ pub fn of_schedule(state: &Schedule, recorded: &Recorded) -> Derived {
     clippy::wildcard_enum_match_arm,
     reason = "a policy's subjects contain no other events"
 )]
-pub fn of_policy(state: &Policy, recorded: &Recorded, memory: &mut Memory<'_>) -> Derived {
+pub fn derive_policy(
+    state: &Policy,
+    recorded: &RecordedEvent,
+    memory: &mut DecisionContext<'_>,
+) -> Derivation {
     match &recorded.event {
         Event::PolicyActivationRequested(event) => {
             let (bundle, by) = (&event.bundle, &event.by);
             match policy::request_activation(state, bundle, by, event.requested_at) {
-                Ok((events, _)) => Derived::first(What::Request, events),
-                Err(error) => Derived::Nothing(What::Request, error.to_string()),
+                Ok((events, _)) => Derivation::first(DifferenceKind::Request, events),
+                Err(error) => Derivation::NoEvent(DifferenceKind::Request, error.to_string()),
             }
         }
         Event::PolicyActivated(_) | Event::PolicyRefused(_) => {
-            let (judge, now) = (memory.judge, recorded.time());
-            let answers = judge.policy_on_record(state, &recorded.event, now);
+            let (judge, now) = (memory.evaluator, recorded.time());
+            let answers = judge.replay_activation(state, &recorded.event, now);
             match answers.into_iter().next() {
-                Some(event) => Derived::Decision(event),
-                None => Derived::nothing_decided(),
+                Some(event) => Derivation::Decision(event),
+                None => Derivation::no_decision(),
             }
         }
-        _ => Derived::Taken,
+        _ => Derivation::Unvalidated,
     }
 }

@@ -5,37 +5,37 @@ use std::collections::BTreeSet;
 
 use compiler::schema::join;
 use contracts::{
-    envelope::{Attributes, Fields, Headers},
+    envelope::{Attributes, BorrowedHeaders, Headers},
     event::Service,
-    record::{Cause, Head, Recorded},
+    record::{Cause, Head, RecordedEvent},
 };
 use journal::stored::Raw;
 use serde_json::Value;
 
 use crate::{
-    origin::{asked_at, writer},
-    report::{Change, What},
+    origin::{requested_at, writer},
+    report::{Change, DifferenceKind},
 };
 
 /// An error in an event's headers.
-pub struct Fault {
-    pub what: What,
+pub struct HeaderError {
+    pub kind: DifferenceKind,
     pub message: &'static str,
     pub changes: Vec<Change>,
 }
 
 /// Compares the headers with the expected ones. `trace` is the trace that planner, verifier and executor events
 /// must belong to.
-pub fn faults(
+pub fn check_headers(
     head: Option<&Head>,
-    recorded: &Recorded,
+    recorded: &RecordedEvent,
     raw: &Raw,
     trace: Option<&str>,
-) -> Vec<Fault> {
+) -> Vec<HeaderError> {
     let event = &recorded.event;
     let Some(writer) = writer(event) else {
-        return vec![Fault {
-            what: What::Writer,
+        return vec![HeaderError {
+            kind: DifferenceKind::Writer,
             message: "the event does not specify a known service as its writer",
             changes: Vec::new(),
         }];
@@ -49,7 +49,7 @@ pub fn faults(
         traceparent: if strays { trace } else { own_trace }.map(str::to_owned),
         tracestate: attributes.tracestate.clone(),
     };
-    let time = asked_at(event).unwrap_or(attributes.time);
+    let time = requested_at(event).unwrap_or(attributes.time);
     let aggregate = &recorded.subject.aggregate;
     let expected = Attributes::sealed(aggregate, head, event.name(), writer, &cause, time);
     let expected = expected.with_payload(&raw.payload).to_headers();
@@ -59,10 +59,10 @@ pub fn faults(
     if expected.iter().eq(found.clone()) {
         return Vec::new();
     }
-    match Fields::from_wire(found) {
+    match BorrowedHeaders::from_wire(found) {
         Ok(found) => compare(&expected, &found),
-        Err(_) => vec![Fault {
-            what: What::Unreadable,
+        Err(_) => vec![HeaderError {
+            kind: DifferenceKind::Unreadable,
             message: "the message does not have valid event headers",
             changes: Vec::new(),
         }],
@@ -70,7 +70,7 @@ pub fn faults(
 }
 
 /// Checks the event's ID, which is derived from its location. This detects a modified subject.
-pub fn is_in_place(recorded: &Recorded) -> bool {
+pub fn has_expected_id(recorded: &RecordedEvent) -> bool {
     let attributes = &recorded.attributes;
     let before = recorded.version().checked_sub(1).filter(|it| *it > 0);
     let head = before.map(|version| Head {
@@ -100,7 +100,7 @@ fn trace_id(traceparent: Option<&str>) -> Option<&str> {
     traceparent.and_then(telemetry::trace::trace_id)
 }
 
-fn compare(expected: &Headers, found: &Fields<'_>) -> Vec<Fault> {
+fn compare(expected: &Headers, found: &BorrowedHeaders<'_>) -> Vec<HeaderError> {
     let names: BTreeSet<&str> = expected
         .iter()
         .chain(found.iter())
@@ -112,15 +112,15 @@ fn compare(expected: &Headers, found: &Fields<'_>) -> Vec<Fault> {
         .filter(|name| *name != "ce-prevhash" && expected.get(name) != found.get(name))
         .map(|name| {
             let owned = |value: Option<&str>| value.map(str::to_owned);
-            fault(name, owned(expected.get(name)), owned(found.get(name)))
+            header_error(name, owned(expected.get(name)), owned(found.get(name)))
         })
         .collect()
 }
 
-fn fault(header: &str, expected: Option<String>, found: Option<String>) -> Fault {
-    let (what, message) = fault_of(header);
-    Fault {
-        what,
+fn header_error(header: &str, expected: Option<String>, found: Option<String>) -> HeaderError {
+    let (what, message) = classify_header(header);
+    HeaderError {
+        kind: what,
         message,
         changes: vec![Change {
             path: join("/headers", header),
@@ -130,26 +130,26 @@ fn fault(header: &str, expected: Option<String>, found: Option<String>) -> Fault
     }
 }
 
-fn fault_of(header: &str) -> (What, &'static str) {
+fn classify_header(header: &str) -> (DifferenceKind, &'static str) {
     match header {
         "ce-id" => (
-            What::Id,
+            DifferenceKind::Id,
             "the event ID does not match the one derived from its aggregate, version and cause",
         ),
         "ce-time" => (
-            What::Time,
+            DifferenceKind::Time,
             "the event time precedes the previous event or does not match the request time",
         ),
         "ce-source" => (
-            What::Writer,
+            DifferenceKind::Writer,
             "only a different service may write this event",
         ),
         "traceparent" => (
-            What::Header,
+            DifferenceKind::Header,
             "the event does not belong to the execution's trace",
         ),
         _ => (
-            What::Header,
+            DifferenceKind::Header,
             "the header differs from the value that the event's writer sets",
         ),
     }

@@ -17,104 +17,104 @@ use tokio::{
 
 use crate::{
     findings::Findings,
-    report::{Place, What},
-    signed::Signed,
-    walk::{Changed, Walk},
+    report::{DifferenceKind, EventLocation},
+    signed::CheckpointVerifier,
+    walk::{Modification, Walk},
 };
 
 /// The number of batches queued per lane: the next batch, and one more during the handoff.
 const BATCHES_MAX: usize = 2;
 
 /// A message with its number in read order.
-type Numbered = (u64, Known);
+type NumberedMessage = (u64, FlaggedMessage);
 
 /// A message, and any evidence that it was modified.
-type Known = (Entry, Option<Changed>);
+type FlaggedMessage = (Entry, Option<Modification>);
 
 pub struct Lanes {
     /// The walk over the catalog, or over everything if there are no lanes.
-    first: Walk,
-    whole: Whole,
-    signed: Option<Signed>,
+    primary: Walk,
+    completeness: Completeness,
+    checkpoint_verifier: Option<CheckpointVerifier>,
     reached: BTreeMap<StreamId, u64>,
-    taken: u64,
-    beside_max: usize,
-    beside: Vec<Lane>,
+    processed: u64,
+    parallel_max: usize,
+    parallel: Vec<Lane>,
 }
 
 /// Which streams are expected to have no gaps: none, only the catalog, or all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Whole {
+pub enum Completeness {
     Nothing,
     Catalogue,
     Everything,
 }
 
 struct Lane {
-    sender: Sender<Vec<Numbered>>,
-    filling: Vec<Numbered>,
+    sender: Sender<Vec<NumberedMessage>>,
+    batch: Vec<NumberedMessage>,
     walk: JoinHandle<Findings>,
 }
 
 impl Lanes {
     /// Creates the walks. If `lanes_max` is 0, everything runs on the caller's thread.
-    pub fn new(first: Walk, whole: Whole, lanes_max: usize) -> Self {
+    pub fn new(first: Walk, whole: Completeness, lanes_max: usize) -> Self {
         Self {
-            first,
-            whole,
-            signed: None,
+            primary: first,
+            completeness: whole,
+            checkpoint_verifier: None,
             reached: BTreeMap::new(),
-            taken: 0,
-            beside_max: lanes_max,
-            beside: Vec::new(),
+            processed: 0,
+            parallel_max: lanes_max,
+            parallel: Vec::new(),
         }
     }
 
     /// Requires the log to match a signed checkpoint.
-    pub fn must_hold(&mut self, checkpoint: &Checkpoint) {
-        self.signed = Some(Signed::new(checkpoint));
+    pub fn require_checkpoint(&mut self, checkpoint: &Checkpoint) {
+        self.checkpoint_verifier = Some(CheckpointVerifier::new(checkpoint));
     }
 
     /// Records that the catalog extends to `sequence`.
-    pub fn catalogue_ends(&mut self, sequence: u64) {
-        self.first.catalogue_ends(sequence);
+    pub fn set_catalogue_end(&mut self, sequence: u64) {
+        self.primary.set_catalogue_end(sequence);
     }
 
     pub fn lanes_max(&self) -> usize {
-        self.beside_max
+        self.parallel_max
     }
 
     /// Processes the next messages of a stream. The whole catalog must come first.
-    pub async fn take(&mut self, entries: Vec<Entry>) {
+    pub async fn process(&mut self, entries: Vec<Entry>) {
         let entries = entries.into_iter().map(|entry| (entry, None));
-        self.take_known(entries.collect()).await;
+        self.process_flagged(entries.collect()).await;
     }
 
     /// Processes messages that a check other than the hash chain may already have flagged as modified.
-    pub async fn take_known(&mut self, entries: Vec<Known>) {
+    pub async fn process_flagged(&mut self, entries: Vec<FlaggedMessage>) {
         for (entry, changed) in entries {
-            self.taken += 1;
-            self.no_gap(entry.position);
-            if let Some(signed) = &mut self.signed {
-                signed.take(&entry);
+            self.processed += 1;
+            self.check_gap(entry.position);
+            if let Some(signed) = &mut self.checkpoint_verifier {
+                signed.observe(&entry);
             }
-            if entry.position.stream == StreamId::Catalogue || self.beside_max == 0 {
-                self.first.take(self.taken, &entry, changed);
+            if entry.position.stream == StreamId::Catalogue || self.parallel_max == 0 {
+                self.primary.process(self.processed, &entry, changed);
                 continue;
             }
-            if self.beside.is_empty() {
-                self.beside = (0..self.beside_max)
-                    .map(|_| Lane::along(self.first.beside()))
+            if self.parallel.is_empty() {
+                self.parallel = (0..self.parallel_max)
+                    .map(|_| Lane::spawn(self.primary.fork()))
                     .collect();
             }
-            let lane = lane_of(&entry.raw.subject, self.beside.len());
-            if let Some(lane) = self.beside.get_mut(lane) {
-                lane.filling.push((self.taken, (entry, changed)));
+            let lane = lane_of(&entry.raw.subject, self.parallel.len());
+            if let Some(lane) = self.parallel.get_mut(lane) {
+                lane.batch.push((self.processed, (entry, changed)));
             }
         }
-        for lane in &mut self.beside {
-            if !lane.filling.is_empty() {
-                let batch = std::mem::take(&mut lane.filling);
+        for lane in &mut self.parallel {
+            if !lane.batch.is_empty() {
+                let batch = std::mem::take(&mut lane.batch);
                 // Sending fails only if the lane has panicked, which is reported when it is joined.
                 let _ = lane.sender.send(batch).await;
             }
@@ -122,13 +122,13 @@ impl Lanes {
     }
 
     /// Reports missing messages. Nothing is ever deleted from a stream, so its sequence numbers have no gaps.
-    fn no_gap(&mut self, position: Position) {
+    fn check_gap(&mut self, position: Position) {
         let Position { stream, sequence } = position;
         let asked = match stream {
-            StreamId::Catalogue => Whole::Catalogue,
-            StreamId::Log(_) => Whole::Everything,
+            StreamId::Catalogue => Completeness::Catalogue,
+            StreamId::Log(_) => Completeness::Everything,
         };
-        if self.whole < asked {
+        if self.completeness < asked {
             return;
         }
         let due = self.reached.insert(stream, sequence).unwrap_or(0) + 1;
@@ -142,21 +142,30 @@ impl Lanes {
                 "`{}` is missing sequence numbers {due} to {last}",
                 stream.name()
             );
-            let findings = &mut self.first.findings;
-            findings.at(self.taken);
-            findings.differs(Place::nowhere(first, ""), What::Missing, why, Vec::new());
+            let findings = &mut self.primary.findings;
+            findings.set_current(self.processed);
+            findings.add_difference(
+                EventLocation::without_event(first, ""),
+                DifferenceKind::Missing,
+                why,
+                Vec::new(),
+            );
         }
     }
 
     /// Returns the findings of all walks, starting with those about the log as a whole.
     pub async fn finish(mut self) -> Vec<Findings> {
-        for (position, why) in self.signed.into_iter().flat_map(Signed::finish) {
-            let place = Place::nowhere(position, "");
-            let findings = &mut self.first.findings;
-            findings.differs(place, What::Checkpoint, why, Vec::new());
+        for (position, why) in self
+            .checkpoint_verifier
+            .into_iter()
+            .flat_map(CheckpointVerifier::finish)
+        {
+            let place = EventLocation::without_event(position, "");
+            let findings = &mut self.primary.findings;
+            findings.add_difference(place, DifferenceKind::Checkpoint, why, Vec::new());
         }
-        let mut found = vec![self.first.finish()];
-        for Lane { sender, walk, .. } in self.beside {
+        let mut found = vec![self.primary.finish()];
+        for Lane { sender, walk, .. } in self.parallel {
             drop(sender);
             match walk.await {
                 Ok(findings) => found.push(findings),
@@ -168,19 +177,19 @@ impl Lanes {
 }
 
 impl Lane {
-    fn along(mut walk: Walk) -> Self {
-        let (sender, mut receiver) = channel::<Vec<Numbered>>(BATCHES_MAX);
+    fn spawn(mut walk: Walk) -> Self {
+        let (sender, mut receiver) = channel::<Vec<NumberedMessage>>(BATCHES_MAX);
         let walk = spawn_blocking(move || {
             while let Some(batch) = receiver.blocking_recv() {
                 for (number, (entry, changed)) in batch {
-                    walk.take(number, &entry, changed);
+                    walk.process(number, &entry, changed);
                 }
             }
             walk.finish()
         });
         Self {
             sender,
-            filling: Vec::new(),
+            batch: Vec::new(),
             walk,
         }
     }

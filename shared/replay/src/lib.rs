@@ -30,7 +30,7 @@
 use std::sync::Arc;
 
 use domain::evidence::checkpoint::Checkpoint;
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 
 mod blame;
 mod budgets;
@@ -58,7 +58,7 @@ mod source;
 mod walk;
 
 use findings::Findings;
-use lanes::Whole;
+use lanes::Completeness;
 use report::LISTED_MAX;
 
 pub use error::ReplayError;
@@ -72,7 +72,7 @@ pub use source::{Proofs, Source};
 pub struct Options {
     pub check: Check,
     /// The policy evaluator. It may already have bundles loaded.
-    pub judge: Arc<Judge>,
+    pub evaluator: Arc<PolicyEvaluator>,
     /// The number of threads that the aggregates are divided among. With 0, everything runs on the caller's thread,
     /// which a simulation needs if its clock advances only while tasks are waiting.
     pub threads: usize,
@@ -90,7 +90,7 @@ impl Default for Options {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             check: Check::default(),
-            judge: Arc::default(),
+            evaluator: Arc::default(),
             threads: cores.min(THREADS_MAX),
             checkpoint: None,
             unfinished_max: LISTED_MAX,
@@ -100,52 +100,52 @@ impl Default for Options {
 
 /// Replays the selected part of the log in its current state.
 pub async fn run(source: Source, selection: &Selection) -> Result<Report, ReplayError> {
-    run_as(source, selection, &Options::default(), &mut |_| {}).await
+    run_with_options(source, selection, &Options::default(), &mut |_| {}).await
 }
 
 /// Like [`run`], but on the caller's thread and with a policy evaluator that may already have bundles loaded.
 pub async fn run_with(
     source: Source,
     selection: &Selection,
-    judge: Arc<Judge>,
+    judge: Arc<PolicyEvaluator>,
 ) -> Result<Report, ReplayError> {
     let options = Options {
-        judge,
+        evaluator: judge,
         threads: 0,
         ..Options::default()
     };
-    run_as(source, selection, &options, &mut |_| {}).await
+    run_with_options(source, selection, &options, &mut |_| {}).await
 }
 
 /// Like [`run`], with options and progress reports.
-pub async fn run_as(
+pub async fn run_with_options(
     source: Source,
     selection: &Selection,
     options: &Options,
     progress: &mut (dyn FnMut(Progress) + Send),
 ) -> Result<Report, ReplayError> {
     let whole = match (&source, selection) {
-        (Source::Proofs(_), _) => Whole::Nothing,
-        (Source::Journal(_), Selection::One { .. }) => Whole::Catalogue,
-        (Source::Journal(_), Selection::All) | (Source::File(_), _) => Whole::Everything,
+        (Source::Proofs(_), _) => Completeness::Nothing,
+        (Source::Journal(_), Selection::One { .. }) => Completeness::Catalogue,
+        (Source::Journal(_), Selection::All) | (Source::File(_), _) => Completeness::Everything,
     };
     let threads = match selection {
         Selection::All => options.threads,
         // A single aggregate cannot be replayed in parallel.
         Selection::One { .. } => 0,
     };
-    let judge = Arc::clone(&options.judge);
+    let judge = Arc::clone(&options.evaluator);
     let first = walk::Walk::new(selection, options.check, judge, options.unfinished_max);
     let mut lanes = lanes::Lanes::new(first, whole, threads);
     if let Some(checkpoint) = &options.checkpoint {
-        lanes.must_hold(checkpoint);
+        lanes.require_checkpoint(checkpoint);
     }
     match source {
         Source::Journal(journal) => {
-            source::journal(&journal, selection, &mut lanes, progress).await?;
+            source::read_journal(&journal, selection, &mut lanes, progress).await?;
         }
-        Source::File(path) => source::file(&path, &mut lanes, progress).await?,
-        Source::Proofs(proofs) => source::proofs(proofs, &mut lanes).await,
+        Source::File(path) => source::read_file(&path, &mut lanes, progress).await?,
+        Source::Proofs(proofs) => source::read_proofs(proofs, &mut lanes).await,
     }
     let report = Findings::report(lanes.finish().await, options.check, options.unfinished_max);
     match selection {

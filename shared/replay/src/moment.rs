@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use contracts::{event::Service, ids::EventId, record::Recorded, time::Timestamp};
+use contracts::{event::Service, ids::EventId, record::RecordedEvent, time::Timestamp};
 
 use crate::origin::writer;
 
 #[derive(Debug, Clone, Copy)]
-pub struct Moment {
+pub struct DecisionTime {
     /// `ce-time`: the service's clock, but never earlier than the previous event.
     pub decided_at: Timestamp,
     /// The time the event was stored, by the broker's clock. It can be much later if the service was paused in
@@ -23,10 +23,10 @@ pub struct Moment {
 #[derive(Default)]
 pub struct Timeline {
     stored: BTreeMap<EventId, Timestamp>,
-    last: Option<Last>,
+    last: Option<LastDecision>,
 }
 
-struct Last {
+struct LastDecision {
     decision: Decision,
     stored_at: Option<Timestamp>,
     /// The storage time of the event that precedes the whole decision.
@@ -42,7 +42,11 @@ struct Decision {
 
 impl Timeline {
     /// Adds the next event and returns the time of its decision.
-    pub fn take(&mut self, recorded: &Recorded, stored_at: Option<Timestamp>) -> Moment {
+    pub fn observe(
+        &mut self,
+        recorded: &RecordedEvent,
+        stored_at: Option<Timestamp>,
+    ) -> DecisionTime {
         let decision = Decision {
             by: writer(&recorded.event),
             at: recorded.time(),
@@ -52,7 +56,7 @@ impl Timeline {
             Some(last) => last.stored_at,
             None => None,
         };
-        let moment = Moment {
+        let moment = DecisionTime {
             decided_at: decision.at,
             stored_at,
             facts_after: self.facts_after(recorded, decision.by, decided_after),
@@ -60,7 +64,7 @@ impl Timeline {
         if let Some(at) = stored_at {
             self.stored.insert(recorded.id(), at);
         }
-        self.last = Some(Last {
+        self.last = Some(LastDecision {
             decision,
             stored_at,
             decided_after,
@@ -68,14 +72,14 @@ impl Timeline {
         moment
     }
 
-    /// Computes [`Moment::facts_after`].
+    /// Computes [`DecisionTime::facts_after`].
     ///
     /// Every service loads its facts after receiving the message that wakes it. Only the executor reloads them for
     /// each state that it reaches; the planner and verifier may have loaded them before the event that they decide
     /// on was stored. Timers are not in the log, so for them the only reference is the event before the decision.
     fn facts_after(
         &self,
-        recorded: &Recorded,
+        recorded: &RecordedEvent,
         by: Option<Service>,
         decided_after: Option<Timestamp>,
     ) -> Option<Timestamp> {

@@ -13,7 +13,7 @@ use contracts::{
 )]
 pub fn writer(event: &Event) -> Option<Service> {
     match event {
-        Event::PlanRejected(event) if is_planners(event.cause) => Some(Service::Planner),
+        Event::PlanRejected(event) if is_planner_cause(event.cause) => Some(Service::Planner),
         Event::PlanRejected(_) => Some(Service::Verifier),
         Event::IncidentRaised(event) => Service::ALL
             .into_iter()
@@ -23,7 +23,7 @@ pub fn writer(event: &Event) -> Option<Service> {
 }
 
 /// Returns true if the planner, rather than the verifier, rejects a plan for this cause.
-pub fn is_planners(cause: RejectionCause) -> bool {
+pub fn is_planner_cause(cause: RejectionCause) -> bool {
     match cause {
         RejectionCause::Compile | RejectionCause::DraftTimeout => true,
         RejectionCause::Policy => false,
@@ -36,7 +36,7 @@ pub fn is_planners(cause: RejectionCause) -> bool {
     clippy::wildcard_enum_match_arm,
     reason = "planner, verifier and executor decide at the event's time"
 )]
-pub fn asked_at(event: &Event) -> Option<Timestamp> {
+pub fn requested_at(event: &Event) -> Option<Timestamp> {
     Some(match event {
         Event::IntentReceived(event) => event.received_at,
         Event::PlanDrafted(event) => event.drafted_at,

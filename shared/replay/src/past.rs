@@ -6,10 +6,10 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use contracts::{record::Recorded, time::Timestamp};
+use contracts::{record::RecordedEvent, time::Timestamp};
 use domain::catalogue::Catalogue;
 
-use crate::moment::Moment;
+use crate::moment::DecisionTime;
 
 /// The number of events between saved folds. Any other fold is computed from the nearest earlier one.
 const CHECKPOINT_EVERY: usize = 64;
@@ -19,21 +19,21 @@ const RECENT_MAX: usize = 16;
 
 /// The number of events to try on each side of a decision's time if the decision does not specify its catalog. Few
 /// events are stored while a decision is being made.
-const AROUND: usize = 16;
+const SEARCH_RADIUS: usize = 16;
 
 /// The tolerated difference between the timestamps of two services. Their clocks differ, and facts may be a second
 /// old.
-const SERVICES_APART_MS: u64 = 60_000;
+const SERVICE_SKEW_MS: u64 = 60_000;
 
 /// The tolerated difference between the broker's timestamps on two messages. A single server has one clock, but the
 /// leaders of two streams may run on different servers, whose clocks are kept within seconds of each other. A
 /// leader also assigns the timestamp shortly before the replicas store the message.
-const LEADERS_APART_MS: u64 = 10_000;
+const BROKER_SKEW_MS: u64 = 10_000;
 
 /// All catalog events, held in memory. Each service also holds their fold in memory.
 #[derive(Clone)]
-pub struct Past {
-    events: Vec<Happened>,
+pub struct CatalogueHistory {
+    events: Vec<CatalogueEvent>,
     /// Entry `n` is the fold of the first `n * CHECKPOINT_EVERY` events.
     checkpoints: Vec<Arc<Catalogue>>,
     /// Recent folds, each with its event count.
@@ -44,18 +44,18 @@ pub struct Past {
 }
 
 #[derive(Clone)]
-struct Happened {
+struct CatalogueEvent {
     sequence: u64,
     stored_at: Option<Timestamp>,
     /// The running maximum of the timestamps, which allows a binary search by time.
     latest: Timestamp,
     latest_stored: Option<Timestamp>,
-    recorded: Arc<Recorded>,
+    recorded: Arc<RecordedEvent>,
 }
 
 /// The reason why a decision's catalog is unavailable or implausible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum NoCatalogue {
+pub enum CatalogueLookupError {
     #[error("the decision used catalog {sequence}, but the catalog ends at {end}")]
     BeyondEnd { sequence: u64, end: u64 },
     #[error("the decision used a catalog with an event at {0} that this binary cannot decode")]
@@ -70,7 +70,7 @@ pub enum NoCatalogue {
     Later { sequence: u64 },
 }
 
-impl Past {
+impl CatalogueHistory {
     pub fn new() -> Self {
         Self {
             events: Vec::new(),
@@ -81,13 +81,13 @@ impl Past {
         }
     }
 
-    pub fn push(&mut self, sequence: u64, recorded: Recorded, stored_at: Option<Timestamp>) {
+    pub fn push(&mut self, sequence: u64, recorded: RecordedEvent, stored_at: Option<Timestamp>) {
         let time = recorded.time();
         let last = self.events.last();
         let latest = last.map_or(time, |last| last.latest.max(time));
         let latest_stored = last.and_then(|last| last.latest_stored).max(stored_at);
-        self.ends(sequence);
-        self.events.push(Happened {
+        self.set_end(sequence);
+        self.events.push(CatalogueEvent {
             sequence,
             stored_at,
             latest,
@@ -95,44 +95,48 @@ impl Past {
             recorded: Arc::new(recorded),
         });
         if self.events.len().is_multiple_of(CHECKPOINT_EVERY) {
-            let fold = self.of(self.events.len());
+            let fold = self.fold_first(self.events.len());
             self.checkpoints.push(fold);
         }
     }
 
     /// Records that the catalog extends to `sequence`. Messages that were not pushed do not affect decisions.
-    pub fn ends(&mut self, sequence: u64) {
+    pub fn set_end(&mut self, sequence: u64) {
         self.end = self.end.max(sequence);
     }
 
     /// Records an undecodable event at `sequence`.
-    pub fn unknown(&mut self, sequence: u64) {
-        self.ends(sequence);
+    pub fn mark_undecodable(&mut self, sequence: u64) {
+        self.set_end(sequence);
         self.unknown_from.get_or_insert(sequence);
     }
 
     /// Returns the fold of all events up to `sequence`.
-    pub fn at(&mut self, sequence: u64) -> Result<Arc<Catalogue>, NoCatalogue> {
+    pub fn at(&mut self, sequence: u64) -> Result<Arc<Catalogue>, CatalogueLookupError> {
         if sequence > self.end {
             let end = self.end;
-            return Err(NoCatalogue::BeyondEnd { sequence, end });
+            return Err(CatalogueLookupError::BeyondEnd { sequence, end });
         }
         if let Some(unknown) = self.unknown_from.filter(|unknown| *unknown <= sequence) {
-            return Err(NoCatalogue::Unknown(unknown));
+            return Err(CatalogueLookupError::Unknown(unknown));
         }
         let count = self
             .events
             .partition_point(|event| event.sequence <= sequence);
-        let mut fold = self.of(count);
+        let mut fold = self.fold_first(count);
         if fold.sequence() < sequence {
-            Arc::make_mut(&mut fold).pass(sequence);
+            Arc::make_mut(&mut fold).advance_to(sequence);
         }
         Ok(fold)
     }
 
     /// Checks that the catalog specified by a decision could have been current at that time.
-    pub fn fits(&self, sequence: u64, moment: Moment) -> Result<(), NoCatalogue> {
-        let Moment {
+    pub fn check_plausible(
+        &self,
+        sequence: u64,
+        moment: DecisionTime,
+    ) -> Result<(), CatalogueLookupError> {
+        let DecisionTime {
             decided_at,
             stored_at,
             facts_after,
@@ -142,18 +146,18 @@ impl Past {
             .partition_point(|event| event.sequence <= sequence);
         let last = count.checked_sub(1).and_then(|last| self.events.get(last));
         if last.is_some_and(|last| {
-            last.recorded.time().since_ms(decided_at) > SERVICES_APART_MS
-                && long_after(last.stored_at, stored_at)
+            last.recorded.time().since_ms(decided_at) > SERVICE_SKEW_MS
+                && is_long_after(last.stored_at, stored_at)
         }) {
-            return Err(NoCatalogue::Later { sequence });
+            return Err(CatalogueLookupError::Later { sequence });
         }
         match self.events.get(count) {
             Some(next)
-                if decided_at.since_ms(next.recorded.time()) > SERVICES_APART_MS
-                    && long_after(facts_after, next.stored_at) =>
+                if decided_at.since_ms(next.recorded.time()) > SERVICE_SKEW_MS
+                    && is_long_after(facts_after, next.stored_at) =>
             {
                 let next = next.sequence;
-                Err(NoCatalogue::Outdated { sequence, next })
+                Err(CatalogueLookupError::Outdated { sequence, next })
             }
             Some(_) | None => Ok(()),
         }
@@ -161,12 +165,12 @@ impl Past {
 
     /// Returns the fold of all events.
     pub fn latest(&mut self) -> Arc<Catalogue> {
-        self.of(self.events.len())
+        self.fold_first(self.events.len())
     }
 
     /// Returns the candidate event counts at that time, most likely first. The first is usually right, so the
     /// others are computed lazily.
-    pub fn around(&self, moment: Moment) -> impl Iterator<Item = usize> + use<> {
+    pub fn candidate_counts(&self, moment: DecisionTime) -> impl Iterator<Item = usize> + use<> {
         let decided = self
             .events
             .partition_point(|event| event.latest <= moment.decided_at);
@@ -190,15 +194,17 @@ impl Past {
     }
 
     /// Returns the fold of the first `count` events.
-    pub fn of(&mut self, count: usize) -> Arc<Catalogue> {
+    pub fn fold_first(&mut self, count: usize) -> Arc<Catalogue> {
         if let Some((_, fold)) = self.recent.iter().find(|(known, _)| *known == count) {
             return Arc::clone(fold);
         }
         let before = self.recent.iter().filter(|(known, _)| *known < count);
         let (mut reached, mut fold) = match before.max_by_key(|(known, _)| *known) {
-            Some((known, fold)) if *known >= self.checkpointed(count) => (*known, Arc::clone(fold)),
+            Some((known, fold)) if *known >= self.checkpoint_before(count) => {
+                (*known, Arc::clone(fold))
+            }
             Some(_) | None => {
-                let checkpoint = self.checkpointed(count);
+                let checkpoint = self.checkpoint_before(count);
                 let fold = self.checkpoints.get(checkpoint / CHECKPOINT_EVERY);
                 match fold {
                     Some(fold) => (checkpoint, Arc::clone(fold)),
@@ -221,7 +227,7 @@ impl Past {
     }
 
     /// Returns the event count of the last checkpoint with at most `count` events.
-    fn checkpointed(&self, count: usize) -> usize {
+    fn checkpoint_before(&self, count: usize) -> usize {
         let index = (count / CHECKPOINT_EVERY).min(self.checkpoints.len() - 1);
         index * CHECKPOINT_EVERY
     }
@@ -229,7 +235,7 @@ impl Past {
 
 /// Returns the event counts around `likely`, up to `end`, nearest first.
 fn nearest(likely: usize, end: usize) -> Vec<usize> {
-    let range = likely.saturating_sub(AROUND)..=(likely + AROUND).min(end);
+    let range = likely.saturating_sub(SEARCH_RADIUS)..=(likely + SEARCH_RADIUS).min(end);
     let mut near: Vec<usize> = range.collect();
     near.sort_by_key(|count| count.abs_diff(likely));
     near
@@ -237,9 +243,9 @@ fn nearest(likely: usize, end: usize) -> Vec<usize> {
 
 /// Returns true if `later` is long after `earlier` by the broker's clock. Also returns true if either time is
 /// unknown, as in older exports.
-fn long_after(later: Option<Timestamp>, earlier: Option<Timestamp>) -> bool {
+fn is_long_after(later: Option<Timestamp>, earlier: Option<Timestamp>) -> bool {
     match (later, earlier) {
-        (Some(later), Some(earlier)) => later.since_ms(earlier) > LEADERS_APART_MS,
+        (Some(later), Some(earlier)) => later.since_ms(earlier) > BROKER_SKEW_MS,
         (Some(_) | None, _) => true,
     }
 }

@@ -9,13 +9,13 @@ use contracts::wording::count;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
     pub done: u64,
-    pub of: u64,
+    pub total: u64,
 }
 
 impl Progress {
     /// Formats the progress after `elapsed`, with the rate and the estimated time remaining.
-    pub fn after(self, elapsed: Duration) -> String {
-        let Self { done, of } = self;
+    pub fn render(self, elapsed: Duration) -> String {
+        let Self { done, total: of } = self;
         let events = count(of, "event");
         let ms = elapsed.as_millis().max(1);
         let rate = u128::from(done) * 1000 / ms;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use contracts::{event::Event, manifest::VerificationIssue, plan::Finding};
 
 /// Returns the derived event with the recorded event's wording and rules version.
-pub fn worded_as(derived: Event, recorded: &Event) -> Event {
+pub fn with_recorded_wording(derived: Event, recorded: &Event) -> Event {
     let mut derived = derived.by_rules(recorded.rules());
     if derived == *recorded {
         return derived;
@@ -17,7 +17,7 @@ pub fn worded_as(derived: Event, recorded: &Event) -> Event {
         (Event::PlanRejected(ours), Event::PlanRejected(theirs)) => {
             let ours = Arc::make_mut(ours);
             ours.reasons.clone_from(&theirs.reasons);
-            findings(&mut ours.findings, &theirs.findings);
+            copy_finding_wording(&mut ours.findings, &theirs.findings);
         }
         (Event::PlanVerified(ours), Event::PlanVerified(theirs)) => {
             for (ours, theirs) in Arc::make_mut(ours)
@@ -59,9 +59,9 @@ pub fn worded_as(derived: Event, recorded: &Event) -> Event {
         (Event::SkillRejected(ours), Event::SkillRejected(theirs)) => {
             let ours = Arc::make_mut(ours);
             ours.reason.clone_from(&theirs.reason);
-            issues(&mut ours.report.issues, &theirs.report.issues);
+            copy_issue_wording(&mut ours.report.issues, &theirs.report.issues);
             if let (Some(ours), Some(theirs)) = (&mut ours.issues, &theirs.issues) {
-                issues(ours, theirs);
+                copy_issue_wording(ours, theirs);
             }
         }
         (Event::PolicyRefused(ours), Event::PolicyRefused(theirs)) => {
@@ -78,13 +78,13 @@ pub fn worded_as(derived: Event, recorded: &Event) -> Event {
     derived
 }
 
-fn findings(ours: &mut [Finding], theirs: &[Finding]) {
+fn copy_finding_wording(ours: &mut [Finding], theirs: &[Finding]) {
     for (ours, theirs) in ours.iter_mut().zip(theirs) {
         ours.message.clone_from(&theirs.message);
     }
 }
 
-fn issues(ours: &mut [VerificationIssue], theirs: &[VerificationIssue]) {
+fn copy_issue_wording(ours: &mut [VerificationIssue], theirs: &[VerificationIssue]) {
     for (ours, theirs) in ours.iter_mut().zip(theirs) {
         ours.message.clone_from(&theirs.message);
     }

@@ -6,7 +6,7 @@ use contracts::{
     ids::WorkspaceId,
     position::Position,
     subject::Subject,
-    wording::{count, plain},
+    wording::{count, sanitize_text},
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -16,7 +16,7 @@ use serde_json::Value;
 pub const LISTED_MAX: usize = 1000;
 
 /// The maximum length of a value in the human-readable report, in characters.
-const SHOWN_CHARS_MAX: usize = 160;
+const DISPLAY_CHARS_MAX: usize = 160;
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -65,8 +65,8 @@ impl AddAssign for Summary {
 #[serde(rename_all = "camelCase")]
 pub struct Difference {
     #[serde(flatten)]
-    pub place: Place,
-    pub what: What,
+    pub place: EventLocation,
+    pub what: DifferenceKind,
     pub message: String,
     /// The values that differ, each identified by a JSON pointer into the payload or `/headers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -77,7 +77,7 @@ pub struct Difference {
 #[serde(rename_all = "camelCase")]
 pub struct NotRederived {
     #[serde(flatten)]
-    pub place: Place,
+    pub place: EventLocation,
     pub reason: String,
 }
 
@@ -93,7 +93,7 @@ pub struct Unfinished {
 /// The location of an event in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Place {
+pub struct EventLocation {
     pub stream: String,
     pub sequence: u64,
     /// Empty if the subject cannot be parsed.
@@ -108,7 +108,7 @@ pub struct Place {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum What {
+pub enum DifferenceKind {
     /// A message that is not an event.
     Unreadable,
     /// The log does not match the signed checkpoint.
@@ -183,7 +183,7 @@ impl Report {
     }
 }
 
-impl Place {
+impl EventLocation {
     pub fn of(position: Position, subject: &Subject) -> Self {
         let aggregate = &subject.aggregate;
         Self {
@@ -198,7 +198,7 @@ impl Place {
     }
 
     /// Returns the location of a message that is missing or whose subject is not a valid log subject.
-    pub fn nowhere(position: Position, subject: &str) -> Self {
+    pub fn without_event(position: Position, subject: &str) -> Self {
         Self {
             stream: position.stream.name(),
             sequence: position.sequence,
@@ -211,7 +211,7 @@ impl Place {
     }
 }
 
-impl What {
+impl DifferenceKind {
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Unreadable => "unreadable",
@@ -235,14 +235,14 @@ impl What {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for EventLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.version == 0 && self.id.is_empty() {
             return write!(f, "{} at {}", self.stream, self.sequence);
         }
         if self.version == 0 {
             // The subject is untrusted, because a third party may have written it.
-            let id = plain(&self.id);
+            let id = sanitize_text(&self.id);
             return write!(f, "{} at {}: `{id}`", self.stream, self.sequence);
         }
         let Self {
@@ -269,26 +269,26 @@ impl fmt::Display for Difference {
             message,
             changes,
         } = self;
-        write!(f, "{place}: {}: {}", what.as_str(), plain(message))?;
+        write!(f, "{place}: {}: {}", what.as_str(), sanitize_text(message))?;
         for change in changes {
             write!(
                 f,
                 "\n    {}: expected {}, found {}",
                 change.path,
-                shown(change.expected.as_ref()),
-                shown(change.found.as_ref())
+                render_value(change.expected.as_ref()),
+                render_value(change.found.as_ref())
             )?;
         }
         Ok(())
     }
 }
 
-fn shown(value: Option<&Value>) -> String {
+fn render_value(value: Option<&Value>) -> String {
     let Some(value) = value else {
         return "nothing".to_owned();
     };
     let text = value.to_string();
-    match text.char_indices().nth(SHOWN_CHARS_MAX) {
+    match text.char_indices().nth(DISPLAY_CHARS_MAX) {
         Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
         None => text,
     }
@@ -305,13 +305,13 @@ impl fmt::Display for Report {
         for difference in &self.differences {
             writeln!(f, "{difference}")?;
         }
-        if let Some(number) = left_out(summary.differences, self.differences.len()) {
+        if let Some(number) = omitted_count(summary.differences, self.differences.len()) {
             writeln!(f, "… and {}", count(number, "more difference"))?;
         }
         for NotRederived { place, reason } in &self.not_rederived {
             writeln!(f, "{place}: {not_done}: {reason}")?;
         }
-        if let Some(number) = left_out(summary.not_rederived, self.not_rederived.len()) {
+        if let Some(number) = omitted_count(summary.not_rederived, self.not_rederived.len()) {
             writeln!(f, "… and {number} more {not_done}")?;
         }
         for execution in &self.unfinished {
@@ -326,7 +326,7 @@ impl fmt::Display for Report {
                 "{workspace}/execution/{execution} version {version}: unfinished: {status}"
             )?;
         }
-        if let Some(number) = left_out(summary.unfinished, self.unfinished.len()) {
+        if let Some(number) = omitted_count(summary.unfinished, self.unfinished.len()) {
             writeln!(f, "… and {number} more unfinished")?;
         }
         write!(
@@ -360,7 +360,7 @@ impl fmt::Display for Report {
 }
 
 /// Returns the number of items that were counted but not listed, if any.
-fn left_out(counted: u64, listed: usize) -> Option<u64> {
+fn omitted_count(counted: u64, listed: usize) -> Option<u64> {
     counted
         .checked_sub(listed as u64)
         .filter(|number| *number > 0)

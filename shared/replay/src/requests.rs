@@ -10,20 +10,21 @@ use contracts::{
         StepReported,
     },
     ids::StepId,
-    record::Recorded,
+    record::RecordedEvent,
 };
 use domain::{
     catalogue::Catalogue,
     execution::{
-        Execution, Known,
+        Execution, ExecutionState,
         intake::{
-            self, Answer, Ballot, Changes, Decision, Failed, Rejection, Report, Retry, Submission,
+            self, Ballot, Decision, Rejection, Report, ReportedFailure, ResolutionRequest, Retry,
+            RetryChanges, Submission,
         },
     },
     schedule,
 };
 
-use crate::{derived::Derived, report::What};
+use crate::{derived::Derivation, report::DifferenceKind};
 
 /// Derives an event that results from external input. Returns `None` for all other events. `catalogue` may return
 /// any catalog that contains the plan's skills, because a pin identifies exact content.
@@ -33,40 +34,46 @@ use crate::{derived::Derived, report::What};
 )]
 pub fn derive(
     state: &Execution,
-    recorded: &Recorded,
+    recorded: &RecordedEvent,
     catalogue: impl FnOnce() -> Arc<Catalogue>,
-) -> Option<Derived> {
+) -> Option<Derivation> {
     let derived = match &recorded.event {
-        Event::IntentReceived(event) if !is_of_its_schedule(event, recorded) => {
+        Event::IntentReceived(event) if !has_scheduled_id(event, recorded) => {
             let why = "the execution ID does not match the one derived from its schedule and time";
-            Derived::Nothing(What::Request, why.to_owned())
+            Derivation::NoEvent(DifferenceKind::Request, why.to_owned())
         }
-        Event::IntentReceived(event) => Derived::admitted(What::Request, submitted(state, event)),
-        Event::ExecutionApproved(event) => Derived::admitted(What::Vote, approved(state, event)),
-        Event::ExecutionRejected(event) => Derived::admitted(What::Vote, rejected(state, event)),
-        Event::PlanDrafted(event) => request(state, |known| {
+        Event::IntentReceived(event) => {
+            Derivation::accepted_input(DifferenceKind::Request, decide_submission(state, event))
+        }
+        Event::ExecutionApproved(event) => {
+            Derivation::accepted_input(DifferenceKind::Vote, decide_approval(state, event))
+        }
+        Event::ExecutionRejected(event) => {
+            Derivation::accepted_input(DifferenceKind::Vote, decide_rejection(state, event))
+        }
+        Event::PlanDrafted(event) => derive_request(state, |known| {
             let model = event.planner_model.as_deref();
-            intake::offer_draft(known, &event.draft, model, &event.by, event.drafted_at)
+            intake::submit_draft(known, &event.draft, model, &event.by, event.drafted_at)
         }),
-        Event::PlanVerificationRequested(event) => request(state, |known| {
+        Event::PlanVerificationRequested(event) => derive_request(state, |known| {
             intake::verify(known, event.plan_id, &event.by, event.requested_at)
         }),
-        Event::ExecutionStartRequested(event) => request(state, |known| {
+        Event::ExecutionStartRequested(event) => derive_request(state, |known| {
             let mode = Some(event.mode);
             intake::start(known, event.plan_id, mode, &event.by, event.requested_at)
         }),
-        Event::CancelRequested(event) => request(state, |known| {
+        Event::CancelRequested(event) => derive_request(state, |known| {
             let reason = event.reason.as_deref();
             intake::cancel(known, &event.by, reason, event.requested_at)
         }),
-        Event::Paused(event) => request(state, |known| {
+        Event::Paused(event) => derive_request(state, |known| {
             let reason = event.reason.as_deref();
             intake::pause(known, event.run_id, &event.by, reason, event.paused_at)
         }),
-        Event::Resumed(event) => request(state, |known| {
+        Event::Resumed(event) => derive_request(state, |known| {
             intake::resume(known, event.run_id, &event.by, event.resumed_at)
         }),
-        Event::RetryRequested(event) => request(state, |known| {
+        Event::RetryRequested(event) => derive_request(state, |known| {
             let (run, reason) = (event.run_id, event.reason.as_deref());
             let asked = Retry {
                 run,
@@ -76,24 +83,24 @@ pub fn derive(
             };
             intake::retry_from(known, &asked, event.from.as_ref(), event.requested_at)
         }),
-        Event::StepReopened(event) => request(state, |known| {
+        Event::StepReopened(event) => derive_request(state, |known| {
             let (run, at) = (event.run_id, event.reopened_at);
             intake::reopen(known, run, &event.step_id, &event.by, at).map(|event| vec![event])
         }),
-        Event::StepCorrected(event) => corrected(state, event, &catalogue()),
-        Event::ExecutionSignalled(event) => request(state, |known| {
+        Event::StepCorrected(event) => derive_corrected(state, event, &catalogue()),
+        Event::ExecutionSignalled(event) => derive_request(state, |known| {
             let (name, data, at) = (&event.name, event.data.as_ref(), event.signalled_at);
             intake::signal(known, name, data, &event.by, at)
         }),
-        Event::ExecutionCommented(event) => request(state, |known| {
+        Event::ExecutionCommented(event) => derive_request(state, |known| {
             intake::comment(known, &event.text, &event.by, event.commented_at)
         }),
-        Event::CallerReported(event) => request(state, |known| {
+        Event::CallerReported(event) => derive_request(state, |known| {
             intake::report_caller(known, event.state, &event.by, event.reported_at)
         }),
-        Event::StepReported(event) => reported(state, event),
-        Event::StepResolved(event) => request(state, |known| {
-            let answer = Answer {
+        Event::StepReported(event) => derive_reported(state, event),
+        Event::StepResolved(event) => derive_request(state, |known| {
+            let answer = ResolutionRequest {
                 step: event.step_id.clone(),
                 run: Some(event.run_id),
                 resolution: event.resolution,
@@ -108,10 +115,10 @@ pub fn derive(
     Some(derived)
 }
 
-fn corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalogue) -> Derived {
+fn derive_corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalogue) -> Derivation {
     let at = event.corrected_at;
-    request(state, |known| {
-        if !known.is_ended() {
+    derive_request(state, |known| {
+        if !known.is_finished() {
             let ballot = Ballot {
                 step: event.step_id.clone(),
                 block: None,
@@ -135,22 +142,28 @@ fn corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalogue) ->
         let is_compensation =
             !intake::retried_compensations(known, Some(&event.step_id)).is_empty();
         let from = is_compensation.then(|| event.step_id.clone());
-        let changes = Changes { from, inputs };
-        intake::retry_changed(known, &asked, &changes, catalogue, at)
+        let changes = RetryChanges { from, inputs };
+        intake::retry_with_changes(known, &asked, &changes, catalogue, at)
     })
 }
 
-fn request(state: &Execution, decide: impl FnOnce(&Known) -> Decision) -> Derived {
-    Derived::admitted(What::Request, known(state).and_then(decide))
+fn derive_request(
+    state: &Execution,
+    decide: impl FnOnce(&ExecutionState) -> Decision,
+) -> Derivation {
+    Derivation::accepted_input(
+        DifferenceKind::Request,
+        require_received(state).and_then(decide),
+    )
 }
 
 /// Replays a reported result. The token itself is never recorded, so its hash is taken from the attempt.
-fn reported(state: &Execution, event: &StepReported) -> Derived {
+fn derive_reported(state: &Execution, event: &StepReported) -> Derivation {
     let Some(by) = &event.by else {
         // Only the fold can determine whether the event is legal.
-        return Derived::Taken;
+        return Derivation::Unvalidated;
     };
-    request(state, |known| {
+    derive_request(state, |known| {
         let step = known.steps().and_then(|steps| steps.get(&event.step_id));
         let token_hash = step.and_then(|step| step.tokens.get(&event.attempt));
         let report = Report {
@@ -160,7 +173,7 @@ fn reported(state: &Execution, event: &StepReported) -> Derived {
             by: by.clone(),
             result: match event.outcome {
                 ReportedOutcome::Completed => Ok(event.output.clone().unwrap_or_default()),
-                ReportedOutcome::Failed => Err(Failed {
+                ReportedOutcome::Failed => Err(ReportedFailure {
                     code: event.error_code.clone(),
                     message: event.error.clone(),
                     retryable: event.retryable.unwrap_or(false),
@@ -172,11 +185,11 @@ fn reported(state: &Execution, event: &StepReported) -> Derived {
 }
 
 /// Returns the state of a received execution. If there is none, the event is illegal, which the fold reports.
-fn known(state: &Execution) -> Result<&Known, Rejection> {
-    state.known().ok_or(Rejection::Corrupt)
+fn require_received(state: &Execution) -> Result<&ExecutionState, Rejection> {
+    state.valid_state().ok_or(Rejection::Corrupt)
 }
 
-fn submitted(state: &Execution, event: &IntentReceived) -> Decision {
+fn decide_submission(state: &Execution, event: &IntentReceived) -> Decision {
     let submission = Submission {
         actor: event.actor.clone(),
         channel_key: event.channel_key.clone(),
@@ -193,18 +206,19 @@ fn submitted(state: &Execution, event: &IntentReceived) -> Decision {
 
 /// Checks that a scheduled execution's ID is derived from its schedule and time. The cause of its first event is
 /// the event that defined the schedule.
-fn is_of_its_schedule(event: &IntentReceived, recorded: &Recorded) -> bool {
+fn has_scheduled_id(event: &IntentReceived, recorded: &RecordedEvent) -> bool {
     let Some(run) = &event.schedule else {
         return true;
     };
     let workspace = recorded.subject.aggregate.workspace();
     let created = recorded.attributes.causation;
     created.is_some_and(|created| {
-        schedule::run::execution(workspace, &run.id, created, run.at) == event.execution_id
+        schedule::run::derive_execution_id(workspace, &run.id, created, run.at)
+            == event.execution_id
     })
 }
 
-fn approved(state: &Execution, event: &ExecutionApproved) -> Decision {
+fn decide_approval(state: &Execution, event: &ExecutionApproved) -> Decision {
     let ballot = Ballot {
         step: event.step_id.clone(),
         block: Some(event.block_id),
@@ -213,10 +227,10 @@ fn approved(state: &Execution, event: &ExecutionApproved) -> Decision {
         inputs_digest: event.inputs_digest,
     };
     let note = event.note.as_deref();
-    intake::approve(known(state)?, &ballot, note, event.approved_at)
+    intake::approve(require_received(state)?, &ballot, note, event.approved_at)
 }
 
-fn rejected(state: &Execution, event: &ExecutionRejected) -> Decision {
+fn decide_rejection(state: &Execution, event: &ExecutionRejected) -> Decision {
     let ballot = Ballot {
         step: event.step_id.clone(),
         block: Some(event.block_id),
@@ -224,5 +238,10 @@ fn rejected(state: &Execution, event: &ExecutionRejected) -> Decision {
         plan_hash: event.plan_hash,
         inputs_digest: event.inputs_digest,
     };
-    intake::reject(known(state)?, &ballot, &event.reason, event.rejected_at)
+    intake::reject(
+        require_received(state)?,
+        &ballot,
+        &event.reason,
+        event.rejected_at,
+    )
 }

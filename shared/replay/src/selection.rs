@@ -27,7 +27,7 @@ pub enum Check {
 }
 
 impl Selection {
-    pub(crate) fn takes(&self, aggregate: &AggregateId) -> bool {
+    pub(crate) fn includes(&self, aggregate: &AggregateId) -> bool {
         match self {
             Self::All => true,
             Self::One {

@@ -5,42 +5,42 @@ use std::collections::BTreeMap;
 use contracts::{
     canonical::Digest,
     position::{Position, StreamId},
-    record::Recorded,
+    record::RecordedEvent,
     subject::Subject,
     time::Timestamp,
 };
 use domain::evidence::{
     checkpoint::{Checkpoint, Tree},
-    shown::{DecidedOn, Part, Shown},
-    tree::Growing,
+    shown::{CatalogueBound, CompletenessClaim, EvidencePart},
+    tree::IncrementalTree,
 };
 use journal::stored::Entry;
 
 /// The signed state of the log, and the part of it that has been read so far.
-pub struct Signed {
-    trees: BTreeMap<StreamId, (Tree, Growing)>,
+pub struct CheckpointVerifier {
+    trees: BTreeMap<StreamId, (Tree, IncrementalTree)>,
     /// Present if the checkpoint was created for an execution's evidence.
-    evidence: Option<Evidence>,
+    evidence: Option<EvidenceVerifier>,
 }
 
 /// The events that complete evidence must contain.
-struct Evidence {
-    shown: Shown,
-    decided_on: DecidedOn,
+struct EvidenceVerifier {
+    shown: CompletenessClaim,
+    decided_on: CatalogueBound,
     catalogue: Vec<(u64, Option<Timestamp>, Digest)>,
     execution: Vec<Digest>,
 }
 
-impl Signed {
+impl CheckpointVerifier {
     pub fn new(checkpoint: &Checkpoint) -> Self {
         let trees = checkpoint.trees.iter();
         Self {
             trees: trees
-                .map(|(stream, tree)| (*stream, (*tree, Growing::default())))
+                .map(|(stream, tree)| (*stream, (*tree, IncrementalTree::default())))
                 .collect(),
-            evidence: checkpoint.shown.clone().map(|shown| Evidence {
+            evidence: checkpoint.claim.clone().map(|shown| EvidenceVerifier {
                 shown,
-                decided_on: DecidedOn::nothing(),
+                decided_on: CatalogueBound::empty(),
                 catalogue: Vec::new(),
                 execution: Vec::new(),
             }),
@@ -48,7 +48,7 @@ impl Signed {
     }
 
     /// Processes the next event of a stream. Events after the checkpoint are ignored.
-    pub fn take(&mut self, entry: &Entry) {
+    pub fn observe(&mut self, entry: &Entry) {
         let Some((tree, growing)) = self.trees.get_mut(&entry.position.stream) else {
             return;
         };
@@ -59,13 +59,13 @@ impl Signed {
         let hash = recorded.map_or_else(|| entry.raw.hash(), |recorded| recorded.hash);
         growing.add(&hash);
         if let Some(evidence) = &mut self.evidence {
-            evidence.take(entry, recorded, hash);
+            evidence.observe(entry, recorded, hash);
         }
     }
 
     /// Returns the differences from the checkpoint, with their positions.
     pub fn finish(self) -> impl Iterator<Item = (Position, String)> {
-        let otherwise = self.evidence.and_then(Evidence::finish);
+        let otherwise = self.evidence.and_then(EvidenceVerifier::finish);
         let streams = self.trees.into_iter().filter_map(|(stream, (tree, growing))| {
             let (found, signed, name) = (growing.size(), tree.size, stream.name());
             let why = if found < signed {
@@ -85,8 +85,8 @@ impl Signed {
     }
 }
 
-impl Evidence {
-    fn take(&mut self, entry: &Entry, recorded: Option<&Recorded>, hash: Digest) {
+impl EvidenceVerifier {
+    fn observe(&mut self, entry: &Entry, recorded: Option<&RecordedEvent>, hash: Digest) {
         let subject = match recorded {
             Some(recorded) => Some(recorded.subject.aggregate.clone()),
             None => entry
@@ -97,12 +97,12 @@ impl Evidence {
                 .map(|it: Subject| it.aggregate),
         };
         let (workspace, execution) = (&self.shown.workspace, self.shown.execution);
-        match subject.and_then(|it| Part::of(workspace, execution, &it)) {
-            Some(Part::Catalogue) => {
-                let time = recorded.map(Recorded::time);
+        match subject.and_then(|it| EvidencePart::of(workspace, execution, &it)) {
+            Some(EvidencePart::Catalogue) => {
+                let time = recorded.map(RecordedEvent::time);
                 self.catalogue.push((entry.position.sequence, time, hash));
             }
-            Some(Part::Execution) => {
+            Some(EvidencePart::Execution) => {
                 if let Some(recorded) = recorded {
                     self.decided_on.add(recorded);
                 }
@@ -113,7 +113,7 @@ impl Evidence {
     }
 
     fn finish(self) -> Option<(Position, String)> {
-        let Shown {
+        let CompletenessClaim {
             workspace,
             execution,
             events,
@@ -121,11 +121,11 @@ impl Evidence {
         } = self.shown.clone();
         let catalogue = self.catalogue.into_iter();
         let decided_on =
-            catalogue.filter(|(sequence, time, _)| self.decided_on.takes(*sequence, *time));
+            catalogue.filter(|(sequence, time, _)| self.decided_on.includes(*sequence, *time));
         let mut all: Vec<Digest> = decided_on.map(|(_, _, hash)| hash).collect();
         all.extend(self.execution);
         let found = all.len();
-        (Shown::new(workspace, execution, &all) != self.shown).then(|| {
+        (CompletenessClaim::new(workspace, execution, &all) != self.shown).then(|| {
             let place = Position {
                 stream: StreamId::Catalogue,
                 sequence: 0,

@@ -15,13 +15,13 @@ use journal::{Journal, history::LoadError, stored::Entry, tail::Scope};
 use crate::{
     error::ReplayError,
     export::{
-        self, Reading,
-        file::{Export, Message},
+        self, StreamReader,
+        file::{ExportReader, Message},
     },
     lanes::Lanes,
     progress::Progress,
     selection::Selection,
-    walk::Changed,
+    walk::Modification,
 };
 
 /// The source that the log is read from.
@@ -45,25 +45,25 @@ pub struct Proofs {
 /// The number of messages per batch when reading one execution or a file.
 const BATCH: usize = 256;
 
-pub async fn journal(
+pub async fn read_journal(
     journal: &Arc<dyn Journal>,
     selection: &Selection,
     lanes: &mut Lanes,
-    progress: Tell<'_>,
+    progress: ProgressCallback<'_>,
 ) -> Result<(), ReplayError> {
-    let ends = export::ends(journal.as_ref()).await?;
+    let ends = export::last_sequences(journal.as_ref()).await?;
     let mut counter = Counter {
-        of: ends.iter().map(|(_, end)| end).sum(),
+        total: ends.iter().map(|(_, end)| end).sum(),
         done: 0,
         progress,
     };
     for (stream, end) in ends {
         if stream == StreamId::Catalogue {
-            whole(journal, stream, end, lanes, &mut counter).await?;
+            read_stream(journal, stream, end, lanes, &mut counter).await?;
             continue;
         }
         match selection {
-            Selection::All => whole(journal, stream, end, lanes, &mut counter).await?,
+            Selection::All => read_stream(journal, stream, end, lanes, &mut counter).await?,
             Selection::One {
                 workspace,
                 execution,
@@ -71,8 +71,8 @@ pub async fn journal(
                 let aggregate = AggregateId::execution(workspace.clone(), *execution);
                 if journal.stream_count().stream_of(&aggregate) == stream {
                     let incidents = AggregateId::incident(workspace.clone(), aggregate.id());
-                    one(journal, &aggregate, stream, end, lanes, &mut counter).await?;
-                    one(journal, &incidents, stream, end, lanes, &mut counter).await?;
+                    read_aggregate(journal, &aggregate, stream, end, lanes, &mut counter).await?;
+                    read_aggregate(journal, &incidents, stream, end, lanes, &mut counter).await?;
                 }
             }
         }
@@ -81,7 +81,7 @@ pub async fn journal(
 }
 
 /// Reads a whole stream, up to the previously queried end.
-async fn whole(
+async fn read_stream(
     journal: &Arc<dyn Journal>,
     stream: StreamId,
     end: u64,
@@ -91,10 +91,10 @@ async fn whole(
     if lanes.lanes_max() == 0 {
         return scan(journal, stream, end, None, lanes, counter).await;
     }
-    let mut reading = Reading::begin(journal.as_ref(), stream, end).await?;
+    let mut reading = StreamReader::open(journal.as_ref(), stream, end).await?;
     while let Some(entries) = reading.next().await? {
         let read = entries.len() as u64;
-        lanes.take(entries).await;
+        lanes.process(entries).await;
         counter.add(read);
     }
     Ok(())
@@ -118,7 +118,7 @@ async fn scan(
         if let Some(only) = &only {
             entries.retain(|entry| entry.raw.subject.starts_with(only));
         }
-        lanes.take(entries).await;
+        lanes.process(entries).await;
         counter.add(read);
     }
     Ok(())
@@ -126,7 +126,7 @@ async fn scan(
 
 /// Reads an aggregate up to its head. If the head is unreadable, reads the whole stream, because replay must report
 /// that.
-async fn one(
+async fn read_aggregate(
     journal: &Arc<dyn Journal>,
     aggregate: &AggregateId,
     stream: StreamId,
@@ -143,13 +143,13 @@ async fn one(
         }
     };
     let scope = Scope::Aggregate(aggregate.clone());
-    let mut tail = journal.tail(&Positions::beginning(), scope).await?;
+    let mut tail = journal.tail(&Positions::start(), scope).await?;
     loop {
         let mut entries = tail.next_batch(BATCH).await;
         let is_last = entries.iter().any(|it| it.position.sequence >= head);
         // Later events may have been decided on a newer catalog than the one that was read.
         entries.retain(|entry| entry.position.sequence <= end.min(head));
-        lanes.take(entries).await;
+        lanes.process(entries).await;
         if is_last {
             return Ok(());
         }
@@ -157,13 +157,13 @@ async fn one(
 }
 
 /// The progress callback.
-pub type Tell<'a> = &'a mut (dyn FnMut(Progress) + Send);
+pub type ProgressCallback<'a> = &'a mut (dyn FnMut(Progress) + Send);
 
 /// Counts the events read and reports progress.
 struct Counter<'a> {
-    of: u64,
+    total: u64,
     done: u64,
-    progress: Tell<'a>,
+    progress: ProgressCallback<'a>,
 }
 
 impl Counter<'_> {
@@ -171,41 +171,49 @@ impl Counter<'_> {
         self.done += read;
         (self.progress)(Progress {
             done: self.done,
-            of: self.of,
+            total: self.total,
         });
     }
 }
 
-pub async fn file(path: &Path, lanes: &mut Lanes, progress: Tell<'_>) -> Result<(), ReplayError> {
-    let mut export = Export::open(path).await?;
+pub async fn read_file(
+    path: &Path,
+    lanes: &mut Lanes,
+    progress: ProgressCallback<'_>,
+) -> Result<(), ReplayError> {
+    let mut export = ExportReader::open(path).await?;
     let mut counter = Counter {
-        of: export.header.positions.iter().map(|end| end.sequence).sum(),
+        total: export.header.positions.iter().map(|end| end.sequence).sum(),
         done: 0,
         progress,
     };
     let mut batch = Vec::new();
-    while let Some(Message { entry, is_changed }) = export.next().await? {
-        batch.push((entry, is_changed.then_some(Changed::SinceExport)));
+    while let Some(Message {
+        entry,
+        is_modified: is_changed,
+    }) = export.next().await?
+    {
+        batch.push((entry, is_changed.then_some(Modification::SinceExport)));
         if batch.len() == BATCH {
-            lanes.take_known(std::mem::take(&mut batch)).await;
+            lanes.process_flagged(std::mem::take(&mut batch)).await;
             counter.add(BATCH as u64);
         }
     }
-    lanes.take_known(batch).await;
+    lanes.process_flagged(batch).await;
     Ok(())
 }
 
 /// Reads a subset of a log, marking events whose inclusion proof is invalid.
-pub async fn proofs(proofs: Proofs, lanes: &mut Lanes) {
+pub async fn read_proofs(proofs: Proofs, lanes: &mut Lanes) {
     let Proofs {
         entries,
         unproved,
         end,
     } = proofs;
-    lanes.catalogue_ends(end.get(StreamId::Catalogue));
+    lanes.set_catalogue_end(end.get(StreamId::Catalogue));
     let known = entries.into_iter().map(|entry| {
         let is_unproved = unproved.contains(&entry.position);
-        (entry, is_unproved.then_some(Changed::NotSigned))
+        (entry, is_unproved.then_some(Modification::InvalidProof))
     });
-    lanes.take_known(known.collect()).await;
+    lanes.process_flagged(known.collect()).await;
 }

@@ -12,48 +12,48 @@ use contracts::{
     envelope::{Attributes, Envelope},
     event::Event,
     position::StreamId,
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::{AggregateId, AggregateKind, InvalidSubject, Subject},
 };
 use host::aggregate::Aggregate as _;
-use journal::chain;
+use journal::format_error_chain;
 use journal::stored::{Entry, Unreadable};
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 
 use crate::{
-    blame::{Last, Next},
+    blame::{EventSummary, NextEvent},
     decisions,
-    derived::{Derived, Memory, rules_of},
+    derived::{DecisionContext, Derivation, rules_of},
     diff,
     findings::Findings,
     histories::{Fold, Histories, History},
     installations,
-    moment::{Moment, Timeline},
-    past::Past,
+    moment::{DecisionTime, Timeline},
+    past::CatalogueHistory,
     prose,
-    report::{Place, What},
+    report::{DifferenceKind, EventLocation},
     selection::{Check, Selection},
 };
 
 mod order;
 mod placed;
 
-use order::Follows;
-use placed::Placed;
+use order::Continuity;
+use placed::LocatedEvent;
 
 /// Evidence that a message was modified, independent of the hash chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Changed {
+pub enum Modification {
     SinceExport,
     /// The inclusion proof is invalid.
-    NotSigned,
+    InvalidProof,
 }
 
 pub struct Walk {
     selection: Selection,
     check: Check,
-    judge: Arc<Judge>,
-    past: Past,
+    evaluator: Arc<PolicyEvaluator>,
+    catalogues: CatalogueHistory,
     histories: Histories,
     pub findings: Findings,
     unfinished_max: usize,
@@ -66,14 +66,14 @@ impl Walk {
     pub fn new(
         selection: &Selection,
         check: Check,
-        judge: Arc<Judge>,
+        judge: Arc<PolicyEvaluator>,
         unfinished_max: usize,
     ) -> Self {
         Self {
             selection: selection.clone(),
             check,
-            judge,
-            past: Past::new(),
+            evaluator: judge,
+            catalogues: CatalogueHistory::new(),
             histories: Histories::default(),
             findings: Findings::default(),
             unfinished_max,
@@ -81,112 +81,122 @@ impl Walk {
     }
 
     /// Creates a walk for other aggregates that shares this catalog.
-    pub fn beside(&self) -> Self {
+    pub fn fork(&self) -> Self {
         Self {
-            past: self.past.clone(),
+            catalogues: self.catalogues.clone(),
             ..Self::new(
                 &self.selection,
                 self.check,
-                Arc::clone(&self.judge),
+                Arc::clone(&self.evaluator),
                 self.unfinished_max,
             )
         }
     }
 
     /// Records that the catalog extends to `sequence` and is complete up to there for the selected aggregates.
-    pub fn catalogue_ends(&mut self, sequence: u64) {
-        self.past.ends(sequence);
+    pub fn set_catalogue_end(&mut self, sequence: u64) {
+        self.catalogues.set_end(sequence);
     }
 
     /// Processes the next message, which is the `number`th in the log. The whole catalog must be processed first.
-    pub fn take(&mut self, number: u64, entry: &Entry, changed: Option<Changed>) {
-        self.findings.at(number);
+    pub fn process(&mut self, number: u64, entry: &Entry, changed: Option<Modification>) {
+        self.findings.set_current(number);
         match &entry.recorded {
-            Ok(recorded) => self.readable(entry, recorded, changed),
+            Ok(recorded) => self.process_readable(entry, recorded, changed),
             Err(error) => match entry.raw.subject.parse() {
-                Ok(subject) => self.unreadable(entry, &subject, error, changed),
-                Err(error) => self.unknown_subject(entry, &error, changed),
+                Ok(subject) => self.process_unreadable(entry, &subject, error, changed),
+                Err(error) => self.process_unknown_subject(entry, &error, changed),
             },
         }
     }
 
     /// Reports an event that is known to be modified, based on evidence other than the hash chain.
-    fn changed(&mut self, place: &Place, changed: Option<Changed>) {
+    fn report_modified(&mut self, place: &EventLocation, changed: Option<Modification>) {
         let (what, why) = match changed {
             None => return,
-            Some(Changed::SinceExport) => (
-                What::Chain,
+            Some(Modification::SinceExport) => (
+                DifferenceKind::Chain,
                 "the event was modified after export: its line does not match its `check`",
             ),
-            Some(Changed::NotSigned) => (
-                What::Checkpoint,
+            Some(Modification::InvalidProof) => (
+                DifferenceKind::Checkpoint,
                 "the event's position or `proof` was modified: the checkpoint does not contain it at this position",
             ),
         };
-        self.findings.differs(place.clone(), what, why, Vec::new());
+        self.findings
+            .add_difference(place.clone(), what, why, Vec::new());
     }
 
-    fn readable(&mut self, entry: &Entry, recorded: &Recorded, changed: Option<Changed>) {
+    fn process_readable(
+        &mut self,
+        entry: &Entry,
+        recorded: &RecordedEvent,
+        changed: Option<Modification>,
+    ) {
         let position = entry.position;
         if position.stream == StreamId::Catalogue && self.check == Check::Everything {
-            self.past
+            self.catalogues
                 .push(position.sequence, recorded.clone(), entry.stored_at);
         }
         let aggregate = &recorded.subject.aggregate;
-        if !self.selection.takes(aggregate) {
+        if !self.selection.includes(aggregate) {
             return;
         }
         self.findings.summary.events += 1;
         if changed.is_some() {
-            self.changed(&Place::of(position, &recorded.subject), changed);
+            self.report_modified(&EventLocation::of(position, &recorded.subject), changed);
         }
-        let mut history = self.history(aggregate);
-        let found = Placed {
+        let mut history = self.take_history(aggregate);
+        let found = LocatedEvent {
             position,
             recorded,
             raw: &entry.raw,
-            is_named: changed.is_some(),
+            is_reported: changed.is_some(),
         };
         let moment = (self.check == Check::Everything)
-            .then(|| history.timeline.take(recorded, entry.stored_at));
-        self.event(&mut history, &found, moment);
+            .then(|| history.timeline.observe(recorded, entry.stored_at));
+        self.check_event(&mut history, &found, moment);
         self.histories.put(aggregate, history);
     }
 
-    fn unreadable(
+    fn process_unreadable(
         &mut self,
         entry: &Entry,
         subject: &Subject,
         error: &Unreadable,
-        changed: Option<Changed>,
+        changed: Option<Modification>,
     ) {
         if entry.position.stream == StreamId::Catalogue {
-            self.past.unknown(entry.position.sequence);
+            self.catalogues.mark_undecodable(entry.position.sequence);
         }
-        if !self.selection.takes(&subject.aggregate) {
+        if !self.selection.includes(&subject.aggregate) {
             return;
         }
         self.findings.summary.events += 1;
-        let mut history = self.history(&subject.aggregate);
-        let place = Place::of(entry.position, subject);
-        self.changed(&place, changed);
-        self.findings
-            .differs(place, What::Unreadable, chain(error), Vec::new());
+        let mut history = self.take_history(&subject.aggregate);
+        let place = EventLocation::of(entry.position, subject);
+        self.report_modified(&place, changed);
+        self.findings.add_difference(
+            place,
+            DifferenceKind::Unreadable,
+            format_error_chain(error),
+            Vec::new(),
+        );
         // The hash of an unreadable event is still known, so the chain continues.
         let envelope = entry.raw.envelope().ok();
-        history.head = envelope.and_then(|envelope| head(&envelope));
-        order::settle(
+        history.head = envelope.and_then(|envelope| head_after_undecodable(&envelope));
+        order::resolve_mismatch(
             &mut self.findings,
             &mut history,
             &subject.aggregate,
-            Next::Nothing,
+            NextEvent::Absent,
         );
-        history.last = Some(Last {
+        history.last = Some(EventSummary {
             number: self.findings.number(),
             position: entry.position,
             version: subject.version,
             event: subject.event,
-            is_named: true,
+            is_reported: true,
             is_rederived: false,
         });
         history.fold = Fold::Broken(BROKEN);
@@ -195,19 +205,20 @@ impl Walk {
 
     /// Reports unresolved chain mismatches and unfinished executions at the end of the log.
     pub fn finish(mut self) -> Findings {
-        for (aggregate, doubt) in self.histories.doubts() {
-            let (number, difference) = doubt.settled(aggregate, Next::Nothing);
-            self.findings.differs_at(number, difference);
+        for (aggregate, doubt) in self.histories.take_pending_mismatches() {
+            let (number, difference) = doubt.resolve(aggregate, NextEvent::Absent);
+            self.findings.add_difference_at(number, difference);
         }
         for (aggregate, known) in self.histories.unfinished() {
             let status = known.status().to_string();
             let (version, max) = (known.head.version, self.unfinished_max);
-            self.findings.unfinished(aggregate, version, status, max);
+            self.findings
+                .add_unfinished(aggregate, version, status, max);
         }
         self.findings
     }
 
-    fn history(&mut self, aggregate: &AggregateId) -> Box<History> {
+    fn take_history(&mut self, aggregate: &AggregateId) -> Box<History> {
         if let Some(history) = self.histories.take(aggregate) {
             return history;
         }
@@ -224,26 +235,31 @@ impl Walk {
         Box::new(History::new(aggregate))
     }
 
-    fn unknown_subject(&mut self, entry: &Entry, error: &InvalidSubject, changed: Option<Changed>) {
+    fn process_unknown_subject(
+        &mut self,
+        entry: &Entry,
+        error: &InvalidSubject,
+        changed: Option<Modification>,
+    ) {
         if entry.position.stream == StreamId::Catalogue {
-            self.past.unknown(entry.position.sequence);
+            self.catalogues.mark_undecodable(entry.position.sequence);
         }
-        let aggregate = unknown_events_aggregate(&entry.raw.subject);
+        let aggregate = aggregate_of_unknown_event(&entry.raw.subject);
         if let Some(aggregate) = &aggregate {
-            if !self.selection.takes(aggregate) {
+            if !self.selection.includes(aggregate) {
                 return;
             }
-            let mut history = self.history(aggregate);
+            let mut history = self.take_history(aggregate);
             history.fold = Fold::Broken(UNKNOWN);
             history.head = None;
             self.histories.put(aggregate, history);
         }
         self.findings.summary.events += 1;
-        let place = Place::nowhere(entry.position, &entry.raw.subject);
-        self.changed(&place, changed);
+        let place = EventLocation::without_event(entry.position, &entry.raw.subject);
+        self.report_modified(&place, changed);
         match error {
             InvalidSubject::UnknownEvent(_) | InvalidSubject::Aggregate(_) => {
-                self.findings.not_rederived(
+                self.findings.add_not_rederived(
                     place,
                     "this binary does not recognize the event or aggregate type",
                 );
@@ -251,28 +267,38 @@ impl Walk {
             InvalidSubject::Shape(_) | InvalidSubject::Shard(_) => {
                 let why = error.to_string();
                 self.findings
-                    .differs(place, What::Unreadable, why, Vec::new());
+                    .add_difference(place, DifferenceKind::Unreadable, why, Vec::new());
             }
         }
     }
 
     /// Checks an event. It is re-derived only if `moment` is provided.
-    fn event(&mut self, history: &mut History, found: &Placed<'_>, moment: Option<Moment>) {
+    fn check_event(
+        &mut self,
+        history: &mut History,
+        found: &LocatedEvent<'_>,
+        moment: Option<DecisionTime>,
+    ) {
         let recorded = found.recorded;
-        match order::follows(&mut self.findings, self.check, history, found) {
-            Follows::Yes => {}
-            Follows::No => history.fold = Fold::Broken(BROKEN),
+        match order::check_version(&mut self.findings, self.check, history, found) {
+            Continuity::InOrder => {}
+            Continuity::OutOfOrder => history.fold = Fold::Broken(BROKEN),
             // The event belongs elsewhere, so this history is unchanged.
-            Follows::IsElsewhere => return,
+            Continuity::Misplaced => return,
         }
         let number = self.findings.number();
         history.head = Some(recorded.head());
-        history.last = Some(Last::new(number, found.position, recorded, found.is_named));
+        history.last = Some(EventSummary::new(
+            number,
+            found.position,
+            recorded,
+            found.is_reported,
+        ));
         match &history.fold {
-            Fold::Broken(why) => return self.findings.not_rederived(found.place(), *why),
-            Fold::Ended if !recorded.event.is_collection() => {
+            Fold::Broken(why) => return self.findings.add_not_rederived(found.location(), *why),
+            Fold::Finished if !recorded.event.is_collection() => {
                 let why = "no event may follow the final event";
-                self.differs(found, What::Illegal, why);
+                self.add_difference(found, DifferenceKind::Illegal, why);
                 history.fold = Fold::Broken(BROKEN);
                 return;
             }
@@ -283,18 +309,18 @@ impl Walk {
             | Fold::Schedule(_)
             | Fold::Budget(_)
             | Fold::Unfolded
-            | Fold::Ended => {}
+            | Fold::Finished => {}
         }
         if moment.is_some() && self.selection == Selection::All {
             self.findings
                 .citations
-                .take(number, || found.place(), recorded);
+                .observe(number, || found.location(), recorded);
         }
         let rules = rules_of(&recorded.event);
         match (moment, &rules) {
-            (Some(_), Err(reason)) => self.findings.not_rederived(found.place(), reason),
+            (Some(_), Err(reason)) => self.findings.add_not_rederived(found.location(), reason),
             (Some(moment), Ok(rules)) => {
-                history.fold.follow(*rules);
+                history.fold.set_rules(*rules);
                 let is_rederived = self.derive(&history.fold, found, moment);
                 if let Some(last) = &mut history.last {
                     last.is_rederived = is_rederived;
@@ -302,31 +328,36 @@ impl Walk {
             }
             (None, _) => {}
         }
-        let fold = std::mem::replace(&mut history.fold, Fold::Ended);
+        let fold = std::mem::replace(&mut history.fold, Fold::Finished);
         history.fold = match fold.evolve(recorded) {
             Ok(fold) => fold,
             Err(why) => {
                 // An event decided under other rules may also require a different fold.
                 if rules.is_ok() {
-                    self.differs(found, What::Illegal, why);
+                    self.add_difference(found, DifferenceKind::Illegal, why);
                 } else if moment.is_none() {
-                    self.findings.not_rederived(found.place(), why);
+                    self.findings.add_not_rederived(found.location(), why);
                 }
                 Fold::Broken(BROKEN)
             }
         };
-        if matches!(history.fold, Fold::Ended | Fold::Broken(_)) {
+        if matches!(history.fold, Fold::Finished | Fold::Broken(_)) {
             history.timeline = Timeline::default();
         }
     }
 
-    fn differs(&mut self, found: &Placed<'_>, what: What, message: impl Into<String>) {
+    fn add_difference(
+        &mut self,
+        found: &LocatedEvent<'_>,
+        what: DifferenceKind,
+        message: impl Into<String>,
+    ) {
         self.findings
-            .differs(found.place(), what, message, Vec::new());
+            .add_difference(found.location(), what, message, Vec::new());
     }
 
     /// Re-derives an event. Returns true for a decision that matches the log.
-    fn derive(&mut self, fold: &Fold, found: &Placed<'_>, moment: Moment) -> bool {
+    fn derive(&mut self, fold: &Fold, found: &LocatedEvent<'_>, moment: DecisionTime) -> bool {
         let recorded = found.recorded;
         let least = match fold {
             Fold::Execution(state) => state.catalogue(),
@@ -337,56 +368,58 @@ impl Walk {
             | Fold::Schedule(_)
             | Fold::Budget(_)
             | Fold::Unfolded
-            | Fold::Ended
+            | Fold::Finished
             | Fold::Broken(_) => 0,
         };
-        let memory = &mut Memory {
-            judge: &self.judge,
-            past: &mut self.past,
-            moment,
-            least,
+        let memory = &mut DecisionContext {
+            evaluator: &self.evaluator,
+            catalogues: &mut self.catalogues,
+            decision_time: moment,
+            min_catalogue: least,
         };
         let derived = match fold {
             Fold::Execution(state) => decisions::derive(state, recorded, memory),
-            Fold::Skill(state) => installations::of_skill(state, recorded, memory),
-            Fold::Policy(state) => installations::of_policy(state, recorded, memory),
-            Fold::Hold(state) => installations::of_hold(state, recorded),
-            Fold::Schedule(state) => installations::of_schedule(state, recorded),
-            Fold::Budget(state) => decisions::of_budget(state, recorded),
-            Fold::Unfolded | Fold::Ended | Fold::Broken(_) => Derived::Taken,
+            Fold::Skill(state) => installations::derive_skill(state, recorded, memory),
+            Fold::Policy(state) => installations::derive_policy(state, recorded, memory),
+            Fold::Hold(state) => installations::derive_hold(state, recorded),
+            Fold::Schedule(state) => installations::derive_schedule(state, recorded),
+            Fold::Budget(state) => decisions::derive_budget(state, recorded),
+            Fold::Unfolded | Fold::Finished | Fold::Broken(_) => Derivation::Unvalidated,
         };
         match derived {
-            Derived::Decision(event) => {
-                let is_same = self.is_same(event, What::Decision, found);
+            Derivation::Decision(event) => {
+                let is_same = self.is_same(event, DifferenceKind::Decision, found);
                 self.findings.summary.decisions += u64::from(is_same);
                 return is_same;
             }
-            Derived::Input(what, event) => {
+            Derivation::Input(what, event) => {
                 if self.is_same(event, what, found) {
                     self.findings.summary.inputs += 1;
                 }
             }
-            Derived::Taken => {
+            Derivation::Unvalidated => {
                 self.findings.summary.inputs += 1;
-                self.is_same(recorded.event.clone(), What::Encoding, found);
+                self.is_same(recorded.event.clone(), DifferenceKind::Encoding, found);
             }
-            Derived::Nothing(what, why) => self.differs(found, what, why),
-            Derived::NotRederived(reason) => self.findings.not_rederived(found.place(), reason),
+            Derivation::NoEvent(what, why) => self.add_difference(found, what, why),
+            Derivation::NotRederived(reason) => {
+                self.findings.add_not_rederived(found.location(), reason)
+            }
         }
         false
     }
 
     /// Compares the encoded events byte by byte. If they differ, reports the values that differ.
-    fn is_same(&mut self, derived: Event, what: What, found: &Placed<'_>) -> bool {
+    fn is_same(&mut self, derived: Event, what: DifferenceKind, found: &LocatedEvent<'_>) -> bool {
         let recorded = &found.recorded.event;
-        let derived = &prose::worded_as(derived, recorded);
+        let derived = &prose::with_recorded_wording(derived, recorded);
         let same_bytes = derived
             .encode()
             .is_ok_and(|bytes| bytes.as_slice() == found.raw.payload.as_ref());
         let name = derived.name();
         if name != recorded.name() {
             let why = format!("expected `{name}`");
-            self.differs(found, what, why);
+            self.add_difference(found, what, why);
             return false;
         }
         if same_bytes {
@@ -395,19 +428,23 @@ impl Walk {
         let json = |event: &Event| event.to_json().unwrap_or_default();
         let changes = diff::changes(&json(derived), &json(recorded));
         let (what, why) = if changes.is_empty() {
-            (What::Encoding, "the event is not encoded as expected")
-        } else if what == What::Decision {
+            (
+                DifferenceKind::Encoding,
+                "the event is not encoded as expected",
+            )
+        } else if what == DifferenceKind::Decision {
             (what, "the re-derived decision differs")
         } else {
             (what, "the input would be recorded differently")
         };
-        self.findings.differs(found.place(), what, why, changes);
+        self.findings
+            .add_difference(found.location(), what, why, changes);
         false
     }
 }
 
 /// Returns the head of a history after an event that cannot be decoded.
-fn head(envelope: &Envelope) -> Option<Head> {
+fn head_after_undecodable(envelope: &Envelope) -> Option<Head> {
     let attributes = Attributes::from_headers(&envelope.headers).ok()?;
     Some(Head {
         version: envelope.subject.version,
@@ -417,7 +454,7 @@ fn head(envelope: &Envelope) -> Option<Head> {
 }
 
 /// Returns the aggregate of a subject whose event type is unknown.
-fn unknown_events_aggregate(subject: &str) -> Option<AggregateId> {
+fn aggregate_of_unknown_event(subject: &str) -> Option<AggregateId> {
     let tokens: Vec<&str> = subject.splitn(6, '.').collect();
     let (_, prefix) = tokens.split_last()?;
     AggregateId::from_prefix(&prefix.join(".")).ok()

@@ -44,5 +44,5 @@ mod votes;
 
 pub use auditor::Auditor;
 pub use dispatches::Dispatch;
-pub use promise::{Pauses, Promise};
+pub use promise::{Confirmation, Pauses};
 pub use rule::{Rule, Violation};

@@ -3,10 +3,10 @@
 
 /// A pseudo-random number generator (`SplitMix64`).
 #[derive(Debug, Clone)]
-pub struct Chance(u64);
+pub struct SeededRng(u64);
 
-impl Chance {
-    pub fn of(seed: u64) -> Self {
+impl SeededRng {
+    pub fn new(seed: u64) -> Self {
         Self(seed)
     }
 
@@ -15,12 +15,12 @@ impl Chance {
     pub fn at(seed: u64, place: impl IntoIterator<Item = u64>) -> Self {
         let mut chance = Self(seed);
         for part in place {
-            chance.0 = chance.draw() ^ part.wrapping_mul(0xd6e8_feb8_6659_fd93);
+            chance.0 = chance.next_u64() ^ part.wrapping_mul(0xd6e8_feb8_6659_fd93);
         }
         chance
     }
 
-    pub fn draw(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -29,7 +29,7 @@ impl Chance {
 
     /// Returns a number from 0 to `bound - 1`.
     pub fn below(&mut self, bound: u64) -> u64 {
-        let wide = u128::from(self.draw()) * u128::from(bound.max(1));
+        let wide = u128::from(self.next_u64()) * u128::from(bound.max(1));
         u64::try_from(wide >> 64).unwrap_or(0)
     }
 
@@ -49,14 +49,14 @@ impl Chance {
     pub fn bytes(&mut self) -> [u8; 32] {
         let mut bytes = [0; 32];
         for chunk in bytes.chunks_exact_mut(8) {
-            chunk.copy_from_slice(&self.draw().to_be_bytes());
+            chunk.copy_from_slice(&self.next_u64().to_be_bytes());
         }
         bytes
     }
 }
 
-/// Hashes a string to a number for use with [`Chance::at`].
-pub fn place(text: &str) -> u64 {
+/// Hashes a string to a number for use with [`SeededRng::at`].
+pub fn hash_label(text: &str) -> u64 {
     text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
     })

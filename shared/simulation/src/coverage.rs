@@ -6,12 +6,12 @@ use std::{
 };
 
 use contracts::event::EventName;
-use domain::execution::{Execution, Known, Stage, StepState};
+use domain::execution::{Execution, ExecutionState, Stage, StepState};
 use serde_json::{Value, json};
 
 use crate::{
     features::Feature,
-    script::{Action, Point},
+    script::{Action, CrashSite},
 };
 
 #[derive(Debug, Clone, Default)]
@@ -21,11 +21,11 @@ pub struct Coverage {
     pub events: BTreeMap<String, u64>,
     /// Commands, by name, execution state and response.
     pub commands: BTreeMap<(String, String, String), u64>,
-    pub moods: BTreeMap<String, u64>,
+    pub worker_behaviors: BTreeMap<String, u64>,
     /// Process crashes, by crash point.
-    pub deaths: BTreeMap<String, u64>,
+    pub crashes: BTreeMap<String, u64>,
     /// Finished executions, by outcome.
-    pub ends: BTreeMap<String, u64>,
+    pub outcomes: BTreeMap<String, u64>,
     /// Executions, by each pair of features that they used.
     pub pairs: BTreeMap<(Feature, Feature), u64>,
 }
@@ -40,9 +40,9 @@ impl Coverage {
         merge(&mut self.actions, &other.actions);
         merge(&mut self.events, &other.events);
         merge(&mut self.commands, &other.commands);
-        merge(&mut self.moods, &other.moods);
-        merge(&mut self.deaths, &other.deaths);
-        merge(&mut self.ends, &other.ends);
+        merge(&mut self.worker_behaviors, &other.worker_behaviors);
+        merge(&mut self.crashes, &other.crashes);
+        merge(&mut self.outcomes, &other.outcomes);
         merge(&mut self.pairs, &other.pairs);
     }
 }
@@ -67,9 +67,9 @@ impl Coverage {
             "actions": self.actions,
             "events": self.events,
             "commands": commands,
-            "workers": self.moods,
-            "deaths": self.deaths,
-            "ends": self.ends,
+            "workers": self.worker_behaviors,
+            "deaths": self.crashes,
+            "ends": self.outcomes,
             "pairs": self.named_pairs(),
         })
     }
@@ -95,13 +95,13 @@ impl fmt::Display for Coverage {
         };
         table("actions", &self.actions)?;
         table("events", &self.events)?;
-        table("execution outcomes", &self.ends)?;
+        table("execution outcomes", &self.outcomes)?;
         table(
             "executions that used a pair of features",
             &self.named_pairs(),
         )?;
-        table("worker behaviors", &self.moods)?;
-        table("crash points", &self.deaths)?;
+        table("worker behaviors", &self.worker_behaviors)?;
+        table("crash points", &self.crashes)?;
         writeln!(f, "commands, by execution state and response")?;
         for ((command, state, answer), count) in &self.commands {
             writeln!(f, "  {count:>10}  {command:<28} {state:<24} {answer}")?;
@@ -143,11 +143,11 @@ pub fn phase(state: &Execution) -> &'static str {
     match state {
         Execution::NeverReceived => "nothing",
         Execution::Corrupt(_) => "corrupt",
-        Execution::Known(known) => known_phase(known),
+        Execution::Valid(known) => known_phase(known),
     }
 }
 
-fn known_phase(known: &Known) -> &'static str {
+fn known_phase(known: &ExecutionState) -> &'static str {
     use contracts::events::executor::{CompletionOutcome, FailureCode};
     match &known.stage {
         Stage::Rejected { .. } => return "rejected",
@@ -167,7 +167,7 @@ fn known_phase(known: &Known) -> &'static str {
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Running(_) => {}
@@ -184,10 +184,10 @@ fn known_phase(known: &Known) -> &'static str {
         Stage::Received => "received",
         Stage::AwaitingDraft { .. } => "awaiting a draft",
         Stage::Drafted { .. } => "drafted",
-        Stage::DraftRefused { .. } => "draft refused",
+        Stage::DraftRejected { .. } => "draft refused",
         Stage::Compiled { .. } => "compiled",
         Stage::Verified(verified) => {
-            if verified.judged.verdict.verdict == contracts::plan::Verdict::Blocked {
+            if verified.evaluated.verdict.verdict == contracts::plan::Verdict::Blocked {
                 "verified, blocked"
             } else if verified.mode(&known.intent).is_none() {
                 "verified, by hand"
@@ -253,15 +253,15 @@ const UNREACHABLE_EVENTS: [EventName; 4] = [
 
 impl Coverage {
     /// Returns the reachable cases that never occurred.
-    pub fn holes(&self) -> Vec<String> {
+    pub fn gaps(&self) -> Vec<String> {
         let mut holes = Vec::new();
         for verb in Action::VERBS {
             if !self.actions.contains_key(verb) {
                 holes.push(format!("action `{verb}` was never performed"));
             }
         }
-        for point in Point::ALL {
-            if !self.deaths.contains_key(point.as_str()) {
+        for point in CrashSite::ALL {
+            if !self.crashes.contains_key(point.as_str()) {
                 holes.push(format!("no process crashed at `{point}`"));
             }
         }

@@ -17,20 +17,21 @@ use contracts::{
 
 pub use self::schedules::MINUTE_ENDS_MS;
 use self::{
-    faults::{change, fault},
+    faults::{fault, operator_change},
     schedules::scheduled,
 };
 use crate::{
-    chance::{Chance, place},
+    chance::{SeededRng, hash_label},
     script::{
-        Action, Control, Ending, Instance, Name, Person, Plan, Said, Script, Shown, Submit, Timed,
-        Told, Vote, When, Wire, Workers,
+        Action, Control, EndingBehavior, ExecutionName, Instance, LatencyProfile, MessageKind,
+        Person, Plan, ReviewedContent, Script, Submit, SubmittedResolution, TimedAction, Vote,
+        When, Workers,
     },
     shop::EXPIRES_MS,
 };
 
 /// The period in which requests are sent and faults start, in milliseconds.
-const STORY_MS: u64 = 22_000;
+const ACTIVE_PERIOD_MS: u64 = 22_000;
 
 /// The plans to choose from. A plan that is listed more often is submitted more often.
 const PLANS: &[Plan] = &[
@@ -63,17 +64,17 @@ const PLANS: &[Plan] = &[
 ];
 
 pub fn script(seed: u64) -> Script {
-    let mut chance = Chance::at(seed, [place("script")]);
+    let mut chance = SeededRng::at(seed, [hash_label("script")]);
     // Each later addition has its own generator, so that the rest of a seed's history stays the same.
-    let mut control = Chance::at(seed, [place("control")]);
-    let mut seldom = Chance::at(seed, [place("seldom")]);
-    let mut undoing = Chance::at(seed, [place("undoing")]);
-    let mut telling = Chance::at(seed, [place("telling")]);
-    let mut choosing = Chance::at(seed, [place("choosing")]);
-    let mut actions: Vec<Timed> = Vec::new();
+    let mut control = SeededRng::at(seed, [hash_label("control")]);
+    let mut seldom = SeededRng::at(seed, [hash_label("seldom")]);
+    let mut undoing = SeededRng::at(seed, [hash_label("undoing")]);
+    let mut telling = SeededRng::at(seed, [hash_label("telling")]);
+    let mut choosing = SeededRng::at(seed, [hash_label("choosing")]);
+    let mut actions: Vec<TimedAction> = Vec::new();
     let executions = chance.between(1, 4);
     for number in 1..=executions {
-        let name = Name(u8::try_from(number).unwrap_or(u8::MAX));
+        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
         let special = if control.percent(12) {
             Some(Plan::Later)
         } else if choosing.percent(15) {
@@ -84,80 +85,85 @@ pub fn script(seed: u64) -> Script {
             telling.percent(8).then_some(Plan::Gate)
         };
         actions.extend(execution(name, special, &mut chance));
-        actions.extend(told(name, special, &mut telling));
+        actions.extend(signals_and_reports(name, special, &mut telling));
     }
     // A third of the scripts inject no faults, to find bugs that occur without them.
     let asked: Vec<When> = actions.iter().map(|timed| timed.when).collect();
     if chance.percent(67) {
         for _ in 0..chance.between(1, 9) {
-            let when = near(&asked, executions, &mut chance);
+            let when = busy_time(&asked, executions, &mut chance);
             actions.extend(fault(when, &mut chance));
         }
     }
     for _ in 0..chance.below(4) {
-        let when = near(&asked, executions, &mut chance);
-        actions.push(change(when, &mut chance));
+        let when = busy_time(&asked, executions, &mut chance);
+        actions.push(operator_change(when, &mut chance));
     }
     for number in 1..=executions {
-        let name = Name(u8::try_from(number).unwrap_or(u8::MAX));
+        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
         actions.extend(controls(name, &mut control));
         if seldom.percent(25) {
-            actions.push(about_a_draft(name, &mut seldom));
+            actions.push(drafting_request(name, &mut seldom));
         }
     }
-    let mut passing = Chance::at(seed, [place("passing states")]);
+    let mut passing = SeededRng::at(seed, [hash_label("passing states")]);
     for number in 1..=executions {
-        let name = Name(u8::try_from(number).unwrap_or(u8::MAX));
+        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
         let plan = actions
             .iter()
             .find_map(|timed| seldom::plan_of(name, &timed.action));
-        actions.extend(plan.and_then(|plan| seldom::in_passing(name, plan, &mut passing)));
+        actions.extend(
+            plan.and_then(|plan| seldom::transient_state_request(name, plan, &mut passing)),
+        );
     }
-    let mut resolving = Chance::at(seed, [place("resolving")]);
+    let mut resolving = SeededRng::at(seed, [hash_label("resolving")]);
     for number in 1..=executions {
-        let name = Name(u8::try_from(number).unwrap_or(u8::MAX));
-        actions.extend(resolved(name, &mut resolving));
+        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
+        actions.extend(resolutions(name, &mut resolving));
     }
-    let mut hurried = Chance::at(seed, [place("hurried")]);
+    let mut hurried = SeededRng::at(seed, [hash_label("hurried")]);
     if hurried.percent(5) {
-        let name = Name(u8::try_from(executions + 1).unwrap_or(u8::MAX));
-        actions.extend(held_back(name, &mut hurried));
+        let name = ExecutionName(u8::try_from(executions + 1).unwrap_or(u8::MAX));
+        actions.extend(interrupted_execution(name, &mut hurried));
     }
-    let mut limited = Chance::at(seed, [place("limited")]);
+    let mut limited = SeededRng::at(seed, [hash_label("limited")]);
     if limited.percent(12) {
-        actions.extend(seldom::limited(executions + 2, &mut limited));
+        actions.extend(seldom::budget_contention(executions + 2, &mut limited));
     }
-    let mut deputies = Chance::at(seed, [place("deputies")]);
+    let mut deputies = SeededRng::at(seed, [hash_label("deputies")]);
     if deputies.percent(6) {
-        let name = Name(u8::try_from(executions + 7).unwrap_or(u8::MAX));
+        let name = ExecutionName(u8::try_from(executions + 7).unwrap_or(u8::MAX));
         actions.extend(seldom::deputies(name, &mut deputies));
     }
-    let mut bad = Chance::at(seed, [place("bad days")]);
+    let mut bad = SeededRng::at(seed, [hash_label("bad days")]);
     if bad.percent(15) {
         for _ in 0..bad.between(1, 2) {
-            actions.extend(seldom::hold(near(&asked, executions, &mut bad), &mut bad));
+            actions.extend(seldom::hold(
+                busy_time(&asked, executions, &mut bad),
+                &mut bad,
+            ));
         }
     }
-    let mut planned = Chance::at(seed, [place("schedules")]);
+    let mut planned = SeededRng::at(seed, [hash_label("schedules")]);
     if planned.percent(12) {
         actions.extend(scheduled(&mut planned));
     }
-    let mut combining = Chance::at(seed, [place("combined")]);
+    let mut combining = SeededRng::at(seed, [hash_label("combined")]);
     if combining.percent(15) {
         actions.extend(combined::combined(executions + 8, &mut combining));
     }
     actions.sort_by_key(|timed| timed.when);
-    in_environment(seed, actions, &mut chance)
+    with_environment(seed, actions, &mut chance)
 }
 
 /// Chooses the network, workers and streams with which the actions run.
-fn in_environment(seed: u64, actions: Vec<Timed>, chance: &mut Chance) -> Script {
+fn with_environment(seed: u64, actions: Vec<TimedAction>, chance: &mut SeededRng) -> Script {
     Script {
         seed,
-        wire: if chance.percent(70) {
-            Wire::Noisy
+        latency: if chance.percent(70) {
+            LatencyProfile::Noisy
         } else {
-            Wire::Prompt
+            LatencyProfile::Prompt
         },
         workers: if chance.percent(65) {
             Workers::Moody
@@ -165,28 +171,32 @@ fn in_environment(seed: u64, actions: Vec<Timed>, chance: &mut Chance) -> Script
             Workers::Honest
         },
         ending: if chance.percent(80) {
-            Ending::Promise
+            EndingBehavior::Promise
         } else {
-            Ending::Silence
+            EndingBehavior::Silence
         },
         streams: chance.pick(&[1, 1, 2, 4], 1),
         actions,
     }
 }
 
-fn via(chance: &mut Chance) -> u8 {
+fn pick_intake(chance: &mut SeededRng) -> u8 {
     chance.pick(&[1, 2], 1)
 }
 
 /// Generates the requests for one execution.
-fn execution(name: Name, special: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
+fn execution(
+    name: ExecutionName,
+    special: Option<Plan>,
+    chance: &mut SeededRng,
+) -> Vec<TimedAction> {
     let drawn = chance.pick(PLANS, Plan::Chain);
     let plan = special.unwrap_or(drawn);
     let by_hand = chance.percent(18);
-    let submitted = chance.below(STORY_MS / 2);
+    let submitted = chance.below(ACTIVE_PERIOD_MS / 2);
     let keyed = chance.percent(75);
     let mut at_ms = submitted;
-    let mut actions = vec![Timed {
+    let mut actions = vec![TimedAction {
         when: When::At(at_ms),
         action: Action::Submit(Submit {
             name,
@@ -202,7 +212,7 @@ fn execution(name: Name, special: Option<Plan>, chance: &mut Chance) -> Vec<Time
             ),
             plan,
             keyed,
-            by_hand,
+            manual_start: by_hand,
             mode: chance.pick(
                 &[
                     Mode::Autonomous,
@@ -215,14 +225,14 @@ fn execution(name: Name, special: Option<Plan>, chance: &mut Chance) -> Vec<Time
                 Mode::Autonomous,
             ),
             deadline_ms: chance.percent(15).then_some(chance.between(100, 25_000)),
-            via: via(chance),
+            via: pick_intake(chance),
         }),
     }];
     let needs_draft = plan == Plan::Absent;
     if needs_draft {
         for _ in 0..chance.below(4) {
             at_ms += chance.between(30, 3000);
-            actions.push(Timed {
+            actions.push(TimedAction {
                 when: When::At(at_ms),
                 action: Action::OfferDraft {
                     of: name,
@@ -236,32 +246,32 @@ fn execution(name: Name, special: Option<Plan>, chance: &mut Chance) -> Vec<Time
                         ],
                         Plan::Chain,
                     ),
-                    via: via(chance),
+                    via: pick_intake(chance),
                 },
             });
         }
     }
     if by_hand && chance.percent(80) {
         at_ms += chance.between(50, 4000);
-        actions.push(Timed {
+        actions.push(TimedAction {
             when: When::At(at_ms),
             action: start(name, chance),
         });
     }
     for _ in 0..chance.below(6) {
         at_ms += chance.between(1, 3500);
-        let action = ask(name, chance);
+        let action = random_request(name, chance);
         let when = if chance.percent(30) {
-            moment(name, chance)
+            time_after_event(name, chance)
         } else {
             When::At(at_ms)
         };
-        actions.push(Timed { when, action });
+        actions.push(TimedAction { when, action });
     }
     if chance.percent(12) {
         // A vote shortly before or after the block expires.
         let ms = EXPIRES_MS - 20 + chance.pick(&[0, 10, 19, 20, 21, 40], 20);
-        actions.push(Timed {
+        actions.push(TimedAction {
             when: When::After {
                 of: name,
                 event: EventName::StepBlocked,
@@ -271,13 +281,13 @@ fn execution(name: Name, special: Option<Plan>, chance: &mut Chance) -> Vec<Time
         });
     }
     if chance.percent(5) {
-        actions.push(stands_still_before_sending(name, chance));
+        actions.push(pause_before_dispatch(name, chance));
     }
     actions
 }
 
 /// Generates requests to pause, resume, retry or abort the runs of an execution.
-fn controls(of: Name, chance: &mut Chance) -> Vec<Timed> {
+fn controls(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
     if !chance.percent(40) {
         return Vec::new();
     }
@@ -298,19 +308,19 @@ fn controls(of: Name, chance: &mut Chance) -> Vec<Timed> {
         let event = match what {
             Control::Resume => EventName::Paused,
             Control::Retry | Control::Again => EventName::ExecutionFailed,
-            Control::Pause | Control::Abort => chance.pick(MOMENTS, EventName::StepStarted),
+            Control::Pause | Control::Abort => chance.pick(TRIGGER_EVENTS, EventName::StepStarted),
         };
         let when = match chance.below(10) {
-            0..3 => When::At(chance.below(STORY_MS)),
-            3..6 => moment(of, chance),
+            0..3 => When::At(chance.below(ACTIVE_PERIOD_MS)),
+            3..6 => time_after_event(of, chance),
             _ => When::After {
                 of,
                 event,
                 ms: chance.pick(&[0, 1, 15, 400, 3000], 1),
             },
         };
-        let via = via(chance);
-        actions.push(Timed {
+        let via = pick_intake(chance);
+        actions.push(TimedAction {
             when,
             action: Action::Control { of, what, via },
         });
@@ -320,7 +330,7 @@ fn controls(of: Name, chance: &mut Chance) -> Vec<Timed> {
 
 /// Generates step resolutions, usually after a run has failed. Some contradict each other, and some arrive after a
 /// rejected draft, which is otherwise rare.
-fn resolved(of: Name, chance: &mut Chance) -> Vec<Timed> {
+fn resolutions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
     if !chance.percent(50) {
         return Vec::new();
     }
@@ -329,8 +339,8 @@ fn resolved(of: Name, chance: &mut Chance) -> Vec<Timed> {
         let after = |event, ms| When::After { of, event, ms };
         let ms = chance.pick(&[0, 1, 15, 400, 3000], 1);
         let when = match chance.below(20) {
-            0..2 => When::At(chance.below(STORY_MS)),
-            2..7 => moment(of, chance),
+            0..2 => When::At(chance.below(ACTIVE_PERIOD_MS)),
+            2..7 => time_after_event(of, chance),
             7 => after(EventName::PlanRejected, chance.below(3)),
             _ => after(EventName::ExecutionFailed, ms),
         };
@@ -343,19 +353,19 @@ fn resolved(of: Name, chance: &mut Chance) -> Vec<Timed> {
             Person::Bot,
         ];
         let says = [
-            Said::Done,
-            Said::Done,
-            Said::Misfit,
-            Said::NotDone,
-            Said::Again,
+            SubmittedResolution::Done,
+            SubmittedResolution::Done,
+            SubmittedResolution::Misfit,
+            SubmittedResolution::NotDone,
+            SubmittedResolution::Again,
         ];
-        actions.push(Timed {
+        actions.push(TimedAction {
             when,
             action: Action::Resolve {
                 of,
                 by: chance.pick(&people, Person::Root),
-                said: chance.pick(&says, Said::Done),
-                via: via(chance),
+                said: chance.pick(&says, SubmittedResolution::Done),
+                via: pick_intake(chance),
             },
         });
     }
@@ -363,8 +373,8 @@ fn resolved(of: Name, chance: &mut Chance) -> Vec<Timed> {
 }
 
 /// Generates a request during drafting that is otherwise so rare that thousands of simulations could miss it.
-fn about_a_draft(of: Name, chance: &mut Chance) -> Timed {
-    let via = via(chance);
+fn drafting_request(of: ExecutionName, chance: &mut SeededRng) -> TimedAction {
+    let via = pick_intake(chance);
     let control = |what| Action::Control { of, what, via };
     let action = match chance.below(4) {
         0 => Action::Repeat {
@@ -382,14 +392,18 @@ fn about_a_draft(of: Name, chance: &mut Chance) -> Timed {
         EventName::PlanRejected,
     );
     let ms = chance.pick(&[0, 1, 3], 0);
-    Timed {
+    TimedAction {
         when: When::After { of, event, ms },
         action,
     }
 }
 
 /// Generates signals, comments and caller reports, mostly for executions that wait for a signal.
-fn told(of: Name, plan: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
+fn signals_and_reports(
+    of: ExecutionName,
+    plan: Option<Plan>,
+    chance: &mut SeededRng,
+) -> Vec<TimedAction> {
     let is_awaited = plan == Some(Plan::Gate);
     let count = if is_awaited {
         chance.below(4)
@@ -397,14 +411,14 @@ fn told(of: Name, plan: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
         u64::from(chance.percent(6))
     };
     let kinds = [
-        Told::Signal,
-        Told::Signal,
-        Told::Other,
-        Told::Comment,
-        Told::Caller,
+        MessageKind::Signal,
+        MessageKind::Signal,
+        MessageKind::Other,
+        MessageKind::Comment,
+        MessageKind::Caller,
     ];
-    let mut actions = changed(of, chance);
-    let tell = |_| Timed {
+    let mut actions = correction_and_retry(of, chance);
+    let tell = |_| TimedAction {
         when: When::After {
             of,
             event: EventName::IntentReceived,
@@ -412,8 +426,8 @@ fn told(of: Name, plan: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
         },
         action: Action::Tell {
             of,
-            what: chance.pick(&kinds, Told::Signal),
-            via: via(chance),
+            what: chance.pick(&kinds, MessageKind::Signal),
+            via: pick_intake(chance),
         },
     };
     actions.extend((0..count).map(tell));
@@ -421,21 +435,21 @@ fn told(of: Name, plan: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
 }
 
 /// Generates a correction of a step that is pending approval, and a retry that repeats completed steps.
-fn changed(of: Name, chance: &mut Chance) -> Vec<Timed> {
+fn correction_and_retry(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
     let after = |event, ms| When::After { of, event, ms };
     let mut actions = Vec::new();
     if chance.percent(12) {
-        let (what, via) = (Told::Correction, via(chance));
+        let (what, via) = (MessageKind::Correction, pick_intake(chance));
         let ms = chance.pick(&[0, 5, 60, 900], 5);
-        actions.push(Timed {
+        actions.push(TimedAction {
             when: after(EventName::StepBlocked, ms),
             action: Action::Tell { of, what, via },
         });
     }
     if chance.percent(10) {
-        let (what, via) = (Control::Again, via(chance));
+        let (what, via) = (Control::Again, pick_intake(chance));
         let ms = chance.pick(&[1, 15, 400, 3000], 1);
-        actions.push(Timed {
+        actions.push(TimedAction {
             when: after(EventName::ExecutionFailed, ms),
             action: Action::Control { of, what, via },
         });
@@ -444,18 +458,18 @@ fn changed(of: Name, chance: &mut Chance) -> Vec<Timed> {
 }
 
 /// Generates an execution with many fast steps, and a request that cancels or pauses it midway.
-fn held_back(name: Name, chance: &mut Chance) -> Vec<Timed> {
+fn interrupted_execution(name: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
     let submit = Submit {
         name,
         by: Person::Ada,
         plan: Plan::Quick,
         keyed: true,
-        by_hand: false,
+        manual_start: false,
         mode: Mode::Autonomous,
         deadline_ms: None,
-        via: via(chance),
+        via: pick_intake(chance),
     };
-    let via = via(chance);
+    let via = pick_intake(chance);
     let by = Person::Ada;
     let action = if chance.percent(50) {
         Action::Cancel { of: name, by, via }
@@ -468,11 +482,11 @@ fn held_back(name: Name, chance: &mut Chance) -> Vec<Timed> {
         }
     };
     vec![
-        Timed {
-            when: When::At(chance.below(STORY_MS / 2)),
+        TimedAction {
+            when: When::At(chance.below(ACTIVE_PERIOD_MS / 2)),
             action: Action::Submit(submit),
         },
-        Timed {
+        TimedAction {
             when: When::After {
                 of: name,
                 event: EventName::StepCompleted,
@@ -484,22 +498,22 @@ fn held_back(name: Name, chance: &mut Chance) -> Vec<Timed> {
 }
 
 /// Pauses an executor between storing a start and sending its request, for longer than it can hold the wake-up.
-fn stands_still_before_sending(of: Name, chance: &mut Chance) -> Timed {
-    Timed {
+fn pause_before_dispatch(of: ExecutionName, chance: &mut SeededRng) -> TimedAction {
+    TimedAction {
         when: When::After {
             of,
             event: EventName::StepStarted,
             ms: 0,
         },
         action: Action::Pause {
-            who: Instance::of(Service::Executor, via(chance)),
+            who: Instance::of(Service::Executor, pick_intake(chance)),
             ms: chance.pick(&[18_000, 24_000, 33_000], 24_000),
         },
     }
 }
 
 /// The events that can trigger an action. Most are immediately followed by another event.
-const MOMENTS: &[EventName] = &[
+const TRIGGER_EVENTS: &[EventName] = &[
     EventName::IntentReceived,
     EventName::PlanDrafted,
     EventName::PlanDrafted,
@@ -524,15 +538,15 @@ const MOMENTS: &[EventName] = &[
 ];
 
 /// Returns a time shortly after an event of an execution.
-fn moment(of: Name, chance: &mut Chance) -> When {
+fn time_after_event(of: ExecutionName, chance: &mut SeededRng) -> When {
     When::After {
         of,
-        event: chance.pick(MOMENTS, EventName::StepStarted),
+        event: chance.pick(TRIGGER_EVENTS, EventName::StepStarted),
         ms: chance.pick(&[0, 0, 0, 1, 3, 15], 0),
     }
 }
 
-fn start(of: Name, chance: &mut Chance) -> Action {
+fn start(of: ExecutionName, chance: &mut SeededRng) -> Action {
     Action::Start {
         of,
         mode: chance.pick(
@@ -545,13 +559,13 @@ fn start(of: Name, chance: &mut Chance) -> Action {
             ],
             None,
         ),
-        via: via(chance),
+        via: pick_intake(chance),
     }
 }
 
-fn vote(of: Name, chance: &mut Chance) -> Vote {
+fn vote(of: ExecutionName, chance: &mut SeededRng) -> Vote {
     Vote {
-        of,
+        execution: of,
         by: chance.pick(
             &[
                 Person::Grace,
@@ -566,70 +580,73 @@ fn vote(of: Name, chance: &mut Chance) -> Vote {
             Person::Grace,
         ),
         approves: chance.percent(88),
-        thinks_ms: chance.pick(&[0, 0, 5, 200, 2500], 0),
-        shows: chance.pick(
+        delay_ms: chance.pick(&[0, 0, 5, 200, 2500], 0),
+        reviewed: chance.pick(
             &[
-                Shown::Everything,
-                Shown::Everything,
-                Shown::Everything,
-                Shown::Everything,
-                Shown::Nothing,
-                Shown::OtherPlan,
-                Shown::OtherInputs,
-                Shown::OtherBlock,
+                ReviewedContent::Everything,
+                ReviewedContent::Everything,
+                ReviewedContent::Everything,
+                ReviewedContent::Everything,
+                ReviewedContent::Nothing,
+                ReviewedContent::OtherPlan,
+                ReviewedContent::OtherInputs,
+                ReviewedContent::OtherBlock,
             ],
-            Shown::Everything,
+            ReviewedContent::Everything,
         ),
-        via: via(chance),
+        via: pick_intake(chance),
     }
 }
 
 /// Generates a request for an execution.
-fn ask(of: Name, chance: &mut Chance) -> Action {
+fn random_request(of: ExecutionName, chance: &mut SeededRng) -> Action {
     match chance.below(100) {
         0..48 => Action::Vote(vote(of, chance)),
         48..58 => Action::Cancel {
             of,
             by: chance.pick(&[Person::Ada, Person::Grace, Person::Root], Person::Ada),
-            via: via(chance),
+            via: pick_intake(chance),
         },
         58..70 => Action::Repeat {
             of,
             other_body: chance.percent(30),
-            via: via(chance),
+            via: pick_intake(chance),
         },
         70..80 => Action::Verify {
             of,
-            via: via(chance),
+            via: pick_intake(chance),
         },
         80..88 => start(of, chance),
         88..94 => Action::AskPlan {
             of,
-            via: via(chance),
+            via: pick_intake(chance),
         },
         _ => Action::OfferDraft {
             of,
             plan: chance.pick(&[Plan::Chain, Plan::Broken], Plan::Chain),
-            via: via(chance),
+            via: pick_intake(chance),
         },
     }
 }
 
 /// Returns a time at which work is likely to be in progress.
-fn near(asked: &[When], executions: u64, chance: &mut Chance) -> When {
+fn busy_time(asked: &[When], executions: u64, chance: &mut SeededRng) -> When {
     let drawn = chance.below(100);
     if drawn < 20 {
-        return When::At(chance.below(STORY_MS));
+        return When::At(chance.below(ACTIVE_PERIOD_MS));
     }
     if drawn < 45 {
         let number = chance.between(1, executions);
-        return moment(Name(u8::try_from(number).unwrap_or(u8::MAX)), chance);
+        return time_after_event(
+            ExecutionName(u8::try_from(number).unwrap_or(u8::MAX)),
+            chance,
+        );
     }
     let after = chance.pick(&[0, 1, 3, 10, 40, 150, 400, 1500, 4000], 0) + chance.below(10);
-    later(chance.pick(asked, When::At(0)), after)
+    delay_by(chance.pick(asked, When::At(0)), after)
 }
 
-fn later(when: When, by_ms: u64) -> When {
+fn delay_by(when: When, by_ms: u64) -> When {
     match when {
         When::At(ms) => When::At(ms + by_ms),
         When::After { of, event, ms } => When::After {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
-    event::Event, events::executor::ProposalReason, ids::ExecutionId, record::Recorded,
+    event::Event, events::executor::ProposalReason, ids::ExecutionId, record::RecordedEvent,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,14 +50,14 @@ impl Feature {
 
 /// The features that the executions of one simulation have used.
 #[derive(Default)]
-pub struct Used(BTreeMap<ExecutionId, BTreeSet<Feature>>);
+pub struct FeatureUsage(BTreeMap<ExecutionId, BTreeSet<Feature>>);
 
-impl Used {
+impl FeatureUsage {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "no other event shows that a feature was used"
     )]
-    pub fn take(&mut self, recorded: &Recorded) {
+    pub fn observe(&mut self, recorded: &RecordedEvent) {
         let Some(id) = recorded.subject.aggregate.execution_id() else {
             return;
         };

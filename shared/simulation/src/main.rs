@@ -9,10 +9,10 @@ use std::{
 };
 
 use clap::{Args, Parser, Subcommand};
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 use simulation::{
     draw,
-    run::{self, Summary, Worlds},
+    run::{self, SimulationBatch, Summary},
     script::Script,
     world,
 };
@@ -117,7 +117,7 @@ fn read(what: &str) -> anyhow::Result<Script> {
 }
 
 fn tell(script: &Script) -> ExitCode {
-    let outcome = world::run(script, &Arc::new(Judge::default()), true);
+    let outcome = world::run(script, &Arc::new(PolicyEvaluator::default()), true);
     for line in &outcome.transcript {
         println!("{line}");
     }
@@ -135,7 +135,7 @@ fn cores() -> usize {
 }
 
 fn many(range: &Range) -> ExitCode {
-    let worlds = Worlds {
+    let worlds = SimulationBatch {
         from: range.from,
         seeds: range.seeds,
         threads: range.threads.unwrap_or_else(cores),
@@ -155,7 +155,7 @@ fn many(range: &Range) -> ExitCode {
         eprintln!();
     }
     summary.failure = summary.failure.map(|failure| {
-        let judge = Arc::new(Judge::default());
+        let judge = Arc::new(PolicyEvaluator::default());
         planting(range)();
         failure.shrunk(&judge)
     });
@@ -169,7 +169,7 @@ fn many(range: &Range) -> ExitCode {
         }
     }
     let holes = if range.no_holes {
-        summary.coverage.holes()
+        summary.coverage.gaps()
     } else {
         Vec::new()
     };
@@ -237,7 +237,7 @@ fn print(summary: &Summary, took: Duration, coverage: bool) {
     }
     println!(
         "{} simulations with {} events in {:.1} s: {}",
-        summary.worlds,
+        summary.simulations,
         summary.events,
         took.as_secs_f64(),
         if summary.failure.is_some() {

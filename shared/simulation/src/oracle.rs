@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// A violated guarantee, and the evidence.
-pub type Broken = (Rule, String);
+pub type GuaranteeViolation = (Rule, String);
 
 /// An effect that a worker performed.
 #[derive(Debug, Clone)]
@@ -74,21 +74,21 @@ impl Effect {
 
 impl Oracle {
     /// Records a submission that has an idempotency key, before it is sent.
-    pub fn submitting(&mut self, execution: ExecutionId, by: Person) {
+    pub fn record_submission(&mut self, execution: ExecutionId, by: Person) {
         self.requesters.insert(execution, by);
         self.governed.extend(self.is_activated.then_some(execution));
     }
 
-    pub fn requesting(&mut self, execution: ExecutionId, by: Person, request: Request) {
+    pub fn record_request(&mut self, execution: ExecutionId, by: Person, request: Request) {
         self.requests.push((execution, by, request));
     }
 
-    pub fn activating(&mut self, bundle: Bundle) {
+    pub fn record_activation_request(&mut self, bundle: Bundle) {
         self.bundles
             .extend((bundle != Bundle::Broken).then_some(bundle));
     }
 
-    pub const fn activated(&mut self) {
+    pub const fn confirm_activation(&mut self) {
         self.is_activated = true;
     }
 
@@ -97,7 +97,7 @@ impl Oracle {
     }
 
     /// Adds an effect to the ledger, and checks every guarantee that it could violate.
-    pub fn effect(&mut self, effect: &Effect) -> Result<(), Broken> {
+    pub fn record_effect(&mut self, effect: &Effect) -> Result<(), GuaranteeViolation> {
         self.effects.push(effect.clone());
         self.check_approval(effect)?;
         self.check_budgets()?;
@@ -130,7 +130,7 @@ impl Oracle {
     }
 
     /// Checks that irreversible effects and corrected inputs had an independent approver.
-    fn check_approval(&self, effect: &Effect) -> Result<(), Broken> {
+    fn check_approval(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
         let corrections = self.requests_of(effect.execution).filter(
             |(_, request)| matches!(request, Request::Correction { inputs } if *inputs == effect.inputs),
         );
@@ -151,7 +151,7 @@ impl Oracle {
         )
     }
 
-    fn check_budgets(&self) -> Result<(), Broken> {
+    fn check_budgets(&self) -> Result<(), GuaranteeViolation> {
         if self.has_left_window {
             return Ok(());
         }
@@ -186,7 +186,7 @@ impl Oracle {
         })
     }
 
-    fn check_compensation(&self, effect: &Effect) -> Result<(), Broken> {
+    fn check_compensation(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
         let mut requests = self.requests_of(effect.execution);
         let is_resolved = requests.any(|(_, it)| matches!(it, Request::Resolution));
         if !effect.is_compensation() || is_resolved || !self.approvers(effect).is_empty() {
@@ -226,7 +226,7 @@ impl Oracle {
     }
 
     /// Checks that a release is promoted only if fewer than 5% of its requests failed.
-    fn check_condition(&self, effect: &Effect) -> Result<(), Broken> {
+    fn check_condition(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
         let rate = |it: &Effect| {
             Some(it.output.get("errors")?.as_f64()? / it.output.get("total")?.as_f64()?)
         };
@@ -239,7 +239,7 @@ impl Oracle {
         )
     }
 
-    fn check_repetition(&self, effect: &Effect) -> Result<(), Broken> {
+    fn check_repetition(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
         let same_step = self
             .effects_of(effect.execution)
             .filter(|it| it.step == effect.step);
@@ -257,7 +257,11 @@ impl Oracle {
     }
 }
 
-fn ensure(holds: bool, rule: Rule, evidence: impl FnOnce() -> String) -> Result<(), Broken> {
+fn ensure(
+    holds: bool,
+    rule: Rule,
+    evidence: impl FnOnce() -> String,
+) -> Result<(), GuaranteeViolation> {
     if holds {
         Ok(())
     } else {

@@ -2,18 +2,18 @@
 
 use contracts::planted::Bug;
 
-pub struct Hunt {
+pub struct PlantedBug {
     pub bug: Bug,
     /// Several times the observed number of seeds, so that a change to the simulation does not fail the search by
     /// chance.
-    pub within: u64,
+    pub seeds_max: u64,
 }
 
-const fn hunt(bug: Bug, within: u64) -> Hunt {
+const fn planted_bug(bug: Bug, within: u64) -> Hunt {
     Hunt { bug, within }
 }
 
-pub const HUNTS: [Hunt; Bug::ALL.len()] = [
+pub const PLANTED_BUGS: [Hunt; Bug::ALL.len()] = [
     hunt(Bug::AckBeforeRest, 200),
     hunt(Bug::LostTimer, 1000),
     hunt(Bug::ForeignWakeUp, 500),

@@ -13,12 +13,12 @@ use auth::principals::Principals;
 use axum::Router;
 use contracts::{event::Service, time::Timestamp};
 use edge::{
-    config::{Config, WAITING_MAX},
-    http::door::{Door, Limits},
+    config::{Config, QUEUED_MAX_DEFAULT},
+    http::door::{Authenticator, Limits},
 };
 use host::{clock::Ambient, process::Host};
 use journal::{delivery::ACK_WAIT, jetstream::BrokerTls, memory::MemoryJournal};
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 use telemetry::logging::LogFormat;
 use tokio::{
     sync::mpsc,
@@ -27,12 +27,12 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    chance::{Chance, place},
+    chance::{SeededRng, hash_label},
     script::{INSTANCES, Instance},
-    sea::Sea,
-    seen::Seen,
-    shop::THE_SHOP,
-    wire::{End, Gone, Line, Supervisor, Wire},
+    sea::Network,
+    seen::Observer,
+    shop::SHOP_FIXTURE,
+    wire::{ExitReason, FaultyJournal, ProcessExit, ProcessLink, Supervisor},
 };
 
 /// The minimum and maximum delay before the supervisor restarts a killed process, in milliseconds.
@@ -40,20 +40,20 @@ const RESTART_MS_MIN: u64 = 200;
 const RESTART_MS_MAX: u64 = 2500;
 
 pub struct Processes {
-    sea: Arc<Sea>,
+    network: Arc<Network>,
     memory: MemoryJournal,
-    judge: Arc<Judge>,
+    evaluator: Arc<PolicyEvaluator>,
     supervisor: Supervisor,
-    seen: Arc<Seen>,
-    running: Mutex<BTreeMap<Instance, Running>>,
+    observer: Arc<Observer>,
+    running: Mutex<BTreeMap<Instance, RunningProcess>>,
     /// The clock offset of each process's machine, in milliseconds. It survives restarts of the process.
     clocks: BTreeMap<Instance, Arc<AtomicI64>>,
-    lives: AtomicU64,
+    starts: AtomicU64,
 }
 
-struct Running {
-    birth: u64,
-    line: Arc<Line>,
+struct RunningProcess {
+    start_number: u64,
+    link: Arc<ProcessLink>,
     shutdown: CancellationToken,
     /// The HTTP routes, if the process is an intake.
     routes: Option<Router>,
@@ -61,30 +61,30 @@ struct Running {
 
 impl Processes {
     pub fn new(
-        sea: Arc<Sea>,
+        sea: Arc<Network>,
         memory: MemoryJournal,
-        judge: Arc<Judge>,
-        seen: Arc<Seen>,
+        judge: Arc<PolicyEvaluator>,
+        seen: Arc<Observer>,
     ) -> Arc<Self> {
         let (supervisor, gone) = mpsc::unbounded_channel();
         let processes = Arc::new(Self {
-            sea,
+            network: sea,
             memory,
-            judge,
+            evaluator: judge,
             supervisor,
-            seen,
+            observer: seen,
             running: Mutex::new(BTreeMap::new()),
             clocks: INSTANCES
                 .into_iter()
                 .map(|who| (who, Arc::new(AtomicI64::new(0))))
                 .collect(),
-            lives: AtomicU64::new(0),
+            starts: AtomicU64::new(0),
         });
         tokio::spawn(supervise(Arc::clone(&processes), gone));
         processes
     }
 
-    fn running(&self) -> MutexGuard<'_, BTreeMap<Instance, Running>> {
+    fn running(&self) -> MutexGuard<'_, BTreeMap<Instance, RunningProcess>> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -95,23 +95,23 @@ impl Processes {
     }
 
     async fn start(&self, who: Instance) {
-        let birth = self.lives.fetch_add(1, Ordering::Relaxed);
+        let birth = self.starts.fetch_add(1, Ordering::Relaxed);
         let shutdown = CancellationToken::new();
-        let wire = Wire::new(
+        let wire = FaultyJournal::new(
             who,
             birth,
-            Arc::clone(&self.sea),
+            Arc::clone(&self.network),
             self.memory.clone(),
             shutdown.clone(),
             self.supervisor.clone(),
         );
-        let line = wire.line();
+        let line = wire.link();
         let offset = self.clocks.get(&who).map(Arc::clone).unwrap_or_default();
-        let ambient = Arc::new(Simulated {
-            sea: Arc::clone(&self.sea),
+        let ambient = Arc::new(SimulatedAmbient {
+            network: Arc::clone(&self.network),
             offset,
-            place: [place(&who.to_string()), birth],
-            drawn: AtomicU64::new(0),
+            rng_key: [hash_label(&who.to_string()), birth],
+            draws: AtomicU64::new(0),
         });
         let host = Arc::new(Host::new(
             who.service,
@@ -120,44 +120,47 @@ impl Processes {
             ACK_WAIT,
             shutdown.clone(),
         ));
-        line.lives_as(host.incarnation);
+        line.set_incarnation(host.incarnation);
         let started = match who.service {
             Service::Intake => {
-                let principals = Principals::of(THE_SHOP.principals.clone());
-                let door = Door::new(principals, Limits::default(), Arc::clone(&host.ambient));
+                let principals = Principals::of(SHOP_FIXTURE.principals.clone());
+                let door =
+                    Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
                 let (routes, schedules) =
-                    intake::with_schedules(host, door, intake::OUTCOME_WITHIN, WAITING_MAX);
+                    intake::with_schedules(host, door, intake::OUTCOME_TIMEOUT, QUEUED_MAX_DEFAULT);
                 tokio::spawn(schedules);
-                Ok(Started::Intake(routes))
+                Ok(StartedService::Intake(routes))
             }
-            Service::Planner => planner::start(host, config()).await.map(Started::of),
-            Service::Verifier => verifier::start_with(host, Arc::clone(&self.judge))
+            Service::Planner => planner::start(host, config()).await.map(StartedService::of),
+            Service::Verifier => verifier::start_with(host, Arc::clone(&self.evaluator))
                 .await
-                .map(Started::of),
-            Service::Executor => executor::start(host, config()).await.map(Started::of),
+                .map(StartedService::of),
+            Service::Executor => executor::start(host, config())
+                .await
+                .map(StartedService::of),
             // The projector writes only incidents, and its read model is checked after the simulation. The
             // notifier makes no decisions.
             Service::Projector | Service::Notifier => return,
         };
         let routes = match started {
-            Ok(Started::Intake(routes)) => Some(routes),
-            Ok(Started::Engine(task)) => {
+            Ok(StartedService::Intake(routes)) => Some(routes),
+            Ok(StartedService::Engine(task)) => {
                 let line = Arc::clone(&line);
                 tokio::spawn(async move {
                     // The process is restarted regardless of how it exited.
                     let _ = task.await;
-                    line.gone(End::Stopped);
+                    line.report_exit(ExitReason::Stopped);
                 });
                 None
             }
             Err(_) => {
-                line.gone(End::Stopped);
+                line.report_exit(ExitReason::Stopped);
                 None
             }
         };
-        let running = Running {
-            birth,
-            line,
+        let running = RunningProcess {
+            start_number: birth,
+            link: line,
             shutdown,
             routes,
         };
@@ -170,13 +173,13 @@ impl Processes {
         let running = self.running();
         let intake = running
             .get(&who)
-            .filter(|running| !running.line.is_dead())?;
+            .filter(|running| !running.link.is_dead())?;
         intake.routes.clone()
     }
 
-    pub fn line(&self, who: Instance) -> Option<Arc<Line>> {
+    pub fn link(&self, who: Instance) -> Option<Arc<ProcessLink>> {
         let running = self.running();
-        running.get(&who).map(|running| Arc::clone(&running.line))
+        running.get(&who).map(|running| Arc::clone(&running.link))
     }
 
     pub fn stop(&self, who: Instance) {
@@ -186,7 +189,7 @@ impl Processes {
         };
         running.shutdown.cancel();
         if who.service == Service::Intake {
-            running.line.gone(End::Stopped);
+            running.link.report_exit(ExitReason::Stopped);
         }
     }
 
@@ -197,9 +200,9 @@ impl Processes {
     }
 
     /// Stops injecting faults and resets every clock. A paused process stays paused until its pause ends.
-    pub fn calm_down(&self) {
+    pub fn stop_faults(&self) {
         for running in self.running().values() {
-            running.line.disarm();
+            running.link.disarm();
         }
         for clock in self.clocks.values() {
             clock.store(0, Ordering::Relaxed);
@@ -207,36 +210,42 @@ impl Processes {
     }
 }
 
-enum Started {
+enum StartedService {
     Engine(tokio::task::JoinHandle<anyhow::Result<()>>),
     Intake(Router),
 }
 
-impl Started {
+impl StartedService {
     fn of(work: edge::serve::Work) -> Self {
         Self::Engine(work.task)
     }
 }
 
-async fn supervise(processes: Arc<Processes>, mut gone: mpsc::UnboundedReceiver<Gone>) {
-    while let Some(Gone { who, birth, end }) = gone.recv().await {
+async fn supervise(processes: Arc<Processes>, mut gone: mpsc::UnboundedReceiver<ProcessExit>) {
+    while let Some(ProcessExit {
+        instance: who,
+        start_number: birth,
+        reason: end,
+    }) = gone.recv().await
+    {
         let is_current = processes
             .running()
             .get(&who)
-            .is_some_and(|running| running.birth == birth);
+            .is_some_and(|running| running.start_number == birth);
         if !is_current {
             continue;
         }
         if let Some(running) = processes.running().remove(&who) {
             running.shutdown.cancel();
         }
-        if let End::Killed(at) = end {
-            processes.seen.death(who, at);
+        if let ExitReason::Killed(at) = end {
+            processes.observer.on_crash(who, at);
         }
         let processes = Arc::clone(&processes);
         tokio::spawn(async move {
-            if let End::Killed(_) = end {
-                let mut chance = Chance::at(processes.sea.seed, [place("restart"), birth]);
+            if let ExitReason::Killed(_) = end {
+                let mut chance =
+                    SeededRng::at(processes.network.seed, [hash_label("restart"), birth]);
                 let ms = chance.between(RESTART_MS_MIN, RESTART_MS_MAX);
                 sleep(Duration::from_millis(ms)).await;
             }
@@ -260,16 +269,16 @@ fn config() -> Config {
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         tls: None,
         plaintext: false,
-        stop_after: std::time::Duration::ZERO,
+        shutdown_delay: std::time::Duration::ZERO,
         address_file: None,
         log: String::new(),
         log_format: LogFormat::Text,
-        traces: telemetry::trace::settings::Traces::default(),
+        traces: telemetry::trace::settings::TraceSettings::default(),
         principals_file: None,
         identity_providers_file: None,
         session_key: None,
         database_url: None,
-        waiting_max: WAITING_MAX,
+        queued_max: QUEUED_MAX_DEFAULT,
         archive: edge::config::archive::Archive::default(),
         checkpoints: edge::config::Checkpoints::default(),
         notices_file: None,
@@ -278,23 +287,23 @@ fn config() -> Config {
 }
 
 /// The clock and the random source of one process.
-struct Simulated {
-    sea: Arc<Sea>,
+struct SimulatedAmbient {
+    network: Arc<Network>,
     /// The clock offset, in milliseconds.
     offset: Arc<AtomicI64>,
-    place: [u64; 2],
-    drawn: AtomicU64,
+    rng_key: [u64; 2],
+    draws: AtomicU64,
 }
 
-impl Ambient for Simulated {
+impl Ambient for SimulatedAmbient {
     fn now(&self) -> Timestamp {
         let offset = self.offset.load(Ordering::Relaxed);
-        Timestamp::from_millis(self.sea.now().as_millis().saturating_add(offset))
+        Timestamp::from_millis(self.network.now().as_millis().saturating_add(offset))
     }
 
     fn random_bytes(&self) -> [u8; 32] {
-        let [who, birth] = self.place;
-        let drawn = self.drawn.fetch_add(1, Ordering::Relaxed);
-        Chance::at(self.sea.seed, [who, birth, drawn]).bytes()
+        let [who, birth] = self.rng_key;
+        let drawn = self.draws.fetch_add(1, Ordering::Relaxed);
+        SeededRng::at(self.network.seed, [who, birth, drawn]).bytes()
     }
 }

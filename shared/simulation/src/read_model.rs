@@ -19,10 +19,10 @@ use sqlx::{ConnectOptions as _, Connection as _, sqlite::SqliteConnectOptions};
 
 use self::{
     difference::Difference,
-    life::{Death, End, Life, end},
-    place::Place,
+    life::{CrashPoint, ProjectorRun, RunEnd, end_positions},
+    place::DatabaseDir,
 };
-use crate::chance::{Chance, place};
+use crate::chance::{SeededRng, hash_label};
 
 mod difference;
 mod expected;
@@ -32,17 +32,17 @@ mod portions;
 mod rows;
 
 /// The maximum number of projector crashes per history.
-const DEATHS_MAX: u64 = 4;
+const CRASHES_MAX: u64 = 4;
 
 /// The total number of rows compared, and the number of projector restarts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Checked {
+pub struct CheckTotals {
     pub rows: u64,
     pub restarts: u64,
 }
 
 /// Calls [`check`] from outside a runtime, with a clock that is not paused.
-pub fn check_blocking(journal: &MemoryJournal, seed: u64) -> Result<Checked, Difference> {
+pub fn check_blocking(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals, Difference> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
@@ -51,53 +51,53 @@ pub fn check_blocking(journal: &MemoryJournal, seed: u64) -> Result<Checked, Dif
 
 /// Projects the whole log. The projector crashes at points determined by `seed`, and the rows are compared after
 /// each crash and at the end. Requires a single-threaded runtime whose clock is not paused.
-pub async fn check(journal: &MemoryJournal, seed: u64) -> Result<Checked, Difference> {
-    let mut chance = Chance::at(seed, [place("read model")]);
-    let deaths = chance.between(1, DEATHS_MAX);
+pub async fn check(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals, Difference> {
+    let mut chance = SeededRng::at(seed, [hash_label("read model")]);
+    let deaths = chance.between(1, CRASHES_MAX);
     let mut entries = entries(journal).await?;
     let before = entries.len();
-    let (mut files, mut told) = (Place::new()?, Positions::beginning());
-    let mut checked = Checked::default();
+    let (mut files, mut told) = (DatabaseDir::new()?, Positions::start());
+    let mut checked = CheckTotals::default();
     for number in 0..=deaths {
         let death = if number < deaths {
-            Death::drawn(&mut chance, entries.len() as u64)
+            CrashPoint::random(&mut chance, entries.len() as u64)
         } else {
-            Death::Never
+            CrashPoint::Never
         };
-        let life = Life {
+        let life = ProjectorRun {
             journal,
             entries: &entries,
-            death,
-            chance: Chance::of(chance.draw()),
+            crash_point: death,
+            rng: SeededRng::new(chance.next_u64()),
         };
-        let ended = life.live(&mut files, &mut told).await?;
-        let end = end(journal).await?;
+        let ended = life.run(&mut files, &mut told).await?;
+        let end = end_positions(journal).await?;
         if !ends_with(&entries, &end) {
             entries = self::entries(journal).await?;
         }
-        let stored = Stored {
+        let stored = ExpectedState {
             entries: &entries,
             end: &end,
-            told: &told,
-            whole: ended == End::CaughtUp,
+            reported: &told,
+            is_caught_up: ended == RunEnd::CaughtUp,
         };
         checked.rows += stored
             .compare(&files.database(), &journal.streams())
             .await?;
         match ended {
-            End::Died => checked.restarts += 1,
-            End::CaughtUp => break,
+            RunEnd::Died => checked.restarts += 1,
+            RunEnd::CaughtUp => break,
         }
     }
     let raised = (entries.len() - before) as u64;
-    if raised > 0 && expected::is_sound(&entries) {
+    if raised > 0 && expected::is_incident_free(&entries) {
         return Err(Difference::Raised { incidents: raised });
     }
     Ok(checked)
 }
 
 fn ends_with(entries: &[Entry], end: &Positions) -> bool {
-    let mut known = Positions::beginning();
+    let mut known = Positions::start();
     for entry in entries {
         known.advance(entry.position);
     }
@@ -105,31 +105,31 @@ fn ends_with(entries: &[Entry], end: &Positions) -> bool {
 }
 
 /// The state that the read model must have after a run of the projector.
-struct Stored<'a> {
+struct ExpectedState<'a> {
     entries: &'a [Entry],
     end: &'a Positions,
-    told: &'a Positions,
+    reported: &'a Positions,
     /// True if the projector has read the whole log.
-    whole: bool,
+    is_caught_up: bool,
 }
 
-impl Stored<'_> {
+impl ExpectedState<'_> {
     /// Compares every row with the log, and returns the number of rows.
     async fn compare(&self, database: &Path, streams: &[StreamId]) -> Result<u64, Difference> {
         let options = SqliteConnectOptions::new().filename(database);
         let mut connection = options.connect().await?;
         let found = write::positions(&mut connection, streams).await?;
-        if !found.covers(self.told) {
-            let told = self.told.clone();
+        if !found.covers(self.reported) {
+            let told = self.reported.clone();
             return Err(Difference::Forgotten { told, found });
         }
-        let reached = if self.whole { self.end } else { &found };
+        let reached = if self.is_caught_up { self.end } else { &found };
         let entries = self.entries.iter();
         let read: Vec<&Entry> = entries
             .filter(|entry| entry.position.sequence <= reached.get(entry.position.stream))
             .collect();
-        let started = self.whole || rows::has_builtins(&mut connection).await?;
-        let expected = expected::of(&read, started)?;
+        let started = self.is_caught_up || rows::has_builtins(&mut connection).await?;
+        let expected = expected::expected_rows(&read, started)?;
         let rows = rows::compare(&mut connection, &expected).await?;
         connection.close().await?;
         Ok(rows)
@@ -138,10 +138,10 @@ impl Stored<'_> {
 
 /// Returns every stored entry, decoded once.
 async fn entries(journal: &MemoryJournal) -> Result<Vec<Entry>, Difference> {
-    let end = end(journal).await?;
+    let end = end_positions(journal).await?;
     let total = end.iter().map(|position| position.sequence).sum::<u64>();
     let total = usize::try_from(total).unwrap_or(usize::MAX);
-    let beginning = Positions::beginning();
+    let beginning = Positions::start();
     let mut tail = journal.tail(&beginning, Scope::Everything).await?;
     let mut entries = Vec::with_capacity(total);
     while entries.len() < total {

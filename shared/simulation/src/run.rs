@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 use serde_json::{Value, json};
 
 use crate::{
@@ -25,7 +25,7 @@ use crate::{
 
 /// The simulations to run.
 #[derive(Debug, Clone, Copy)]
-pub struct Worlds {
+pub struct SimulationBatch {
     pub from: u64,
     pub seeds: u64,
     pub threads: usize,
@@ -35,7 +35,7 @@ pub struct Worlds {
 
 #[derive(Debug, Default)]
 pub struct Summary {
-    pub worlds: u64,
+    pub simulations: u64,
     pub events: u64,
     pub coverage: Coverage,
     /// The failure with the lowest seed.
@@ -52,11 +52,11 @@ pub struct Failure {
 
 /// Runs the simulations until one fails. Each thread calls `begin` first. `progress` receives the number of
 /// finished simulations.
-pub fn run(worlds: Worlds, begin: &(impl Fn() + Sync), progress: impl Fn(u64)) -> Summary {
+pub fn run(worlds: SimulationBatch, begin: &(impl Fn() + Sync), progress: impl Fn(u64)) -> Summary {
     world::prepare();
     let next = AtomicU64::new(0);
     let failed = AtomicBool::new(false);
-    let judge = Arc::new(Judge::default());
+    let judge = Arc::new(PolicyEvaluator::default());
     let (told, heard) = mpsc::channel();
     let mut summary = Summary::default();
     thread::scope(|scope| {
@@ -70,7 +70,7 @@ pub fn run(worlds: Worlds, begin: &(impl Fn() + Sync), progress: impl Fn(u64)) -
                     if number >= worlds.seeds {
                         return;
                     }
-                    let lived = live(worlds, number, &judge);
+                    let lived = run_seed(worlds, number, &judge);
                     if lived.failure.is_some() {
                         failed.store(true, Ordering::Relaxed);
                     }
@@ -82,7 +82,7 @@ pub fn run(worlds: Worlds, begin: &(impl Fn() + Sync), progress: impl Fn(u64)) -
         }
         drop(told);
         for lived in heard {
-            summary.worlds += 1;
+            summary.simulations += 1;
             summary.events += lived.events;
             summary.coverage.add(&lived.coverage);
             if let Some(failure) = lived.failure {
@@ -94,19 +94,19 @@ pub fn run(worlds: Worlds, begin: &(impl Fn() + Sync), progress: impl Fn(u64)) -
                     summary.failure = Some(failure);
                 }
             }
-            progress(summary.worlds);
+            progress(summary.simulations);
         }
     });
     summary
 }
 
-struct Lived {
+struct SeedResult {
     events: u64,
     coverage: Coverage,
     failure: Option<Failure>,
 }
 
-fn live(worlds: Worlds, number: u64, judge: &Arc<Judge>) -> Lived {
+fn run_seed(worlds: SimulationBatch, number: u64, judge: &Arc<PolicyEvaluator>) -> SeedResult {
     let seed = worlds.from.wrapping_add(number);
     let script = draw::script(seed);
     let outcome = world::run(&script, judge, false);
@@ -119,11 +119,11 @@ fn live(worlds: Worlds, number: u64, judge: &Arc<Judge>) -> Lived {
         Some(Violation {
             rule: Rule::ReadModel,
             execution: None,
-            detail: journal::chain(&difference),
+            detail: journal::format_error_chain(&difference),
             at: outcome.journal.now(),
         })
     });
-    Lived {
+    SeedResult {
         events: outcome.events,
         coverage: outcome.coverage,
         failure: violation.map(|violation| Failure {
@@ -137,7 +137,7 @@ fn live(worlds: Worlds, number: u64, judge: &Arc<Judge>) -> Lived {
 impl Summary {
     pub fn to_json(&self, took: Duration) -> Value {
         json!({
-            "worlds": self.worlds,
+            "worlds": self.simulations,
             "events": self.events,
             "seconds": took.as_secs_f64(),
             "failure": self.failure.as_ref().map(|failure| json!({
@@ -154,7 +154,7 @@ impl Summary {
 impl Failure {
     /// Replaces the script with a shorter one that violates the same rule, if there is one.
     #[must_use]
-    pub fn shrunk(self, judge: &Arc<Judge>) -> Self {
+    pub fn shrunk(self, judge: &Arc<PolicyEvaluator>) -> Self {
         let script = shrink(&self.script, self.violation.rule, judge);
         let again = world::run(&script, judge, false).violation;
         match again {

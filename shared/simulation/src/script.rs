@@ -17,17 +17,17 @@ use contracts::{
 pub struct Script {
     /// The seed for latencies, worker behavior, and the messages that an outage drops.
     pub seed: u64,
-    pub wire: Wire,
+    pub latency: LatencyProfile,
     pub workers: Workers,
-    pub ending: Ending,
+    pub ending: EndingBehavior,
     /// The number of streams over which executions are spread.
     pub streams: u8,
     /// The actions in time order. Those that wait for an event come last.
-    pub actions: Vec<Timed>,
+    pub actions: Vec<TimedAction>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Timed {
+pub struct TimedAction {
     pub when: When,
     pub action: Action,
 }
@@ -37,12 +37,16 @@ pub enum When {
     /// Milliseconds since the simulation started.
     At(u64),
     /// Milliseconds since an event with this name was first stored for an execution.
-    After { of: Name, event: EventName, ms: u64 },
+    After {
+        of: ExecutionName,
+        event: EventName,
+        ms: u64,
+    },
 }
 
 /// The latency of messages between a process and the broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wire {
+pub enum LatencyProfile {
     Prompt,
     /// Usually immediate, sometimes delayed, and in rare cases by seconds.
     Noisy,
@@ -58,7 +62,7 @@ pub enum Workers {
 
 /// The behavior of users after the faults have stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ending {
+pub enum EndingBehavior {
     /// Users respond to everything that is waiting for them.
     Promise,
     /// Users never respond, so everything that waits for them expires.
@@ -75,60 +79,60 @@ pub struct Instance {
 
 /// The name of an execution: `e1`, `e2` and so on, in order of first submission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Name(pub u8);
+pub struct ExecutionName(pub u8);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     Submit(Submit),
     /// Sends the same request again, or a different one with the same idempotency key.
     Repeat {
-        of: Name,
+        of: ExecutionName,
         other_body: bool,
         via: u8,
     },
     /// `plan.compile` with a draft.
     OfferDraft {
-        of: Name,
+        of: ExecutionName,
         plan: Plan,
         via: u8,
     },
     /// `plan.compile` without a draft.
     AskPlan {
-        of: Name,
+        of: ExecutionName,
         via: u8,
     },
     Vote(Vote),
     Cancel {
-        of: Name,
+        of: ExecutionName,
         by: Person,
         via: u8,
     },
     Start {
-        of: Name,
+        of: ExecutionName,
         mode: Option<Mode>,
         via: u8,
     },
     Verify {
-        of: Name,
+        of: ExecutionName,
         via: u8,
     },
     /// Controls the active run, or else the last one, by its run ID.
     Control {
-        of: Name,
+        of: ExecutionName,
         what: Control,
         via: u8,
     },
     /// Resolves a step that failed or has an unknown outcome.
     Resolve {
-        of: Name,
+        of: ExecutionName,
         by: Person,
-        said: Said,
+        said: SubmittedResolution,
         via: u8,
     },
     /// Sends a signal, comment, caller report or correction to an execution.
     Tell {
-        of: Name,
-        what: Told,
+        of: ExecutionName,
+        what: MessageKind,
         via: u8,
     },
     Activate {
@@ -145,11 +149,11 @@ pub enum Action {
     },
     /// Places a hold on all new work, or on part of it.
     Hold {
-        what: Covered,
+        what: HoldTarget,
         via: u8,
     },
     Lift {
-        what: Covered,
+        what: HoldTarget,
         via: u8,
     },
     /// Creates a schedule that runs every minute.
@@ -165,7 +169,7 @@ pub enum Action {
     /// Kills a process, as `kill -9` does.
     Crash {
         who: Instance,
-        at: Point,
+        at: CrashSite,
     },
     /// Pauses a process, as SIGSTOP and a later SIGCONT do.
     Pause {
@@ -206,7 +210,7 @@ pub enum Action {
     },
     /// Messages are redelivered to any process: either the unacknowledged ones, or all of them.
     DeliverAgain {
-        what: Again,
+        what: RedeliveryScope,
     },
     /// Reads from replicas miss this many of the latest events.
     Lag {
@@ -222,11 +226,11 @@ pub enum Action {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Submit {
-    pub name: Name,
+    pub name: ExecutionName,
     pub by: Person,
     pub plan: Plan,
     pub keyed: bool,
-    pub by_hand: bool,
+    pub manual_start: bool,
     pub mode: Mode,
     /// The time from the submission to the deadline.
     pub deadline_ms: Option<u64>,
@@ -235,12 +239,12 @@ pub struct Submit {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Vote {
-    pub of: Name,
+    pub execution: ExecutionName,
     pub by: Person,
     pub approves: bool,
     /// The delay between reading the block and voting.
-    pub thinks_ms: u64,
-    pub shows: Shown,
+    pub delay_ms: u64,
+    pub reviewed: ReviewedContent,
     pub via: u8,
 }
 
@@ -256,7 +260,7 @@ pub enum Control {
 
 /// The resolution that a person submits for a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Said {
+pub enum SubmittedResolution {
     Done,
     /// Done, with an output that is invalid for the step's action.
     Misfit,
@@ -266,7 +270,7 @@ pub enum Said {
 
 /// The content that a voter claims to have reviewed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Shown {
+pub enum ReviewedContent {
     /// The actual plan, inputs and block.
     Everything,
     Nothing,
@@ -276,7 +280,7 @@ pub enum Shown {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Again {
+pub enum RedeliveryScope {
     Held,
     /// Every message, as if the broker had lost the acknowledgments of its consumers.
     Everything,
@@ -284,7 +288,7 @@ pub enum Again {
 
 /// The point at which a process crashes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Point {
+pub enum CrashSite {
     Now,
     BeforeAppend,
     AfterAppend,
@@ -364,7 +368,7 @@ pub enum Plan {
 
 /// The kind of message that is sent to an execution.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Told {
+pub enum MessageKind {
     Signal,
     /// A signal with the same name and different data.
     Other,
@@ -406,7 +410,7 @@ pub enum Skill {
 
 /// What a hold covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Covered {
+pub enum HoldTarget {
     All,
     /// The shop skill.
     Shop,
@@ -460,7 +464,7 @@ impl Action {
     ];
 
     /// Returns whether the action is a request to an intake. All other actions are injected faults.
-    pub const fn is_asked(&self) -> bool {
+    pub const fn is_intake_request(&self) -> bool {
         match self {
             Self::Submit(_)
             | Self::Repeat { .. }

@@ -17,12 +17,12 @@ use contracts::{
 use tokio::time::{Duration, Instant};
 
 use crate::{
-    chance::Chance,
+    chance::SeededRng,
     script::{self, Instance, Script},
 };
 
 /// The start time of every simulation.
-pub const BEGINNING: &str = "2026-03-02T08:00:00Z";
+pub const START_TIME: &str = "2026-03-02T08:00:00Z";
 
 /// The maximum time after a pause until a message that it delayed arrives, in milliseconds.
 const WAKE_MS: u64 = 3000;
@@ -31,7 +31,7 @@ const WAKE_MS: u64 = 3000;
 const LATENCY_MS_MAX: u64 = 3000;
 
 /// A listener for each message that a process receives.
-type Ear = Box<dyn Fn(Incarnation, EventId) + Send + Sync>;
+type DeliveryListener = Box<dyn Fn(Incarnation, EventId) + Send + Sync>;
 
 /// The maximum number of consecutive races that an intake may lose for one execution. Two are typical, because the
 /// driver learns of a turn while it is writing. Without turns, fast steps would win dozens.
@@ -41,147 +41,149 @@ const LOST_RACES_MAX: u32 = 8;
 /// indicate a loop.
 const CALLS_MAX: u64 = 20_000;
 
-pub struct Sea {
+pub struct Network {
     pub seed: u64,
-    wire: script::Wire,
-    beginning: Timestamp,
-    began: Instant,
-    weather: Mutex<Weather>,
+    latency_profile: script::LatencyProfile,
+    start_time: Timestamp,
+    started: Instant,
+    conditions: Mutex<NetworkConditions>,
     /// The number of calls in the latest millisecond, and that millisecond.
     calls: Mutex<(u64, u64)>,
     spinning: AtomicBool,
     /// The number of consecutive races that each process has lost, by aggregate.
     lost_races: Mutex<BTreeMap<(Instance, AggregateId), u32>>,
-    kept_out: OnceLock<(Instance, AggregateId)>,
-    ear: OnceLock<Ear>,
+    starved: OnceLock<(Instance, AggregateId)>,
+    listener: OnceLock<DeliveryListener>,
 }
 
-struct Weather {
+struct NetworkConditions {
     /// The broker does not respond before this time.
     outage_until: Instant,
     /// The broker stores nothing before this time.
     full_until: Instant,
     /// True if messages have no latency, regardless of the script.
-    calm: bool,
+    zero_latency: bool,
     /// The last time at which the whole system was paused.
-    stood_still: Option<Instant>,
+    last_paused: Option<Instant>,
 }
 
-impl Sea {
+impl Network {
     pub fn new(script: &Script, beginning: Timestamp) -> Self {
         let now = Instant::now();
         Self {
             seed: script.seed,
-            wire: script.wire,
-            beginning,
-            began: now,
-            weather: Mutex::new(Weather {
+            latency_profile: script.latency,
+            start_time: beginning,
+            started: now,
+            conditions: Mutex::new(NetworkConditions {
                 outage_until: now,
                 full_until: now,
                 // True until every process has started, because startup is not under test.
-                calm: true,
-                stood_still: None,
+                zero_latency: true,
+                last_paused: None,
             }),
             calls: Mutex::new((0, 0)),
             spinning: AtomicBool::new(false),
             lost_races: Mutex::default(),
-            kept_out: OnceLock::new(),
-            ear: OnceLock::new(),
+            starved: OnceLock::new(),
+            listener: OnceLock::new(),
         }
     }
 
     /// Applies the script's latency from now on.
-    pub fn begin(&self) {
-        self.weather().calm = false;
+    pub fn enable_latency(&self) {
+        self.conditions().zero_latency = false;
     }
 
-    fn weather(&self) -> MutexGuard<'_, Weather> {
-        self.weather.lock().unwrap_or_else(PoisonError::into_inner)
+    fn conditions(&self) -> MutexGuard<'_, NetworkConditions> {
+        self.conditions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the true time.
     pub fn now(&self) -> Timestamp {
-        self.beginning.plus_ms(self.elapsed_ms())
+        self.start_time.plus_ms(self.elapsed_ms())
     }
 
     pub fn elapsed_ms(&self) -> u64 {
-        u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Converts a simulated timestamp to an `Instant` of the runtime's clock.
     pub fn instant_of(&self, at: Timestamp) -> Instant {
-        self.began + Duration::from_millis(at.since_ms(self.beginning))
+        self.started + Duration::from_millis(at.since_ms(self.start_time))
     }
 
     pub fn after_ms(&self, ms: u64) -> Instant {
-        self.began + Duration::from_millis(ms)
+        self.started + Duration::from_millis(ms)
     }
 
-    pub fn outage(&self, ms: u64) {
-        let mut weather = self.weather();
+    pub fn start_outage(&self, ms: u64) {
+        let mut weather = self.conditions();
         let until = Instant::now() + Duration::from_millis(ms);
         weather.outage_until = weather.outage_until.max(until);
     }
 
-    pub fn is_out(&self) -> bool {
-        self.weather().outage_until > Instant::now()
+    pub fn is_in_outage(&self) -> bool {
+        self.conditions().outage_until > Instant::now()
     }
 
     pub fn outage_until(&self) -> Instant {
-        self.weather().outage_until
+        self.conditions().outage_until
     }
 
-    pub fn fill(&self, ms: u64) {
-        let mut weather = self.weather();
+    pub fn fill_storage(&self, ms: u64) {
+        let mut weather = self.conditions();
         let until = Instant::now() + Duration::from_millis(ms);
         weather.full_until = weather.full_until.max(until);
     }
 
     pub fn is_full(&self) -> bool {
-        self.weather().full_until > Instant::now()
+        self.conditions().full_until > Instant::now()
     }
 
-    pub fn calm_down(&self) {
-        let mut weather = self.weather();
+    pub fn stop_faults(&self) {
+        let mut weather = self.conditions();
         weather.full_until = Instant::now();
-        weather.calm = true;
+        weather.zero_latency = true;
         weather.outage_until = Instant::now();
     }
 
-    pub fn stood_still(&self) {
-        self.weather().stood_still = Some(Instant::now());
+    pub fn record_pause(&self) {
+        self.conditions().last_paused = Some(Instant::now());
     }
 
     /// Returns whether the whole system was paused so recently that an old message may still arrive.
-    pub fn stood_still_lately(&self) -> bool {
-        let weather = self.weather();
+    pub fn was_recently_paused(&self) -> bool {
+        let weather = self.conditions();
         weather
-            .stood_still
+            .last_paused
             .is_some_and(|at| at.elapsed() < Duration::from_millis(WAKE_MS))
     }
 
-    pub fn listen(&self, ear: impl Fn(Incarnation, EventId) + Send + Sync + 'static) {
-        let _ = self.ear.set(Box::new(ear));
+    pub fn set_listener(&self, ear: impl Fn(Incarnation, EventId) + Send + Sync + 'static) {
+        let _ = self.listener.set(Box::new(ear));
     }
 
     /// Reports that a process has received a wake-up.
-    pub fn heard(&self, by: Incarnation, wake: EventId) {
-        if let Some(ear) = self.ear.get() {
+    pub fn notify_delivered(&self, by: Incarnation, wake: EventId) {
+        if let Some(ear) = self.listener.get() {
             ear(by, wake);
         }
     }
 
     /// Returns the maximum message latency, in milliseconds.
     pub fn latency_ms_max(&self) -> u64 {
-        match self.wire {
-            script::Wire::Prompt => 0,
-            script::Wire::Noisy => LATENCY_MS_MAX,
+        match self.latency_profile {
+            script::LatencyProfile::Prompt => 0,
+            script::LatencyProfile::Noisy => LATENCY_MS_MAX,
         }
     }
 
     /// Counts a race that an intake won or lost against another writer. Nothing is counted if messages have
     /// latency, because the driver may then learn of a turn too late.
-    pub fn raced(&self, who: Instance, aggregate: &AggregateId, has_won: bool) {
+    pub fn record_race(&self, who: Instance, aggregate: &AggregateId, has_won: bool) {
         if self.latency_ms_max() > 0 || who.service != Service::Intake {
             return;
         }
@@ -197,13 +199,13 @@ impl Sea {
         let count = lost.entry(key.clone()).or_default();
         *count += 1;
         if *count > LOST_RACES_MAX {
-            let _ = self.kept_out.set(key);
+            let _ = self.starved.set(key);
         }
     }
 
     /// Returns the process that never got its turn, and the aggregate that it tried to write to.
-    pub fn kept_out(&self) -> Option<&(Instance, AggregateId)> {
-        self.kept_out.get()
+    pub fn starved(&self) -> Option<&(Instance, AggregateId)> {
+        self.starved.get()
     }
 
     /// Returns whether processes are in a busy loop that keeps time from advancing. From then on no call gets a
@@ -213,7 +215,7 @@ impl Sea {
     }
 
     /// Counts a call. Returns false if the number of calls in one millisecond indicates an endless loop.
-    pub fn admits(&self) -> bool {
+    pub fn admit_call(&self) -> bool {
         let now = self.elapsed_ms();
         let mut calls = self.calls.lock().unwrap_or_else(PoisonError::into_inner);
         if calls.1 != now {
@@ -228,10 +230,11 @@ impl Sea {
 
     /// Returns the latency of a message.
     pub fn latency(&self, place: [u64; 3]) -> Duration {
-        if self.wire == script::Wire::Prompt || self.weather().calm {
+        if self.latency_profile == script::LatencyProfile::Prompt || self.conditions().zero_latency
+        {
             return Duration::ZERO;
         }
-        let mut chance = Chance::at(self.seed, place);
+        let mut chance = SeededRng::at(self.seed, place);
         let ms = match chance.below(1000) {
             0..700 => 0,
             700..930 => chance.between(1, 4),

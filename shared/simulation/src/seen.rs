@@ -17,19 +17,19 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use domain::execution::intake::{Door, keyed_id};
+use domain::execution::intake::{SubmissionEndpoint, keyed_id};
 use journal::stored::Entry;
 use serde_json::{Map, Value};
 use tokio::sync::Notify;
 
 use crate::{
-    audit::{Auditor, Dispatch, Pauses, Promise, Rule, Violation},
+    audit::{Auditor, Confirmation, Dispatch, Pauses, Rule, Violation},
     coverage::{Coverage, TAKEOVER, count},
-    features::Used,
+    features::FeatureUsage,
     oracle::{Effect, Oracle},
-    script::{Action, Instance, Name, Person, Point},
-    sea::Sea,
-    shop::THE_SHOP,
+    script::{Action, CrashSite, ExecutionName, Instance, Person},
+    sea::Network,
+    shop::SHOP_FIXTURE,
     transcript,
 };
 
@@ -39,351 +39,371 @@ const MISSED_AFTER_MS: u64 = 9 * 60_000;
 /// An elapsed time within which every clock is still on the day on which the simulation started.
 const SAME_DAY_MS: u64 = 4 * 60 * 60_000;
 
-pub struct Seen {
-    sea: Arc<Sea>,
-    books: Mutex<Books>,
-    asking: AtomicUsize,
+pub struct Observer {
+    network: Arc<Network>,
+    records: Mutex<Observations>,
+    requests_in_flight: AtomicUsize,
     /// Notified on every change that a task may be waiting for. Waiters wake in arrival order, which keeps the
     /// simulation deterministic.
-    happened: Notify,
-    tells: bool,
+    changed: Notify,
+    transcript_enabled: bool,
 }
 
-struct Books {
+struct Observations {
     auditor: Auditor,
     oracle: Oracle,
-    features: Used,
+    features: FeatureUsage,
     /// The first violation that was found outside the auditor.
     violation: Option<Violation>,
     coverage: Coverage,
     transcript: Vec<String>,
-    orders: BTreeMap<Name, Order>,
+    submissions: BTreeMap<ExecutionName, SubmissionRecord>,
     /// The names of the events that each execution has had.
-    happened: BTreeSet<(ExecutionId, EventName)>,
+    seen_events: BTreeSet<(ExecutionId, EventName)>,
     /// True once the script has started. Earlier events are not part of the transcript.
-    begun: bool,
+    script_started: bool,
 }
 
 /// The request that was submitted under a name.
 #[derive(Debug, Clone)]
-pub struct Order {
+pub struct SubmissionRecord {
     pub by: Person,
     pub body: Map<String, Value>,
     pub key: Option<String>,
     pub id: Option<ExecutionId>,
     /// True if a different body was accepted with the idempotency key. `None` until a body is accepted.
-    pub took_other: Option<bool>,
+    pub accepted_other_body: Option<bool>,
 }
 
 /// A guard that exists while a caller is waiting for a response.
-pub struct Asking(Arc<Seen>);
+pub struct InFlightGuard(Arc<Observer>);
 
-impl Drop for Asking {
+impl Drop for InFlightGuard {
     fn drop(&mut self) {
-        self.0.asking.fetch_sub(1, Ordering::Relaxed);
+        self.0.requests_in_flight.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-impl Seen {
-    pub fn new(sea: Arc<Sea>, tells: bool) -> Self {
+impl Observer {
+    pub fn new(sea: Arc<Network>, tells: bool) -> Self {
         let mut auditor = Auditor::new();
-        auditor.allow_for_messages(sea.latency_ms_max());
+        auditor.set_max_latency(sea.latency_ms_max());
         Self {
-            sea,
-            books: Mutex::new(Books {
+            network: sea,
+            records: Mutex::new(Observations {
                 auditor,
                 oracle: Oracle::default(),
-                features: Used::default(),
+                features: FeatureUsage::default(),
                 violation: None,
                 coverage: Coverage::default(),
                 transcript: Vec::new(),
-                orders: BTreeMap::new(),
-                happened: BTreeSet::new(),
-                begun: false,
+                submissions: BTreeMap::new(),
+                seen_events: BTreeSet::new(),
+                script_started: false,
             }),
-            asking: AtomicUsize::new(0),
-            happened: Notify::new(),
-            tells,
+            requests_in_flight: AtomicUsize::new(0),
+            changed: Notify::new(),
+            transcript_enabled: tells,
         }
     }
 
-    fn books(&self) -> MutexGuard<'_, Books> {
-        self.books.lock().unwrap_or_else(PoisonError::into_inner)
+    fn records(&self) -> MutexGuard<'_, Observations> {
+        self.records.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn now(&self) -> Timestamp {
-        self.sea.now()
+        self.network.now()
     }
 
-    pub fn begins(&self) {
-        self.books().begun = true;
+    pub fn on_script_started(&self) {
+        self.records().script_started = true;
     }
 
-    pub fn asking(self: &Arc<Self>) -> Asking {
-        self.asking.fetch_add(1, Ordering::Relaxed);
-        Asking(Arc::clone(self))
+    pub fn track_request(self: &Arc<Self>) -> InFlightGuard {
+        self.requests_in_flight.fetch_add(1, Ordering::Relaxed);
+        InFlightGuard(Arc::clone(self))
     }
 
-    pub fn is_anyone_asking(&self) -> bool {
-        self.asking.load(Ordering::Relaxed) > 0
+    pub fn has_requests_in_flight(&self) -> bool {
+        self.requests_in_flight.load(Ordering::Relaxed) > 0
     }
 
     /// Adds a line to the transcript, if it is enabled.
-    pub fn tell(&self, line: impl FnOnce() -> String) {
-        if self.tells {
-            let line = transcript::line(self.sea.elapsed_ms(), &line());
-            self.books().transcript.push(line);
+    pub fn log_line(&self, line: impl FnOnce() -> String) {
+        if self.transcript_enabled {
+            let line = transcript::format_line(self.network.elapsed_ms(), &line());
+            self.records().transcript.push(line);
         }
     }
 
-    pub fn stored(&self, entry: &Entry) {
-        let at = self.sea.now();
-        let mut books = self.books();
+    pub fn on_stored(&self, entry: &Entry) {
+        let at = self.network.now();
+        let mut books = self.records();
         let recorded = match &entry.recorded {
             Ok(recorded) => recorded,
             Err(error) => {
                 let detail = format!("{}: {error}", entry.raw.subject);
-                books.found(Rule::Unreadable, None, detail, at);
+                books.record_violation(Rule::Unreadable, None, detail, at);
                 return;
             }
         };
-        books.auditor.stored(at, entry.position, recorded);
-        books.features.take(recorded);
+        books.auditor.on_stored(at, entry.position, recorded);
+        books.features.observe(recorded);
         if let Some(id) = recorded.subject.aggregate.execution_id() {
-            books.happened.insert((id, recorded.event.name()));
-            self.happened.notify_waiters();
+            books.seen_events.insert((id, recorded.event.name()));
+            self.changed.notify_waiters();
         }
-        if books.begun {
+        if books.script_started {
             let name = recorded.event.name();
             count(&mut books.coverage.events, name.as_str());
             if matches!(&recorded.event, Event::StepStarted(started) if started.takeover) {
                 count(&mut books.coverage.events, TAKEOVER);
             }
-            if self.tells {
+            if self.transcript_enabled {
                 let name = recorded
                     .subject
                     .aggregate
                     .execution_id()
                     .and_then(|id| books.name(id));
-                let said = transcript::event(name, recorded);
-                let line = transcript::line(self.sea.elapsed_ms(), &said);
+                let said = transcript::describe_event(name, recorded);
+                let line = transcript::format_line(self.network.elapsed_ms(), &said);
                 books.transcript.push(line);
             }
         }
     }
 
-    pub fn delivered(&self, to: Incarnation, wake: EventId) {
-        self.books().auditor.delivered(to, wake);
+    pub fn on_delivered(&self, to: Incarnation, wake: EventId) {
+        self.records().auditor.on_delivered(to, wake);
     }
 
     /// Checks a request that reached a worker. `at` is the time at which it was sent.
-    pub fn dispatched(&self, at: Timestamp, dispatch: &Dispatch<'_>) {
-        self.tell(|| {
+    pub fn on_dispatched(&self, at: Timestamp, dispatch: &Dispatch<'_>) {
+        self.log_line(|| {
             format!(
                 "the worker is asked for `{}`, attempt {}",
                 dispatch.step, dispatch.attempt
             )
         });
-        self.books().auditor.dispatched(at, dispatch);
+        self.records().auditor.on_dispatched(at, dispatch);
     }
 
-    pub fn effect(&self, key: Digest, attempt: u32, execution: ExecutionId, step: &StepId) {
-        let at = self.sea.now();
-        self.tell(|| format!("the worker does `{step}`"));
-        self.books()
+    pub fn on_effect(&self, key: Digest, attempt: u32, execution: ExecutionId, step: &StepId) {
+        let at = self.network.now();
+        self.log_line(|| format!("the worker does `{step}`"));
+        self.records()
             .auditor
-            .effect(at, key, attempt, execution, step);
+            .on_effect(at, key, attempt, execution, step);
     }
 
     /// Reports a person's action to the oracle.
-    pub fn oracle(&self, inform: impl FnOnce(&mut Oracle)) {
-        inform(&mut self.books().oracle);
+    pub fn with_oracle(&self, inform: impl FnOnce(&mut Oracle)) {
+        inform(&mut self.records().oracle);
     }
 
     /// Checks an effect against the product's guarantees.
-    pub fn performed(&self, effect: &Effect) {
-        let mut books = self.books();
-        if self.sea.elapsed_ms() > SAME_DAY_MS {
+    pub fn check_effect(&self, effect: &Effect) {
+        let mut books = self.records();
+        if self.network.elapsed_ms() > SAME_DAY_MS {
             books.oracle.leave_window();
         }
-        if let Err((rule, detail)) = books.oracle.effect(effect) {
-            books.found(rule, Some(effect.execution), detail, self.sea.now());
+        if let Err((rule, detail)) = books.oracle.record_effect(effect) {
+            books.record_violation(rule, Some(effect.execution), detail, self.network.now());
         }
     }
 
-    pub fn in_progress(&self, key: &Digest, attempt: u32) {
-        let at = self.sea.now();
-        self.books().auditor.in_progress(at, *key, attempt);
+    pub fn on_in_progress(&self, key: &Digest, attempt: u32) {
+        let at = self.network.now();
+        self.records().auditor.on_in_progress(at, *key, attempt);
     }
 
-    pub fn unreadable(&self, subject: &str) {
-        let at = self.sea.now();
+    pub fn on_unreadable_request(&self, subject: &str) {
+        let at = self.network.now();
         let detail = format!("a request on `{subject}` is unreadable");
-        self.books().found(Rule::Unreadable, None, detail, at);
+        self.records()
+            .record_violation(Rule::Unreadable, None, detail, at);
     }
 
-    pub fn mood(&self, mood: &str) {
+    pub fn count_worker_behavior(&self, mood: &str) {
         let mood = mood.split('(').next().unwrap_or(mood);
-        count(&mut self.books().coverage.moods, mood);
+        count(&mut self.records().coverage.worker_behaviors, mood);
     }
 
-    pub fn death(&self, who: Instance, at: Point) {
-        count(&mut self.books().coverage.deaths, at.as_str());
-        self.tell(|| transcript::death(who, at));
+    pub fn on_crash(&self, who: Instance, at: CrashSite) {
+        count(&mut self.records().coverage.crashes, at.as_str());
+        self.log_line(|| transcript::describe_crash(who, at));
     }
 
-    pub fn action(&self, action: &Action) {
+    pub fn on_action(&self, action: &Action) {
         let text = action.to_string();
         let verb = text.split(' ').next().unwrap_or_default();
-        count(&mut self.books().coverage.actions, verb);
-        if !action.is_asked() {
-            self.tell(|| transcript::action(action));
+        count(&mut self.records().coverage.actions, verb);
+        if !action.is_intake_request() {
+            self.log_line(|| transcript::describe_action(action));
         }
-        let at = self.sea.now();
+        let at = self.network.now();
         if matches!(action, Action::StepClock { ms, .. } if ms.unsigned_abs() > SAME_DAY_MS / 8) {
-            self.oracle(Oracle::leave_window);
+            self.with_oracle(Oracle::leave_window);
         }
-        let auditor = &mut self.books().auditor;
+        let auditor = &mut self.records().auditor;
         if matches!(action, Action::StepClock { .. }) {
-            auditor.clock_stepped();
+            auditor.on_clock_stepped();
         }
         if matches!(action, Action::DeliverAgain { .. }) {
-            auditor.delivered_again(at);
+            auditor.on_redelivered(at);
         }
         if matches!(action, Action::Jump { ms } if *ms >= MISSED_AFTER_MS) {
-            auditor.runs_may_be_missed();
+            auditor.allow_missed_runs();
         }
     }
 
     pub fn is_scheduled(&self) -> bool {
-        self.books().auditor.is_scheduled()
+        self.records().auditor.is_scheduled()
     }
 
     /// Checks that schedules have run at every scheduled time. The system must be idle.
-    pub fn rests_scheduled(&self) {
-        let at = self.sea.now();
-        self.books().auditor.rests_scheduled(at);
+    pub fn check_idle_schedules(&self) {
+        let at = self.network.now();
+        self.records().auditor.check_idle_schedules(at);
     }
 
-    pub fn command(&self, command: &str, phase: &str, answer: &str) {
+    pub fn count_command(&self, command: &str, phase: &str, answer: &str) {
         let cell = (command.to_owned(), phase.to_owned(), answer.to_owned());
-        *self.books().coverage.commands.entry(cell).or_default() += 1;
+        *self.records().coverage.commands.entry(cell).or_default() += 1;
     }
 
     pub fn pauses(&self, run: RunId) -> Pauses {
-        self.books().auditor.pauses(run)
+        self.records().auditor.pauses(run)
     }
 
-    pub fn answered(&self, answered: &Promise) {
-        let at = self.sea.now();
-        self.books().auditor.answered(at, answered);
+    pub fn on_confirmed(&self, answered: &Confirmation) {
+        let at = self.network.now();
+        self.records().auditor.on_confirmed(at, answered);
     }
 
-    pub fn ordered(&self, name: Name, by: Person, body: Map<String, Value>, key: Option<String>) {
-        let id = key
-            .as_deref()
-            .map(|key| keyed_id(&THE_SHOP.workspace, Door::Http, by.as_str(), key));
+    pub fn record_submission(
+        &self,
+        name: ExecutionName,
+        by: Person,
+        body: Map<String, Value>,
+        key: Option<String>,
+    ) {
+        let id = key.as_deref().map(|key| {
+            keyed_id(
+                &SHOP_FIXTURE.workspace,
+                SubmissionEndpoint::Http,
+                by.as_str(),
+                key,
+            )
+        });
         if let Some(id) = id {
-            self.oracle(|it| it.submitting(id, by));
+            self.with_oracle(|it| it.record_submission(id, by));
         }
-        let order = Order {
+        let order = SubmissionRecord {
             by,
             body,
             key,
             id,
-            took_other: None,
+            accepted_other_body: None,
         };
-        self.books().orders.insert(name, order);
+        self.records().submissions.insert(name, order);
     }
 
-    pub fn order(&self, name: Name) -> Option<Order> {
-        self.books().orders.get(&name).cloned()
+    pub fn submission(&self, name: ExecutionName) -> Option<SubmissionRecord> {
+        self.records().submissions.get(&name).cloned()
     }
 
-    pub fn named(&self, name: Name, id: ExecutionId) {
-        if let Some(order) = self.books().orders.get_mut(&name) {
+    pub fn bind_name(&self, name: ExecutionName, id: ExecutionId) {
+        if let Some(order) = self.records().submissions.get_mut(&name) {
             order.id = Some(id);
         }
-        self.happened.notify_waiters();
+        self.changed.notify_waiters();
     }
 
     /// Waits until an execution has an event with this name.
-    pub async fn happens(&self, name: Name, event: EventName) {
+    pub async fn wait_for_event(&self, name: ExecutionName, event: EventName) {
         loop {
-            let mut heard = pin!(self.happened.notified());
+            let mut heard = pin!(self.changed.notified());
             heard.as_mut().enable();
-            if self.has_happened(name, event) {
+            if self.has_event(name, event) {
                 return;
             }
             heard.await;
         }
     }
 
-    fn has_happened(&self, name: Name, event: EventName) -> bool {
-        let books = self.books();
-        let id = books.orders.get(&name).and_then(|order| order.id);
-        id.is_some_and(|id| books.happened.contains(&(id, event)))
+    fn has_event(&self, name: ExecutionName, event: EventName) -> bool {
+        let books = self.records();
+        let id = books.submissions.get(&name).and_then(|order| order.id);
+        id.is_some_and(|id| books.seen_events.contains(&(id, event)))
     }
 
     /// Records that a body was accepted with an order's idempotency key. No other body may be accepted afterward.
-    pub fn took(&self, name: Name, other_body: bool) {
-        let at = self.sea.now();
-        let mut books = self.books();
-        let Some(order) = books.orders.get_mut(&name).filter(|o| o.key.is_some()) else {
+    pub fn record_accepted_body(&self, name: ExecutionName, other_body: bool) {
+        let at = self.network.now();
+        let mut books = self.records();
+        let Some(order) = books.submissions.get_mut(&name).filter(|o| o.key.is_some()) else {
             return;
         };
-        let took_other = *order.took_other.get_or_insert(other_body);
+        let took_other = *order.accepted_other_body.get_or_insert(other_body);
         if took_other != other_body {
             let id = order.id;
             let detail = "two different bodies were accepted with one key".to_owned();
-            books.found(Rule::KeyReused, id, detail, at);
+            books.record_violation(Rule::KeyReused, id, detail, at);
         }
     }
 
-    pub fn id(&self, name: Name) -> Option<ExecutionId> {
-        self.books().orders.get(&name)?.id
+    pub fn id(&self, name: ExecutionName) -> Option<ExecutionId> {
+        self.records().submissions.get(&name)?.id
     }
 
-    pub fn name(&self, id: ExecutionId) -> Option<Name> {
-        self.books().name(id)
+    pub fn name(&self, id: ExecutionId) -> Option<ExecutionName> {
+        self.records().name(id)
     }
 
     pub fn ids(&self) -> Vec<ExecutionId> {
-        let books = self.books();
-        books.orders.values().filter_map(|order| order.id).collect()
+        let books = self.records();
+        books
+            .submissions
+            .values()
+            .filter_map(|order| order.id)
+            .collect()
     }
 
-    pub fn open(&self) -> Vec<AggregateId> {
-        self.books().auditor.open()
+    pub fn unfinished(&self) -> Vec<AggregateId> {
+        self.records().auditor.unfinished()
     }
 
-    pub fn is_sound(&self) -> bool {
-        if self.sea.is_spinning() {
-            let at = self.sea.now();
+    pub fn is_violation_free(&self) -> bool {
+        if self.network.is_spinning() {
+            let at = self.network.now();
             let detail = "processes call the broker in an endless loop while time does not advance"
                 .to_owned();
-            self.books().found(Rule::Stuck, None, detail, at);
+            self.records()
+                .record_violation(Rule::Stuck, None, detail, at);
         }
-        if let Some((who, aggregate)) = self.sea.kept_out() {
-            let at = self.sea.now();
+        if let Some((who, aggregate)) = self.network.starved() {
+            let at = self.network.now();
             let detail = format!("{who} lost every race at `{aggregate}`");
             let id = aggregate.execution_id();
-            self.books().found(Rule::KeptOut, id, detail, at);
+            self.records()
+                .record_violation(Rule::KeptOut, id, detail, at);
         }
-        let books = self.books();
+        let books = self.records();
         books.violation.is_none() && books.auditor.violation().is_none()
     }
 
     /// Checks the armed timers of an execution for which no message is pending.
-    pub fn rests(&self, aggregate: &AggregateId, timers: &BTreeSet<String>) {
+    pub fn check_idle(&self, aggregate: &AggregateId, timers: &BTreeSet<String>) {
         if let Some(id) = aggregate.execution_id() {
-            self.books().auditor.rests(self.sea.now(), id, timers);
+            self.records()
+                .auditor
+                .check_idle(self.network.now(), id, timers);
         }
     }
 
-    pub fn stuck(&self, open: &[AggregateId], unacknowledged: &[String]) {
-        let at = self.sea.now();
-        let mut books = self.books();
+    pub fn report_stuck(&self, open: &[AggregateId], unacknowledged: &[String]) {
+        let at = self.network.now();
+        let mut books = self.records();
         let names: Vec<String> = open
             .iter()
             .map(|aggregate| {
@@ -397,22 +417,22 @@ impl Seen {
             names.join(", "),
             unacknowledged.join(", ")
         );
-        books.found(Rule::Stuck, id, detail, at);
+        books.record_violation(Rule::Stuck, id, detail, at);
     }
 
-    pub fn replayed_otherwise(&self, report: &str) {
-        let at = self.sea.now();
-        self.books()
-            .found(Rule::Replay, None, report.to_owned(), at);
+    pub fn report_replay_difference(&self, report: &str) {
+        let at = self.network.now();
+        self.records()
+            .record_violation(Rule::Replay, None, report.to_owned(), at);
     }
 
-    pub fn closes(&self) {
-        let at = self.sea.now();
-        self.books().auditor.close(at);
+    pub fn finish(&self) {
+        let at = self.network.now();
+        self.records().auditor.finish(at);
     }
 
-    pub fn take(&self) -> (Option<Violation>, Coverage, Vec<String>) {
-        let mut books = self.books();
+    pub fn take_results(&self) -> (Option<Violation>, Coverage, Vec<String>) {
+        let mut books = self.records();
         for pair in std::mem::take(&mut books.features).pairs() {
             *books.coverage.pairs.entry(pair).or_default() += 1;
         }
@@ -429,13 +449,22 @@ impl Seen {
     }
 }
 
-impl Books {
-    fn name(&self, id: ExecutionId) -> Option<Name> {
-        let named = self.orders.iter().find(|(_, order)| order.id == Some(id));
+impl Observations {
+    fn name(&self, id: ExecutionId) -> Option<ExecutionName> {
+        let named = self
+            .submissions
+            .iter()
+            .find(|(_, order)| order.id == Some(id));
         named.map(|(name, _)| *name)
     }
 
-    fn found(&mut self, rule: Rule, execution: Option<ExecutionId>, detail: String, at: Timestamp) {
+    fn record_violation(
+        &mut self,
+        rule: Rule,
+        execution: Option<ExecutionId>,
+        detail: String,
+        at: Timestamp,
+    ) {
         self.violation.get_or_insert(Violation {
             rule,
             execution,

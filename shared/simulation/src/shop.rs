@@ -22,7 +22,7 @@ use skills::{
     signature::{Validity, sign},
 };
 
-use crate::script::{Bundle, Covered, Person, Plan, Skill};
+use crate::script::{Bundle, HoldTarget, Person, Plan, Skill};
 
 /// The key of the skill, which is also the last part of its subject.
 pub const SHOP: &str = "shop";
@@ -44,7 +44,7 @@ const QUICK_STEPS: u32 = 40;
 pub const SCHEDULE: &str = "minutely";
 
 /// The step that a worker always accepts.
-pub const LATER: &str = "later";
+pub const DEFERRED_STEP: &str = "later";
 
 pub struct Shop {
     pub workspace: WorkspaceId,
@@ -54,14 +54,14 @@ pub struct Shop {
 }
 
 /// The workspace of every simulation. It is created once, because signing is expensive.
-pub static THE_SHOP: LazyLock<Shop> = LazyLock::new(Shop::open);
+pub static SHOP_FIXTURE: LazyLock<Shop> = LazyLock::new(Shop::build);
 
 impl Shop {
     #[expect(
         clippy::expect_used,
         reason = "the documents are constants, so a failure is a bug in the simulation"
     )]
-    fn open() -> Self {
+    fn build() -> Self {
         let principals = Person::ALL.iter().map(|person| credential(*person));
         let bundles = Bundle::ALL.iter().map(|kind| {
             let document =
@@ -185,18 +185,18 @@ pub fn workspace_of(person: Person) -> WorkspaceId {
 
 /// Returns the scope of a hold, as a request specifies it.
 #[expect(clippy::expect_used, reason = "fixed values")]
-pub fn scope(what: Covered) -> HoldScope {
+pub fn scope(what: HoldTarget) -> HoldScope {
     let scope = match what {
-        Covered::All | Covered::Everywhere => "all",
-        Covered::Shop => "skill:shop",
-        Covered::Publisher => "publisher:acme",
-        Covered::Ada => "actor:ada",
+        HoldTarget::All | HoldTarget::Everywhere => "all",
+        HoldTarget::Shop => "skill:shop",
+        HoldTarget::Publisher => "publisher:acme",
+        HoldTarget::Ada => "actor:ada",
     };
     scope.parse().expect("the scope is valid")
 }
 
-const PUBLISHER: [u8; 32] = [7; 32];
-const STRANGER: [u8; 32] = [8; 32];
+const PUBLISHER_SEED: [u8; 32] = [7; 32];
+const UNTRUSTED_SEED: [u8; 32] = [8; 32];
 
 fn bundle(kind: Bundle) -> bundle::Bundle {
     let shipped = policy::shipped::default_bundle();
@@ -207,9 +207,10 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
         );
         let text = match kind {
             Bundle::Strict => text.replace("@approvers(", "@quorum(\"2\")\n@approvers("),
-            Bundle::Deputies | Bundle::BudgetedDeputies => {
-                text.replace("@approvers(\"grant:execution.approve\")", DEPUTIES)
-            }
+            Bundle::Deputies | Bundle::BudgetedDeputies => text.replace(
+                "@approvers(\"grant:execution.approve\")",
+                DEPUTY_ANNOTATIONS,
+            ),
             Bundle::Base | Bundle::Closed | Bundle::Limited | Bundle::Budgeted | Bundle::Broken => {
                 text
             }
@@ -221,10 +222,10 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
     match kind {
         Bundle::Base | Bundle::Strict | Bundle::Deputies => {}
         Bundle::Closed => {
-            policies.insert("closed.cedar".to_owned(), CLOSED.to_owned());
+            policies.insert("closed.cedar".to_owned(), CLOSED_POLICY.to_owned());
         }
         Bundle::Limited => {
-            policies.insert("limited.cedar".to_owned(), limited());
+            policies.insert("limited.cedar".to_owned(), note_limit_policy());
             let limit = Limit {
                 of: ["shop/note".to_owned()].into(),
                 by: ["actor".to_owned()].into(),
@@ -256,7 +257,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
                 id: "acme".to_owned(),
                 provenances: BTreeSet::from(["ci:acme/sim".to_owned()]),
                 keys: vec![TrustedKey {
-                    public_key: public_key_text(&keygen(PUBLISHER).verifying_key())
+                    public_key: public_key_text(&keygen(PUBLISHER_SEED).verifying_key())
                         .unwrap_or_default(),
                     ..TrustedKey::default()
                 }],
@@ -267,11 +268,11 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
     }
 }
 
-const DEPUTIES: &str = r#"@approvers("principal:absent")
+const DEPUTY_ANNOTATIONS: &str = r#"@approvers("principal:absent")
 @deputies("principal:grace from 2026-03-02T08:00:08Z until 2026-03-02T08:00:14Z")
 @escalate("principal:heidi after 50%")"#;
 
-const CLOSED: &str = r#"
+const CLOSED_POLICY: &str = r#"
 @id("no-note-by-itself")
 @reason("while it is closed a human looks at every note")
 forbid (principal, action == Action::"runAutonomous", resource)
@@ -286,7 +287,7 @@ when { resource.effect == Effect::"money" };
 /// The number of notes per person and day that run automatically, under the bundle that limits them.
 pub const NOTES_MAX: usize = 2;
 
-fn limited() -> String {
+fn note_limit_policy() -> String {
     format!(
         r#"
 @id("few-notes")
@@ -353,9 +354,9 @@ fn manifest(kind: Skill) -> Result<SkillManifest, Box<dyn std::error::Error>> {
                 },
             });
             let signer = if kind == Skill::Forged {
-                STRANGER
+                UNTRUSTED_SEED
             } else {
-                PUBLISHER
+                PUBLISHER_SEED
             };
             (SHOP, version, "nats:shop", metadata, signer)
         }
@@ -368,7 +369,7 @@ fn manifest(kind: Skill) -> Result<SkillManifest, Box<dyn std::error::Error>> {
                 "send": send,
                 "list": action(&text, &done, "read", "low"),
             } });
-            (MAIL, "1.0.0", "nats:mail", metadata, PUBLISHER)
+            (MAIL, "1.0.0", "nats:mail", metadata, PUBLISHER_SEED)
         }
     };
     let manifest: SkillManifest = serde_json::from_value(json!({
@@ -404,7 +405,7 @@ pub fn intent(workspace: &WorkspaceId, plan: Plan, salt: &str) -> Map<String, Va
 }
 
 /// Returns steps that may be skipped, and a step for each item of a list.
-fn choice(step: impl Fn(&str, &str, &[&str]) -> Value) -> Vec<Value> {
+fn conditional_steps(step: impl Fn(&str, &str, &[&str]) -> Value) -> Vec<Value> {
     vec![
         step("look", "shop/look", &[]),
         json!({
@@ -432,7 +433,7 @@ fn choice(step: impl Fn(&str, &str, &[&str]) -> Value) -> Vec<Value> {
 pub const GATE: &str = "gate";
 
 /// Returns steps that are compensated if the last one fails.
-fn undone(salt: &str) -> Vec<Value> {
+fn compensated_steps(salt: &str) -> Vec<Value> {
     let text = |text: &str| json!({ "text": format!("{text} of {salt}") });
     vec![
         json!({
@@ -519,11 +520,11 @@ pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
         Plan::Later => vec![
             step("look", "shop/look", &[]),
             json!({
-                "id": LATER, "uses": "shop/note", "needs": ["look"],
+                "id": DEFERRED_STEP, "uses": "shop/note", "needs": ["look"],
                 "with": { "text": format!("later of {salt}") },
                 "retry": { "maxAttempts": 2, "backoffMs": 400, "backoffMsMax": 3000 },
             }),
-            step("then", "shop/note", &[LATER]),
+            step("then", "shop/note", &[DEFERRED_STEP]),
         ],
         Plan::Forbidden => vec![json!({
             "id": "note", "uses": "shop/note",
@@ -539,8 +540,8 @@ pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
                 json!({ "id": format!("s{number}"), "uses": "core.echo/echo", "needs": needs, "with": {} })
             })
             .collect(),
-        Plan::Choice => choice(step),
-        Plan::Undo => undone(salt),
+        Plan::Choice => conditional_steps(step),
+        Plan::Undo => compensated_steps(salt),
         Plan::Saga => payments::saga(salt),
         Plan::Payout => payments::payout(salt),
         Plan::Gate => vec![

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 
 use crate::{
     audit::Rule,
-    script::{Script, Wire, Workers},
+    script::{LatencyProfile, Script, Workers},
     world,
 };
 
@@ -14,17 +14,17 @@ use crate::{
 const TRIES_MAX: u32 = 400;
 
 /// Removes every action that is not needed to violate `rule`, and simplifies the environment.
-pub fn shrink(script: &Script, rule: Rule, judge: &Arc<Judge>) -> Script {
-    let mut shrinking = Shrinking {
+pub fn shrink(script: &Script, rule: Rule, judge: &Arc<PolicyEvaluator>) -> Script {
+    let mut shrinking = Shrinker {
         rule,
-        judge,
+        evaluator: judge,
         tries: 0,
         best: script.clone(),
     };
     shrinking.simplify_world();
     let mut size = shrinking.best.actions.len().div_ceil(2).max(1);
     loop {
-        let shorter = shrinking.leave_out(size);
+        let shorter = shrinking.try_removing(size);
         if shrinking.tries >= TRIES_MAX || (!shorter && size == 1) {
             return shrinking.best;
         }
@@ -34,20 +34,20 @@ pub fn shrink(script: &Script, rule: Rule, judge: &Arc<Judge>) -> Script {
     }
 }
 
-struct Shrinking<'a> {
+struct Shrinker<'a> {
     rule: Rule,
-    judge: &'a Arc<Judge>,
+    evaluator: &'a Arc<PolicyEvaluator>,
     tries: u32,
     best: Script,
 }
 
-impl Shrinking<'_> {
-    fn is_as_bad(&mut self, candidate: Script) -> bool {
+impl Shrinker<'_> {
+    fn try_candidate(&mut self, candidate: Script) -> bool {
         if self.tries >= TRIES_MAX {
             return false;
         }
         self.tries += 1;
-        let broken = world::run(&candidate, self.judge, false).violation;
+        let broken = world::run(&candidate, self.evaluator, false).violation;
         let same = broken.is_some_and(|violation| violation.rule == self.rule);
         if same {
             self.best = candidate;
@@ -57,7 +57,7 @@ impl Shrinking<'_> {
 
     fn simplify_world(&mut self) {
         let simpler: [fn(&mut Script); 3] = [
-            |script| script.wire = Wire::Prompt,
+            |script| script.latency = LatencyProfile::Prompt,
             |script| script.workers = Workers::Honest,
             |script| script.streams = 1,
         ];
@@ -65,20 +65,20 @@ impl Shrinking<'_> {
             let mut candidate = self.best.clone();
             simplify(&mut candidate);
             if candidate != self.best {
-                self.is_as_bad(candidate);
+                self.try_candidate(candidate);
             }
         }
     }
 
     /// Tries to remove each group of `size` consecutive actions. Returns true if one was removed.
-    fn leave_out(&mut self, size: usize) -> bool {
+    fn try_removing(&mut self, size: usize) -> bool {
         let mut shorter = false;
         let mut from = 0;
         while from < self.best.actions.len() {
             let mut candidate = self.best.clone();
             let to = (from + size).min(candidate.actions.len());
             candidate.actions.drain(from..to);
-            if self.is_as_bad(candidate) {
+            if self.try_candidate(candidate) {
                 shorter = true;
             } else {
                 from += size;

@@ -8,25 +8,25 @@ use contracts::{
         planner::{PlanSource, RejectionCause},
     },
     facts::Actor,
-    record::Recorded,
+    record::RecordedEvent,
 };
 
-use crate::script::{Action, Again, Instance, Name, Point};
+use crate::script::{Action, CrashSite, ExecutionName, Instance, RedeliveryScope};
 
 /// Formats a line of a transcript, such as `1.250  something happened`.
-pub fn line(at_ms: u64, said: &str) -> String {
+pub fn format_line(at_ms: u64, said: &str) -> String {
     format!("{:>5}.{:03}  {said}", at_ms / 1000, at_ms % 1000)
 }
 
 /// Describes an injected fault.
-pub fn action(action: &Action) -> String {
+pub fn describe_action(action: &Action) -> String {
     let seconds = |ms: u64| format!("{}.{:03} s", ms / 1000, ms % 1000);
     match action {
         Action::Crash { who, at } => {
-            if *at == Point::Now {
+            if *at == CrashSite::Now {
                 return format!("{who} is to be killed now");
             }
-            format!("{who} is to be killed {}", place(*at))
+            format!("{who} is to be killed {}", describe_crash_site(*at))
         }
         Action::Pause { who, ms } => format!("{who} stands still for {}", seconds(*ms)),
         Action::Hesitate { who, ms } => {
@@ -51,11 +51,11 @@ pub fn action(action: &Action) -> String {
         Action::LoseAcks { who, count } => {
             format!("the next {count} acknowledgements of {who} will be lost")
         }
-        Action::DeliverAgain { what: Again::Held } => {
-            "whatever is held is delivered once more, to anyone".to_owned()
-        }
         Action::DeliverAgain {
-            what: Again::Everything,
+            what: RedeliveryScope::Held,
+        } => "whatever is held is delivered once more, to anyone".to_owned(),
+        Action::DeliverAgain {
+            what: RedeliveryScope::Everything,
         } => "the broker forgets what was acknowledged, and delivers everything again".to_owned(),
         Action::Lag { events: 0 } => "replicas have caught up".to_owned(),
         Action::Lag { events } => format!("replicas lag behind by {events} events"),
@@ -82,35 +82,39 @@ pub fn action(action: &Action) -> String {
     }
 }
 
-fn place(at: Point) -> String {
+fn describe_crash_site(at: CrashSite) -> String {
     at.as_str().replace('-', " its next ")
 }
 
-pub fn death(who: Instance, at: Point) -> String {
-    if at == Point::Now {
+pub fn describe_crash(who: Instance, at: CrashSite) -> String {
+    if at == CrashSite::Now {
         return format!("{who} dies");
     }
-    format!("{who} dies {}", place(at))
+    format!("{who} dies {}", describe_crash_site(at))
 }
 
 /// Describes an event. `name` is the execution's name in the script.
-pub fn event(name: Option<Name>, recorded: &Recorded) -> String {
+pub fn describe_event(name: Option<ExecutionName>, recorded: &RecordedEvent) -> String {
     let aggregate = &recorded.subject.aggregate;
     let about = name.map_or_else(
         || format!("{} {}", aggregate.kind().as_str(), aggregate.id()),
         |name| name.to_string(),
     );
-    format!("{about} v{}: {}", recorded.version(), said(&recorded.event))
+    format!(
+        "{about} v{}: {}",
+        recorded.version(),
+        describe_payload(&recorded.event)
+    )
 }
 
-fn who(actor: &Actor) -> String {
+fn describe_actor(actor: &Actor) -> String {
     match &actor.via {
         Some(via) => format!("{} (through {via})", actor.id),
         None => actor.id.to_string(),
     }
 }
 
-fn failed(failure: &StepFailed) -> String {
+fn describe_failure(failure: &StepFailed) -> String {
     let effect = match failure.outcome {
         EffectOutcome::NotDone => "it was not done",
         EffectOutcome::Unknown => "nobody knows whether it was done",
@@ -126,11 +130,11 @@ fn failed(failure: &StepFailed) -> String {
     )
 }
 
-fn said(event: &Event) -> String {
+fn describe_payload(event: &Event) -> String {
     match event {
-        Event::IntentReceived(e) => format!("{} asks: {}", who(&e.actor), e.text),
+        Event::IntentReceived(e) => format!("{} asks: {}", describe_actor(&e.actor), e.text),
         Event::DraftRequested(e) => format!("an outside planner is asked, draft {}", e.attempt),
-        Event::PlanDrafted(e) => format!("{} offers a draft", who(&e.by)),
+        Event::PlanDrafted(e) => format!("{} offers a draft", describe_actor(&e.by)),
         Event::PlanCompiled(e) => {
             let source = match &e.source {
                 PlanSource::Intent => "the intent's draft",
@@ -140,7 +144,7 @@ fn said(event: &Event) -> String {
             format!("a plan of {} steps is compiled from {source}", e.step_count)
         }
         Event::PlanVerificationRequested(e) => {
-            format!("{} wants the plan judged again", who(&e.by))
+            format!("{} wants the plan judged again", describe_actor(&e.by))
         }
         Event::PlanVerified(e) => format!(
             "the plan is judged: {:?}, risk {:?}",
@@ -155,7 +159,7 @@ fn said(event: &Event) -> String {
             let end = if e.is_final { "for good" } else { "for now" };
             format!("the plan is rejected {end}: {cause}")
         }
-        Event::ExecutionStartRequested(e) => format!("{} starts it by hand", who(&e.by)),
+        Event::ExecutionStartRequested(e) => format!("{} starts it by hand", describe_actor(&e.by)),
         Event::ExecutionStarted(e) => format!("run {} begins", e.run_id.number),
         Event::ExecutionHeld(e) => {
             let scopes: Vec<_> = e.held.iter().map(|it| it.hold.scope.to_string()).collect();
@@ -172,8 +176,10 @@ fn said(event: &Event) -> String {
                 format!("{} people", e.approval.quorum)
             }
         ),
-        Event::ExecutionApproved(e) => format!("{} approves `{}`", who(&e.by), e.step_id),
-        Event::ExecutionRejected(e) => format!("{} rejects `{}`", who(&e.by), e.step_id),
+        Event::ExecutionApproved(e) => {
+            format!("{} approves `{}`", describe_actor(&e.by), e.step_id)
+        }
+        Event::ExecutionRejected(e) => format!("{} rejects `{}`", describe_actor(&e.by), e.step_id),
         Event::StepStarted(e) if e.takeover => {
             format!("`{}` is taken over, attempt {}", e.step_id, e.attempt)
         }
@@ -184,47 +190,65 @@ fn said(event: &Event) -> String {
             ReportedOutcome::Failed => format!("`{}` is reported as failed", e.step_id),
         },
         Event::StepCompleted(e) => format!("`{}` is done, attempt {}", e.step_id, e.attempt),
-        Event::StepFailed(e) => failed(e),
+        Event::StepFailed(e) => describe_failure(e),
         Event::ExecutionStopping(e) => format!("it stops: {}", e.code.as_str()),
         Event::StepSkipped(e) => format!("`{}` is left out: {}", e.step_id, e.reason),
         Event::StepCompensated(e) => format!("`{}` is undone", e.step_id),
-        Event::StepCorrected(e) => format!("{} corrects `{}`", who(&e.by), e.step_id),
-        Event::StepReopened(e) => format!("{} wants `{}` done again", who(&e.by), e.step_id),
-        Event::ExecutionSignalled(e) => format!("{} sends `{}`", who(&e.by), e.name),
-        Event::ExecutionCommented(e) => format!("{} says: {}", who(&e.by), e.text),
-        Event::CallerReported(e) => format!("{} reports: {:?}", who(&e.by), e.state),
-        Event::CancelRequested(e) => format!("{} cancels it", who(&e.by)),
-        Event::Paused(e) => format!("{} pauses it", who(&e.by)),
-        Event::Resumed(e) => format!("{} lets it go on", who(&e.by)),
-        Event::RetryRequested(e) => format!("{} wants it tried again", who(&e.by)),
+        Event::StepCorrected(e) => format!("{} corrects `{}`", describe_actor(&e.by), e.step_id),
+        Event::StepReopened(e) => {
+            format!("{} wants `{}` done again", describe_actor(&e.by), e.step_id)
+        }
+        Event::ExecutionSignalled(e) => format!("{} sends `{}`", describe_actor(&e.by), e.name),
+        Event::ExecutionCommented(e) => format!("{} says: {}", describe_actor(&e.by), e.text),
+        Event::CallerReported(e) => format!("{} reports: {:?}", describe_actor(&e.by), e.state),
+        Event::CancelRequested(e) => format!("{} cancels it", describe_actor(&e.by)),
+        Event::Paused(e) => format!("{} pauses it", describe_actor(&e.by)),
+        Event::Resumed(e) => format!("{} lets it go on", describe_actor(&e.by)),
+        Event::RetryRequested(e) => format!("{} wants it tried again", describe_actor(&e.by)),
         Event::StepResolved(e) => {
             let what = e.resolution.told();
-            format!("{} says that `{}` {what}", who(&e.by), e.step_id)
+            format!("{} says that `{}` {what}", describe_actor(&e.by), e.step_id)
         }
         Event::ExecutionCompleted(_) => "it is completed".to_owned(),
         Event::ExecutionFailed(e) => format!("it has failed: {}", e.error_code.as_str()),
         Event::SkillInstallRequested(e) => {
-            format!("{} wants version {} installed", who(&e.by), e.version)
+            format!(
+                "{} wants version {} installed",
+                describe_actor(&e.by),
+                e.version
+            )
         }
         Event::SkillInstalled(e) => format!("version {} is installed", e.version),
         Event::SkillRejected(e) => format!("it is refused: {}", e.reason),
-        Event::SkillDisabled(e) => format!("{} disables it", who(&e.by)),
-        Event::PolicyActivationRequested(e) => format!("{} wants another policy", who(&e.by)),
+        Event::SkillDisabled(e) => format!("{} disables it", describe_actor(&e.by)),
+        Event::PolicyActivationRequested(e) => {
+            format!("{} wants another policy", describe_actor(&e.by))
+        }
         Event::PolicyActivated(_) => "the policy is active".to_owned(),
         Event::PolicyRefused(_) => "the policy is refused".to_owned(),
-        Event::NoticesSet(e) => format!("{} sets who is told", who(&e.by)),
-        Event::NoticeTestRequested(e) => format!("{} tests `{}`", who(&e.by), e.destination),
+        Event::NoticesSet(e) => format!("{} sets who is told", describe_actor(&e.by)),
+        Event::NoticeTestRequested(e) => {
+            format!("{} tests `{}`", describe_actor(&e.by), e.destination)
+        }
         Event::NoticesReported(_) => "the notifier reports its destinations".to_owned(),
-        Event::HoldPlaced(e) => format!("{} holds {}", who(&e.by), e.scope),
-        Event::HoldLifted(e) => format!("{} lifts the hold on {}", who(&e.by), e.scope),
+        Event::HoldPlaced(e) => format!("{} holds {}", describe_actor(&e.by), e.scope),
+        Event::HoldLifted(e) => format!("{} lifts the hold on {}", describe_actor(&e.by), e.scope),
         Event::ScheduleCreated(e) => {
-            format!("{} creates the schedule {}", who(&e.by), e.schedule_id)
+            format!(
+                "{} creates the schedule {}",
+                describe_actor(&e.by),
+                e.schedule_id
+            )
         }
         Event::ScheduleDisabled(e) => {
-            format!("{} disables the schedule {}", who(&e.by), e.schedule_id)
+            format!(
+                "{} disables the schedule {}",
+                describe_actor(&e.by),
+                e.schedule_id
+            )
         }
         Event::BudgetUpdated(it) => format!("`{}` counts {}", it.name, it.reserved.count),
         Event::IncidentRaised(e) => format!("{} reports {}: {}", e.service, e.code, e.cause),
-        Event::IncidentResolved(e) => format!("{} has resolved {}", who(&e.by), e.code),
+        Event::IncidentResolved(e) => format!("{} has resolved {}", describe_actor(&e.by), e.code),
     }
 }

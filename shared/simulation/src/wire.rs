@@ -22,15 +22,15 @@ use contracts::{
     event::Service,
     ids::{Incarnation, WorkspaceId},
     position::{Position, Positions, StreamId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
     time::Timestamp,
 };
 use journal::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
-    append::{AppendAllError, AppendError, one_by_one},
+    append::{AppendAllError, AppendError, append_individually},
     delivery::{ConsumerSpec, Deliveries, Message},
-    history::{LoadError, Page, Read},
+    history::{LoadError, Page, ReadConsistency},
     layout::StreamCount,
     memory::MemoryJournal,
     object::ObjectError,
@@ -43,22 +43,22 @@ use journal::{
 use tokio::time::{Duration, Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use self::deliveries::{Consumed, Followed, Heard};
+use self::deliveries::{FaultyDeliveries, FaultyTail, FaultyTurns};
 use crate::{
-    chance::{Chance, place},
-    script::{Instance, Point},
-    sea::Sea,
+    chance::{SeededRng, hash_label},
+    script::{CrashSite, Instance},
+    sea::Network,
 };
 
 /// The time at which a request was sent. The worker receives it in a dedicated header.
 #[derive(Debug, Clone, Copy)]
-pub struct Sent {
+pub struct SendTime {
     pub at: Timestamp,
     /// True if the sender was paused shortly before.
     pub was_paused: bool,
 }
 
-impl Sent {
+impl SendTime {
     const NAME: &str = "Simulated-Sent";
 
     fn header(self) -> (String, String) {
@@ -82,26 +82,26 @@ impl Sent {
 }
 
 /// The channel to the supervisor, which restarts processes.
-pub type Supervisor = tokio::sync::mpsc::UnboundedSender<Gone>;
+pub type Supervisor = tokio::sync::mpsc::UnboundedSender<ProcessExit>;
 
 /// A process that has exited.
 #[derive(Debug, Clone, Copy)]
-pub struct Gone {
-    pub who: Instance,
-    pub birth: u64,
-    pub end: End,
+pub struct ProcessExit {
+    pub instance: Instance,
+    pub start_number: u64,
+    pub reason: ExitReason,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
-    Killed(Point),
+pub enum ExitReason {
+    Killed(CrashSite),
     /// The process was asked to stop, or exited on its own.
     Stopped,
 }
 
 /// The kinds of calls that faults distinguish.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Call {
+enum CallKind {
     Append,
     Dispatch,
     Arm,
@@ -109,179 +109,187 @@ enum Call {
     Other,
 }
 
-pub struct Wire {
+pub struct FaultyJournal {
     memory: MemoryJournal,
-    line: Arc<Line>,
+    link: Arc<ProcessLink>,
 }
 
 /// The part of a connection that all of its users share.
-pub struct Line {
-    pub who: Instance,
-    sea: Arc<Sea>,
+pub struct ProcessLink {
+    pub instance: Instance,
+    network: Arc<Network>,
     memory: MemoryJournal,
     calls: AtomicU64,
     /// The start number of this process, counted across all processes.
-    birth: u64,
-    fate: Mutex<Fate>,
+    start_number: u64,
+    faults: Mutex<FaultState>,
     shutdown: CancellationToken,
     supervisor: Supervisor,
     /// The identity of the process in the log, once it has started.
     incarnation: OnceLock<Incarnation>,
 }
 
-struct Fate {
+struct FaultState {
     dead: bool,
-    trap: Option<Point>,
+    crash_site: Option<CrashSite>,
     paused_until: Option<Instant>,
     /// How long the process pauses before its next append, in milliseconds.
-    hesitation: Option<u64>,
-    lost_answers: u32,
-    lost_acks: u32,
+    append_delay_ms: Option<u64>,
+    responses_to_drop: u32,
+    acks_to_drop: u32,
 }
 
-impl Wire {
+impl FaultyJournal {
     pub fn new(
         who: Instance,
         birth: u64,
-        sea: Arc<Sea>,
+        sea: Arc<Network>,
         memory: MemoryJournal,
         shutdown: CancellationToken,
         supervisor: Supervisor,
     ) -> Self {
-        let line = Arc::new(Line {
-            who,
-            sea,
+        let line = Arc::new(ProcessLink {
+            instance: who,
+            network: sea,
             memory: memory.clone(),
             calls: AtomicU64::new(0),
-            birth,
-            fate: Mutex::new(Fate {
+            start_number: birth,
+            faults: Mutex::new(FaultState {
                 dead: false,
-                trap: None,
+                crash_site: None,
                 paused_until: None,
-                hesitation: None,
-                lost_answers: 0,
-                lost_acks: 0,
+                append_delay_ms: None,
+                responses_to_drop: 0,
+                acks_to_drop: 0,
             }),
             shutdown,
             supervisor,
             incarnation: OnceLock::new(),
         });
-        Self { memory, line }
+        Self { memory, link: line }
     }
 
-    pub fn line(&self) -> Arc<Line> {
-        Arc::clone(&self.line)
+    pub fn link(&self) -> Arc<ProcessLink> {
+        Arc::clone(&self.link)
     }
 }
 
-impl Line {
-    fn fate(&self) -> MutexGuard<'_, Fate> {
-        self.fate.lock().unwrap_or_else(PoisonError::into_inner)
+impl ProcessLink {
+    fn faults(&self) -> MutexGuard<'_, FaultState> {
+        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sets the identity of the process in the log.
-    pub fn lives_as(&self, incarnation: Incarnation) {
+    pub fn set_incarnation(&self, incarnation: Incarnation) {
         let _ = self.incarnation.set(incarnation);
     }
 
     /// Reports that the process has received a message.
-    fn heard(&self, message: &Message) {
+    fn notify_delivered(&self, message: &Message) {
         if let (Some(incarnation), Some(wake)) = (self.incarnation.get(), message.id()) {
-            self.sea.heard(*incarnation, wake);
+            self.network.notify_delivered(*incarnation, wake);
         }
     }
 
     pub fn is_dead(&self) -> bool {
-        self.fate().dead
+        self.faults().dead
     }
 
     /// Kills the process, as `kill -9` does. Its tasks finish or block forever, and have no further visible effect.
-    fn die(&self, at: Point) {
-        let was_dead = std::mem::replace(&mut self.fate().dead, true);
+    fn kill(&self, at: CrashSite) {
+        let was_dead = std::mem::replace(&mut self.faults().dead, true);
         self.shutdown.cancel();
         if !was_dead {
-            self.gone(End::Killed(at));
+            self.report_exit(ExitReason::Killed(at));
         }
     }
 
     /// Reports the exit of the process to the supervisor, which starts a replacement.
-    pub fn gone(&self, end: End) {
+    pub fn report_exit(&self, end: ExitReason) {
         // The supervisor is gone once the simulation has ended.
-        let _ = self.supervisor.send(Gone {
-            who: self.who,
-            birth: self.birth,
-            end,
+        let _ = self.supervisor.send(ProcessExit {
+            instance: self.instance,
+            start_number: self.start_number,
+            reason: end,
         });
     }
 
     /// Makes the process crash when it next reaches `point`.
-    pub fn trap(&self, point: Point) {
+    pub fn arm_crash(&self, point: CrashSite) {
         match point {
-            Point::Now => self.die(point),
-            Point::BeforeAppend
-            | Point::AfterAppend
-            | Point::BeforeDispatch
-            | Point::AfterDispatch
-            | Point::BeforeArm
-            | Point::AfterArm
-            | Point::BeforeAck => self.fate().trap = Some(point),
+            CrashSite::Now => self.kill(point),
+            CrashSite::BeforeAppend
+            | CrashSite::AfterAppend
+            | CrashSite::BeforeDispatch
+            | CrashSite::AfterDispatch
+            | CrashSite::BeforeArm
+            | CrashSite::AfterArm
+            | CrashSite::BeforeAck => self.faults().crash_site = Some(point),
         }
     }
 
     pub fn disarm(&self) {
-        let mut fate = self.fate();
-        fate.trap = None;
-        fate.hesitation = None;
-        fate.lost_answers = 0;
-        fate.lost_acks = 0;
+        let mut fate = self.faults();
+        fate.crash_site = None;
+        fate.append_delay_ms = None;
+        fate.responses_to_drop = 0;
+        fate.acks_to_drop = 0;
     }
 
     pub fn pause(&self, ms: u64) {
-        let mut fate = self.fate();
+        let mut fate = self.faults();
         let until = Some(Instant::now() + Duration::from_millis(ms));
         fate.paused_until = fate.paused_until.max(until);
     }
 
     /// Makes the process pause before its next append.
-    pub fn hesitate(&self, ms: u64) {
-        self.fate().hesitation = Some(ms);
+    pub fn delay_next_append(&self, ms: u64) {
+        self.faults().append_delay_ms = Some(ms);
     }
 
     /// Returns whether the process was paused so recently that its requests may be stale.
-    pub fn stood_still_lately(&self) -> bool {
+    pub fn was_recently_paused(&self) -> bool {
         let paused = self
-            .fate()
+            .faults()
             .paused_until
             .is_some_and(|until| until + Duration::from_secs(3) > Instant::now());
-        paused || self.sea.stood_still_lately()
+        paused || self.network.was_recently_paused()
     }
 
-    pub fn lose_answers(&self, count: u32) {
-        self.fate().lost_answers = count;
+    pub fn drop_responses(&self, count: u32) {
+        self.faults().responses_to_drop = count;
     }
 
-    pub fn lose_acks(&self, count: u32) {
-        self.fate().lost_acks = count;
+    pub fn drop_acks(&self, count: u32) {
+        self.faults().acks_to_drop = count;
     }
 
     /// Kills the process if it is set to crash at `point`, and returns whether it did.
-    fn springs(&self, point: Point) -> bool {
-        let springs = self.fate().trap.take_if(|trap| *trap == point).is_some();
+    fn crash_if_armed(&self, point: CrashSite) -> bool {
+        let springs = self
+            .faults()
+            .crash_site
+            .take_if(|trap| *trap == point)
+            .is_some();
         if springs {
-            self.die(point);
+            self.kill(point);
         }
         springs
     }
 
-    fn place(&self, call: u64) -> [u64; 3] {
-        [place(&self.who.to_string()), self.birth, call]
+    fn rng_key(&self, call: u64) -> [u64; 3] {
+        [
+            hash_label(&self.instance.to_string()),
+            self.start_number,
+            call,
+        ]
     }
 
     /// Waits while the process is paused, or forever if it is dead.
-    async fn awake(&self) {
+    async fn wait_until_running(&self) {
         loop {
             let until = {
-                let fate = self.fate();
+                let fate = self.faults();
                 if fate.dead {
                     None
                 } else {
@@ -296,91 +304,91 @@ impl Line {
         }
     }
 
-    async fn on_its_way(&self, number: u64) {
-        if !self.sea.admits() {
+    async fn simulate_latency(&self, number: u64) {
+        if !self.network.admit_call() {
             pending::<()>().await;
         }
-        let latency = self.sea.latency(self.place(number));
+        let latency = self.network.latency(self.rng_key(number));
         if latency.is_zero() {
             tokio::task::yield_now().await;
         } else {
             sleep(latency).await;
         }
-        self.memory.advance(self.sea.now());
+        self.memory.advance(self.network.now());
     }
 
     /// Simulates the transit of a call to the broker, and returns the number of the call.
-    async fn out(&self, call: Call) -> u64 {
+    async fn transmit_call(&self, call: CallKind) -> u64 {
         let number = self.calls.fetch_add(2, Ordering::Relaxed);
-        let is_append = matches!(call, Call::Append);
-        let hesitation = self.fate().hesitation.take_if(|_| is_append);
+        let is_append = matches!(call, CallKind::Append);
+        let hesitation = self.faults().append_delay_ms.take_if(|_| is_append);
         if let Some(ms) = hesitation {
             self.pause(ms);
         }
-        self.awake().await;
+        self.wait_until_running().await;
         let point = match call {
-            Call::Append => Some(Point::BeforeAppend),
-            Call::Dispatch => Some(Point::BeforeDispatch),
-            Call::Arm => Some(Point::BeforeArm),
-            Call::Ack => Some(Point::BeforeAck),
-            Call::Other => None,
+            CallKind::Append => Some(CrashSite::BeforeAppend),
+            CallKind::Dispatch => Some(CrashSite::BeforeDispatch),
+            CallKind::Arm => Some(CrashSite::BeforeArm),
+            CallKind::Ack => Some(CrashSite::BeforeAck),
+            CallKind::Other => None,
         };
-        if point.is_some_and(|point| self.springs(point)) {
+        if point.is_some_and(|point| self.crash_if_armed(point)) {
             pending::<()>().await;
         }
-        self.on_its_way(number).await;
+        self.simulate_latency(number).await;
         number
     }
 
     /// Simulates the transit of a response from the broker.
-    async fn back(&self, call: Call, number: u64) {
+    async fn transmit_response(&self, call: CallKind, number: u64) {
         let point = match call {
-            Call::Append => Some(Point::AfterAppend),
-            Call::Arm => Some(Point::AfterArm),
+            CallKind::Append => Some(CrashSite::AfterAppend),
+            CallKind::Arm => Some(CrashSite::AfterArm),
             // After a dispatch, the process crashes as soon as the worker has the request.
-            Call::Dispatch | Call::Ack | Call::Other => None,
+            CallKind::Dispatch | CallKind::Ack | CallKind::Other => None,
         };
-        if point.is_some_and(|point| self.springs(point)) {
+        if point.is_some_and(|point| self.crash_if_armed(point)) {
             pending::<()>().await;
         }
-        self.on_its_way(number + 1).await;
-        self.awake().await;
+        self.simulate_latency(number + 1).await;
+        self.wait_until_running().await;
     }
 
     /// Fails while the broker is unavailable.
-    fn reached(&self, doing: &str) -> Result<(), Unavailable> {
-        if self.sea.is_out() {
+    fn check_available(&self, doing: &str) -> Result<(), Unavailable> {
+        if self.network.is_in_outage() {
             return Err(Unavailable::new(doing, "there is no leader"));
         }
         Ok(())
     }
 
     /// Decides randomly whether a message is stored despite a leader change.
-    fn is_stored_all_the_same(&self, number: u64) -> bool {
-        let [who, birth, call] = self.place(number);
-        Chance::at(self.sea.seed, [who, birth, call, 1]).percent(20)
+    fn is_stored_despite_failover(&self, number: u64) -> bool {
+        let [who, birth, call] = self.rng_key(number);
+        SeededRng::at(self.network.seed, [who, birth, call, 1]).percent(20)
     }
 
-    fn loses_answer(&self) -> bool {
-        let mut fate = self.fate();
-        let loses = fate.lost_answers > 0;
-        fate.lost_answers = fate.lost_answers.saturating_sub(1);
+    fn should_drop_response(&self) -> bool {
+        let mut fate = self.faults();
+        let loses = fate.responses_to_drop > 0;
+        fate.responses_to_drop = fate.responses_to_drop.saturating_sub(1);
         loses
     }
 
-    fn loses_ack(&self) -> bool {
-        if self.sea.is_out() {
+    fn should_drop_ack(&self) -> bool {
+        if self.network.is_in_outage() {
             return true;
         }
-        let mut fate = self.fate();
-        let loses = fate.lost_acks > 0;
-        fate.lost_acks = fate.lost_acks.saturating_sub(1);
+        let mut fate = self.faults();
+        let loses = fate.acks_to_drop > 0;
+        fate.acks_to_drop = fate.acks_to_drop.saturating_sub(1);
         loses
     }
 }
 
 #[async_trait]
-impl Connection for Wire {
+impl Connection for FaultyJournal {
     async fn close(&self) {}
 
     fn epoch(&self) -> u64 {
@@ -392,20 +400,20 @@ impl Connection for Wire {
     }
 
     fn is_connected(&self) -> bool {
-        !self.line.sea.is_out()
+        !self.link.network.is_in_outage()
     }
 
     /// Adds no latency, because the simulation never has an excessive backlog.
-    async fn waiting(&self) -> Result<u64, Unavailable> {
-        self.memory.waiting().await
+    async fn backlog(&self) -> Result<u64, Unavailable> {
+        self.memory.backlog().await
     }
 }
 
 #[async_trait]
-impl Aggregates for Wire {
+impl Aggregates for FaultyJournal {
     /// Returns true for odd seeds.
-    fn gathers(&self) -> bool {
-        self.line.sea.seed % 2 == 1
+    fn supports_batches(&self) -> bool {
+        self.link.network.seed % 2 == 1
     }
 
     /// Sometimes loses the response to a commit, and then reports only the first event as stored. The caller
@@ -415,25 +423,25 @@ impl Aggregates for Wire {
         envelopes: &[Envelope],
         until: Option<Instant>,
     ) -> Result<usize, AppendAllError> {
-        let stored = one_by_one(self, envelopes, until).await?;
-        let is_lost = stored > 1 && self.line.loses_answer();
+        let stored = append_individually(self, envelopes, until).await?;
+        let is_lost = stored > 1 && self.link.should_drop_response();
         Ok(if is_lost { 1 } else { stored })
     }
 
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError> {
-        let number = self.line.out(Call::Append).await;
+        let number = self.link.transmit_call(CallKind::Append).await;
         let unknown = || AppendError::Unavailable {
             subject: envelope.subject.to_string(),
             source: Unavailable::new("append an event", "there was no answer"),
         };
-        let out = self.line.sea.is_out();
-        if out && !self.line.is_stored_all_the_same(number) {
-            self.line.back(Call::Other, number).await;
+        let out = self.link.network.is_in_outage();
+        if out && !self.link.is_stored_despite_failover(number) {
+            self.link.transmit_response(CallKind::Other, number).await;
             return Err(unknown());
         }
-        if self.line.sea.is_full() {
-            self.line.back(Call::Other, number).await;
-            return Err(AppendError::Refused {
+        if self.link.network.is_full() {
+            self.link.transmit_response(CallKind::Other, number).await;
+            return Err(AppendError::Rejected {
                 subject: envelope.subject.to_string(),
                 reason: "there is no room".to_owned(),
             });
@@ -441,48 +449,48 @@ impl Aggregates for Wire {
         let stored = self.memory.append(envelope).await;
         if let Ok(_) | Err(AppendError::Conflict { .. }) = &stored {
             let aggregate = &envelope.subject.aggregate;
-            let (sea, who) = (&self.line.sea, self.line.who);
-            sea.raced(who, aggregate, stored.is_ok());
+            let (sea, who) = (&self.link.network, self.link.instance);
+            sea.record_race(who, aggregate, stored.is_ok());
         }
         let call = if stored.is_ok() {
-            Call::Append
+            CallKind::Append
         } else {
-            Call::Other
+            CallKind::Other
         };
-        self.line.back(call, number).await;
-        if out || (stored.is_ok() && self.line.loses_answer()) {
+        self.link.transmit_response(call, number).await;
+        if out || (stored.is_ok() && self.link.should_drop_response()) {
             return Err(unknown());
         }
         stored
     }
 
     async fn page(&self, aggregate: &AggregateId, after: Option<&Head>) -> Result<Page, LoadError> {
-        let number = self.line.out(Call::Other).await;
-        self.line.reached("load an aggregate")?;
+        let number = self.link.transmit_call(CallKind::Other).await;
+        self.link.check_available("load an aggregate")?;
         let page = self.memory.page(aggregate, after).await;
-        self.line.back(Call::Other, number).await;
+        self.link.transmit_response(CallKind::Other, number).await;
         page
     }
 
     async fn load(
         &self,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
-        let number = self.line.out(Call::Other).await;
-        if read == Read::Confirmed {
-            self.line.reached("load an aggregate")?;
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
+        let number = self.link.transmit_call(CallKind::Other).await;
+        if read == ReadConsistency::Confirmed {
+            self.link.check_available("load an aggregate")?;
         }
         let loaded = self.memory.load(aggregate, read).await;
-        self.line.back(Call::Other, number).await;
+        self.link.transmit_response(CallKind::Other, number).await;
         loaded
     }
 
     async fn head(&self, aggregate: &AggregateId) -> Result<Option<(Position, Head)>, LoadError> {
-        let number = self.line.out(Call::Other).await;
-        self.line.reached("read a head")?;
+        let number = self.link.transmit_call(CallKind::Other).await;
+        self.link.check_available("read a head")?;
         let head = self.memory.head(aggregate).await;
-        self.line.back(Call::Other, number).await;
+        self.link.transmit_response(CallKind::Other, number).await;
         head
     }
 
@@ -493,16 +501,16 @@ impl Aggregates for Wire {
 }
 
 #[async_trait]
-impl Streams for Wire {
+impl Streams for FaultyJournal {
     fn stream_count(&self) -> StreamCount {
         self.memory.stream_count()
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
-        let number = self.line.out(Call::Other).await;
-        self.line.reached("query the last sequence")?;
+        let number = self.link.transmit_call(CallKind::Other).await;
+        self.link.check_available("query the last sequence")?;
         let last = self.memory.last_sequence(stream).await;
-        self.line.back(Call::Other, number).await;
+        self.link.transmit_response(CallKind::Other, number).await;
         last
     }
 
@@ -512,38 +520,38 @@ impl Streams for Wire {
         after: u64,
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
-        let number = self.line.out(Call::Other).await;
+        let number = self.link.transmit_call(CallKind::Other).await;
         let read = self.memory.read(stream, after, max_events).await;
-        self.line.back(Call::Other, number).await;
+        self.link.transmit_response(CallKind::Other, number).await;
         read
     }
 
     async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError> {
-        let number = self.line.out(Call::Other).await;
-        self.line.reached("follow")?;
+        let number = self.link.transmit_call(CallKind::Other).await;
+        self.link.check_available("follow")?;
         let tail = self.memory.tail(after, scope).await?;
-        self.line.back(Call::Other, number).await;
-        Ok(Box::new(Followed::new(tail, self.line())))
+        self.link.transmit_response(CallKind::Other, number).await;
+        Ok(Box::new(FaultyTail::new(tail, self.link())))
     }
 
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable> {
-        self.line.out(Call::Other).await;
+        self.link.transmit_call(CallKind::Other).await;
         let deliveries = self.memory.consume(spec).await?;
-        Ok(Box::new(Consumed::new(deliveries, self.line())))
+        Ok(Box::new(FaultyDeliveries::new(deliveries, self.link())))
     }
 }
 
 #[async_trait]
-impl Timers for Wire {
+impl Timers for FaultyJournal {
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
-        let number = self.line.out(Call::Arm).await;
-        self.line.reached("arm a timer")?;
-        if self.line.sea.is_full() {
-            self.line.back(Call::Other, number).await;
-            return Err(Unavailable::new("arm a timer", "there is no room").refused(true));
+        let number = self.link.transmit_call(CallKind::Arm).await;
+        self.link.check_available("arm a timer")?;
+        if self.link.network.is_full() {
+            self.link.transmit_response(CallKind::Other, number).await;
+            return Err(Unavailable::new("arm a timer", "there is no room").permanent(true));
         }
         self.memory.arm(timer).await?;
-        self.line.back(Call::Arm, number).await;
+        self.link.transmit_response(CallKind::Arm, number).await;
         Ok(())
     }
 
@@ -553,34 +561,34 @@ impl Timers for Wire {
         workspace: &WorkspaceId,
         key: &str,
     ) -> Result<Vec<AggregateId>, Unavailable> {
-        let number = self.line.out(Call::Other).await;
-        self.line.reached("list timers")?;
+        let number = self.link.transmit_call(CallKind::Other).await;
+        self.link.check_available("list timers")?;
         let armed = self.memory.armed(service, workspace, key).await;
-        self.line.back(Call::Other, number).await;
+        self.link.transmit_response(CallKind::Other, number).await;
         armed
     }
 }
 
 #[async_trait]
-impl Objects for Wire {
+impl Objects for FaultyJournal {
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
-        self.line.out(Call::Other).await;
+        self.link.transmit_call(CallKind::Other).await;
         self.memory.put_object(bytes).await
     }
 
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
-        self.line.out(Call::Other).await;
+        self.link.transmit_call(CallKind::Other).await;
         self.memory.get_object(digest).await
     }
 }
 
 #[async_trait]
-impl Messaging for Wire {
+impl Messaging for FaultyJournal {
     async fn request(&self, mut request: Request) -> Result<Reply, RequestError> {
-        let at = self.line.sea.now();
-        let number = self.line.out(Call::Dispatch).await;
-        let was_paused = self.line.stood_still_lately();
-        request.headers.push(Sent { at, was_paused }.header());
+        let at = self.link.network.now();
+        let number = self.link.transmit_call(CallKind::Dispatch).await;
+        let was_paused = self.link.was_recently_paused();
+        request.headers.push(SendTime { at, was_paused }.header());
         let patience = request.timeout;
         let subject = request.subject.clone();
         let asking = async {
@@ -590,18 +598,18 @@ impl Messaging for Wire {
             let answer = std::future::poll_fn(|context| {
                 let polled = asked.as_mut().poll(context);
                 if polled.is_pending() {
-                    self.line.springs(Point::AfterDispatch);
+                    self.link.crash_if_armed(CrashSite::AfterDispatch);
                 }
                 polled
             })
             .await;
-            self.line.back(Call::Other, number).await;
+            self.link.transmit_response(CallKind::Other, number).await;
             answer
         };
         if let Ok(answer) = tokio::time::timeout(patience, asking).await {
             return answer;
         }
-        self.line.awake().await;
+        self.link.wait_until_running().await;
         Err(RequestError::Timeout {
             subject,
             timeout: patience,
@@ -612,14 +620,14 @@ impl Messaging for Wire {
         self.memory.serve(subject, queue).await
     }
 
-    async fn tell_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
-        self.line.out(Call::Other).await;
-        self.line.reached("announce a turn")?;
-        self.memory.tell_turn(turn).await
+    async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
+        self.link.transmit_call(CallKind::Other).await;
+        self.link.check_available("announce a turn")?;
+        self.memory.announce_turn(turn).await
     }
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
         let turns = self.memory.turns().await?;
-        Ok(Box::new(Heard::new(turns, self.line())))
+        Ok(Box::new(FaultyTurns::new(turns, self.link())))
     }
 }

@@ -21,13 +21,13 @@ use tokio::time::{Duration, sleep};
 
 use crate::{
     audit::Dispatch,
-    chance::{Chance, place},
+    chance::{SeededRng, hash_label},
     oracle::Effect,
-    people::{People, Report},
+    people::{Report, SimulatedUsers},
     script::{Script, Workers},
-    seen::Seen,
-    shop::{LATER, MAIL, SHOP, payments::SHIP},
-    wire::Sent,
+    seen::Observer,
+    shop::{DEFERRED_STEP, MAIL, SHOP, payments::SHIP},
+    wire::SendTime,
 };
 
 /// The fields of a request that a worker reads.
@@ -46,7 +46,7 @@ struct CallRequest {
 
 /// How a worker handles a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Mood {
+enum WorkerBehavior {
     /// Performs the action, and responds after this many milliseconds.
     Does(u64),
     /// Performs the action, and never responds.
@@ -87,7 +87,7 @@ const TOKEN: &str = "Cp-Token";
 const ACCEPTED_MS: u64 = 12_000;
 
 /// Serves two skills: the shop, which performs every call, and the mail skill, which deduplicates calls by key.
-pub async fn serve(memory: &MemoryJournal, script: &Script, people: &Arc<People>) {
+pub async fn serve(memory: &MemoryJournal, script: &Script, people: &Arc<SimulatedUsers>) {
     for (name, remembers) in [(SHOP, false), (MAIL, true)] {
         let subject = format!("cp.skill.sim.{name}");
         let Ok(requests) = memory.serve(&subject, name).await else {
@@ -95,46 +95,46 @@ pub async fn serve(memory: &MemoryJournal, script: &Script, people: &Arc<People>
         };
         let worker = Arc::new(Worker {
             seed: script.seed,
-            moody: script.workers == Workers::Moody,
-            remembers,
-            known: Mutex::new(BTreeMap::new()),
-            seen: Arc::clone(&people.seen),
-            people: Arc::clone(people),
+            unreliable: script.workers == Workers::Moody,
+            deduplicates: remembers,
+            key_states: Mutex::new(BTreeMap::new()),
+            observer: Arc::clone(&people.observer),
+            users: Arc::clone(people),
         });
         let memory = memory.clone();
-        tokio::spawn(async move { worker.comes_and_goes(requests, &memory, name).await });
+        tokio::spawn(async move { worker.serve_with_disconnects(requests, &memory, name).await });
     }
 }
 
 /// The number of times that an unreliable worker disconnects, as during a deployment.
-const ABSENCES: u32 = 2;
+const DISCONNECTS: u32 = 2;
 
 struct Worker {
     seed: u64,
-    moody: bool,
+    unreliable: bool,
     /// True if the worker acts only once per idempotency key.
-    remembers: bool,
-    known: Mutex<BTreeMap<Digest, KeyState>>,
-    seen: Arc<Seen>,
-    people: Arc<People>,
+    deduplicates: bool,
+    key_states: Mutex<BTreeMap<Digest, KeyState>>,
+    observer: Arc<Observer>,
+    users: Arc<SimulatedUsers>,
 }
 
 impl Worker {
-    async fn comes_and_goes(
+    async fn serve_with_disconnects(
         self: Arc<Self>,
         mut requests: Box<dyn Requests>,
         memory: &MemoryJournal,
         name: &'static str,
     ) {
-        let mut chance = Chance::at(self.seed, [place("away"), place(name)]);
-        for _ in 0..if self.moody { ABSENCES } else { 0 } {
+        let mut chance = SeededRng::at(self.seed, [hash_label("away"), hash_label(name)]);
+        for _ in 0..if self.unreliable { DISCONNECTS } else { 0 } {
             let leaves = sleep(Duration::from_millis(chance.between(1000, 40_000)));
             let mut leaves = pin!(leaves);
             loop {
                 tokio::select! {
                     biased;
                     request = requests.next() => match request {
-                        Some(request) => drop(tokio::spawn(Arc::clone(&self).answer(request))),
+                        Some(request) => drop(tokio::spawn(Arc::clone(&self).handle_request(request))),
                         None => return,
                     },
                     () = &mut leaves => break,
@@ -143,7 +143,7 @@ impl Worker {
             // The worker still performs the calls that it has already received.
             requests.drain().await;
             while let Some(request) = requests.next().await {
-                tokio::spawn(Arc::clone(&self).answer(request));
+                tokio::spawn(Arc::clone(&self).handle_request(request));
             }
             sleep(Duration::from_millis(chance.between(200, 12_000))).await;
             match memory.serve(&format!("cp.skill.sim.{name}"), name).await {
@@ -152,16 +152,16 @@ impl Worker {
             }
         }
         while let Some(request) = requests.next().await {
-            tokio::spawn(Arc::clone(&self).answer(request));
+            tokio::spawn(Arc::clone(&self).handle_request(request));
         }
     }
 
-    async fn answer(self: Arc<Self>, request: Incoming) {
+    async fn handle_request(self: Arc<Self>, request: Incoming) {
         let Ok(asked) = serde_json::from_slice::<CallRequest>(&request.payload) else {
-            self.seen.unreadable(&request.subject);
+            self.observer.on_unreadable_request(&request.subject);
             return;
         };
-        let Sent { at, was_paused } = Sent::of(&request.headers);
+        let SendTime { at, was_paused } = SendTime::of(&request.headers);
         let dispatch = Dispatch {
             execution: asked.execution_id,
             step: &asked.step_id,
@@ -173,10 +173,13 @@ impl Worker {
             inputs: &asked.inputs,
             was_paused,
         };
-        self.seen.dispatched(at, &dispatch);
-        if self.remembers {
+        self.observer.on_dispatched(at, &dispatch);
+        if self.deduplicates {
             let known = {
-                let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut known = self
+                    .key_states
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner);
                 let found = known.get(&asked.idempotency_key).cloned();
                 if found.is_none() {
                     known.insert(asked.idempotency_key, KeyState::AtIt);
@@ -185,9 +188,10 @@ impl Worker {
             };
             match known {
                 None => {}
-                Some(KeyState::Accepted) => return respond(request, &accepted()).await,
+                Some(KeyState::Accepted) => return respond(request, &accepted_response()).await,
                 Some(KeyState::AtIt) => {
-                    self.seen.in_progress(&asked.idempotency_key, asked.attempt);
+                    self.observer
+                        .on_in_progress(&asked.idempotency_key, asked.attempt);
                     return respond(request, &json!({ "inProgress": {} })).await;
                 }
                 Some(KeyState::Done(output)) => {
@@ -195,122 +199,125 @@ impl Worker {
                 }
             }
         }
-        self.answers(&asked, request).await;
+        self.handle_call(&asked, request).await;
     }
 
-    /// Handles a request according to the worker's [`Mood`].
-    async fn answers(&self, asked: &CallRequest, request: Incoming) {
-        let mood = self.mood(asked);
-        self.seen.mood(&format!("{mood:?}"));
+    /// Handles a request according to the worker's [`WorkerBehavior`].
+    async fn handle_call(&self, asked: &CallRequest, request: Incoming) {
+        let mood = self.behavior(asked);
+        self.observer.count_worker_behavior(&format!("{mood:?}"));
         match mood {
-            Mood::Does(after) => {
+            WorkerBehavior::Does(after) => {
                 // Half of the time elapses before the effect, and the other half before the response.
                 sleep(Duration::from_millis(after / 2)).await;
-                let output = self.does(asked);
+                let output = self.perform_effect(asked);
                 sleep(Duration::from_millis(after - after / 2)).await;
                 respond(request, &json!({ "output": output })).await;
             }
-            Mood::DoesInSilence => {
-                self.does(asked);
+            WorkerBehavior::DoesInSilence => {
+                self.perform_effect(asked);
                 drop_later(request).await;
             }
-            Mood::Ignores => {
-                self.forgets(asked);
+            WorkerBehavior::Ignores => {
+                self.forget_key(asked);
                 drop_later(request).await;
             }
-            Mood::FailsForNow => {
-                self.forgets(asked);
+            WorkerBehavior::FailsForNow => {
+                self.forget_key(asked);
                 respond(
                     request,
                     &json!({ "error": { "code": "BUSY", "retryable": true } }),
                 )
                 .await;
             }
-            Mood::AwaitsTool(retry_after_ms) => {
-                self.forgets(asked);
+            WorkerBehavior::AwaitsTool(retry_after_ms) => {
+                self.forget_key(asked);
                 let reply = json!({
                     "error": { "code": "TOOL_AWAY", "retryable": retry_after_ms > 0 },
                     "unavailable": { "retryAfterMs": retry_after_ms },
                 });
                 respond(request, &reply).await;
             }
-            Mood::FailsForGood => {
-                self.forgets(asked);
+            WorkerBehavior::FailsForGood => {
+                self.forget_key(asked);
                 respond(
                     request,
                     &json!({ "error": { "code": "NO_SUCH_THING", "retryable": false } }),
                 )
                 .await;
             }
-            Mood::Garbles => {
-                self.does(asked);
+            WorkerBehavior::Garbles => {
+                self.perform_effect(asked);
                 respond_bytes(request, b"\x00not json".to_vec()).await;
             }
-            Mood::Misfits => {
-                self.does(asked);
+            WorkerBehavior::Misfits => {
+                self.perform_effect(asked);
                 respond(request, &json!({ "output": { "ref": 17 } })).await;
             }
-            Mood::Accepts(after) => {
-                let token = self.accepts(asked, request).await;
+            WorkerBehavior::Accepts(after) => {
+                let token = self.accept(asked, request).await;
                 sleep(Duration::from_millis(after)).await;
-                let output = self.does(asked);
-                self.reports(asked, token, Some(output)).await;
+                let output = self.perform_effect(asked);
+                self.report_result(asked, token, Some(output)).await;
             }
-            Mood::AcceptsInVain(after) => {
-                let token = self.accepts(asked, request).await;
+            WorkerBehavior::AcceptsInVain(after) => {
+                let token = self.accept(asked, request).await;
                 sleep(Duration::from_millis(after)).await;
-                self.forgets(asked);
-                self.reports(asked, token, None).await;
+                self.forget_key(asked);
+                self.report_result(asked, token, None).await;
             }
-            Mood::Forgets => {
-                self.forgets(asked);
-                respond(request, &accepted()).await;
+            WorkerBehavior::Forgets => {
+                self.forget_key(asked);
+                respond(request, &accepted_response()).await;
             }
-            Mood::ReportsFirst => {
+            WorkerBehavior::ReportsFirst => {
                 let token = token(&request);
-                let output = self.does(asked);
-                self.reports(asked, token, Some(output)).await;
-                respond(request, &accepted()).await;
+                let output = self.perform_effect(asked);
+                self.report_result(asked, token, Some(output)).await;
+                respond(request, &accepted_response()).await;
             }
         }
     }
 
     /// Accepts a call, and returns its completion token.
-    async fn accepts(&self, asked: &CallRequest, request: Incoming) -> String {
-        if self.remembers {
-            let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+    async fn accept(&self, asked: &CallRequest, request: Incoming) -> String {
+        if self.deduplicates {
+            let mut known = self
+                .key_states
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
             known.insert(asked.idempotency_key, KeyState::Accepted);
         }
         let token = token(&request);
-        respond(request, &accepted()).await;
+        respond(request, &accepted_response()).await;
         token
     }
 
-    async fn reports(&self, asked: &CallRequest, token: String, output: Option<Value>) {
+    async fn report_result(&self, asked: &CallRequest, token: String, output: Option<Value>) {
         let report = Report {
             execution: asked.execution_id,
             step: asked.step_id.clone(),
             token,
             output,
-            retryable: place(asked.step_id.as_str()).is_multiple_of(2),
+            retryable: hash_label(asked.step_id.as_str()).is_multiple_of(2),
         };
-        let asking = self.seen.asking();
+        let asking = self.observer.track_request();
         let via = 1 + u8::from(asked.attempt.is_multiple_of(2));
-        self.people.report(&report, via).await;
+        self.users.report(&report, via).await;
         // The report is sent again, as if the response had been lost.
-        self.people.report(&report, 3 - via).await;
+        self.users.report(&report, 3 - via).await;
         drop(asking);
     }
 
-    fn does(&self, asked: &CallRequest) -> Value {
-        self.seen.effect(
+    fn perform_effect(&self, asked: &CallRequest) -> Value {
+        self.observer.on_effect(
             asked.idempotency_key,
             asked.attempt,
             asked.execution_id,
             &asked.step_id,
         );
         let output = output(asked);
-        self.seen.performed(&Effect {
+        self.observer.check_effect(&Effect {
             execution: asked.execution_id,
             step: asked.step_id.to_string(),
             key: asked.idempotency_key,
@@ -318,69 +325,78 @@ impl Worker {
             inputs: asked.inputs.clone(),
             output: output.clone(),
             is_reported: !matches!(
-                self.mood(asked),
-                Mood::DoesInSilence | Mood::Garbles | Mood::Misfits
+                self.behavior(asked),
+                WorkerBehavior::DoesInSilence | WorkerBehavior::Garbles | WorkerBehavior::Misfits
             ),
         });
-        if self.remembers {
-            let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.deduplicates {
+            let mut known = self
+                .key_states
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
             known.insert(asked.idempotency_key, KeyState::Done(output.clone()));
         }
         output
     }
 
-    fn forgets(&self, asked: &CallRequest) {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+    fn forget_key(&self, asked: &CallRequest) {
+        let mut known = self
+            .key_states
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         known.remove(&asked.idempotency_key);
     }
 
-    fn mood(&self, asked: &CallRequest) -> Mood {
+    fn behavior(&self, asked: &CallRequest) -> WorkerBehavior {
         if asked.step_id.as_str() == SHIP && asked.attempt < 3 {
-            return Mood::FailsForGood;
+            return WorkerBehavior::FailsForGood;
         }
-        if !self.moody {
-            return if asked.step_id.as_str() == LATER {
-                Mood::Accepts(5000)
+        if !self.unreliable {
+            return if asked.step_id.as_str() == DEFERRED_STEP {
+                WorkerBehavior::Accepts(5000)
             } else {
-                Mood::Does(4)
+                WorkerBehavior::Does(4)
             };
         }
         // The behavior depends on the content of the request, so that it stays the same while a script is being
         // shrunk.
-        let what = place(&asked.inputs.to_string()) ^ place(asked.step_id.as_str());
-        let mut chance = Chance::at(self.seed, [place("mood"), what, u64::from(asked.attempt)]);
+        let what = hash_label(&asked.inputs.to_string()) ^ hash_label(asked.step_id.as_str());
+        let mut chance = SeededRng::at(
+            self.seed,
+            [hash_label("mood"), what, u64::from(asked.attempt)],
+        );
         if asked.step_id.as_str() == "flaky" && chance.percent(50) {
-            return Mood::FailsForNow;
+            return WorkerBehavior::FailsForNow;
         }
         if asked.step_id.as_str() == "charge" && chance.percent(20) {
-            return Mood::DoesInSilence;
+            return WorkerBehavior::DoesInSilence;
         }
-        if asked.step_id.as_str() == LATER {
+        if asked.step_id.as_str() == DEFERRED_STEP {
             return match chance.below(10) {
-                0..6 => Mood::Accepts(chance.pick(&[0, 300, 4000, 11_900, 14_000], 300)),
-                6..8 => Mood::AcceptsInVain(chance.pick(&[0, 300, 4000], 300)),
-                8 => Mood::Forgets,
-                _ => Mood::ReportsFirst,
+                0..6 => WorkerBehavior::Accepts(chance.pick(&[0, 300, 4000, 11_900, 14_000], 300)),
+                6..8 => WorkerBehavior::AcceptsInVain(chance.pick(&[0, 300, 4000], 300)),
+                8 => WorkerBehavior::Forgets,
+                _ => WorkerBehavior::ReportsFirst,
             };
         }
         match chance.below(100) {
-            0..56 => Mood::Does(chance.between(0, 40)),
-            56..68 => Mood::Does(chance.between(200, 2600)),
-            68 => Mood::Accepts(chance.between(200, 9000)),
-            69 => Mood::AcceptsInVain(chance.between(200, 2600)),
-            70..78 => Mood::Does(chance.between(2800, 7000)),
-            78..81 => Mood::DoesInSilence,
-            81..84 => Mood::Ignores,
-            84..87 => Mood::AwaitsTool(chance.pick(&[0, 1500, 2500, 3_600_000], 0)),
-            87..94 => Mood::FailsForNow,
-            94..96 => Mood::FailsForGood,
-            96..98 => Mood::Garbles,
-            _ => Mood::Misfits,
+            0..56 => WorkerBehavior::Does(chance.between(0, 40)),
+            56..68 => WorkerBehavior::Does(chance.between(200, 2600)),
+            68 => WorkerBehavior::Accepts(chance.between(200, 9000)),
+            69 => WorkerBehavior::AcceptsInVain(chance.between(200, 2600)),
+            70..78 => WorkerBehavior::Does(chance.between(2800, 7000)),
+            78..81 => WorkerBehavior::DoesInSilence,
+            81..84 => WorkerBehavior::Ignores,
+            84..87 => WorkerBehavior::AwaitsTool(chance.pick(&[0, 1500, 2500, 3_600_000], 0)),
+            87..94 => WorkerBehavior::FailsForNow,
+            94..96 => WorkerBehavior::FailsForGood,
+            96..98 => WorkerBehavior::Garbles,
+            _ => WorkerBehavior::Misfits,
         }
     }
 }
 
-fn accepted() -> Value {
+fn accepted_response() -> Value {
     json!({ "accepted": { "expiresAfterMs": ACCEPTED_MS } })
 }
 
@@ -393,7 +409,7 @@ fn output(asked: &CallRequest) -> Value {
     match asked.action.as_str() {
         "look" => {
             let text = asked.inputs.get("text").cloned().unwrap_or(Value::Null);
-            let minor = match place(&text.to_string()) % 3 {
+            let minor = match hash_label(&text.to_string()) % 3 {
                 0 => 400,
                 1 => 9_000,
                 _ => 80_000,
@@ -401,7 +417,7 @@ fn output(asked: &CallRequest) -> Value {
             json!({ "text": text, "paid": { "minor": minor, "currency": "EUR" } })
         }
         "measure" => {
-            let errors = if place(&asked.inputs.to_string()).is_multiple_of(2) {
+            let errors = if hash_label(&asked.inputs.to_string()).is_multiple_of(2) {
                 30.0
             } else {
                 2.0

@@ -9,43 +9,43 @@ use futures::future::{join, join_all};
 use journal::{
     Streams as _,
     layout::StreamCount,
-    memory::{MemoryJournal, Waking},
+    memory::{MemoryJournal, PendingTriggers},
     stored::Raw,
 };
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 use replay::{Selection, Source};
 use tokio::time::{Duration, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     audit::Violation,
-    chance::{Chance, place},
+    chance::{SeededRng, hash_label},
     coverage::{Coverage, phase},
     draw::MINUTE_ENDS_MS,
-    people::{People, holds::awaited_hold, open_block},
+    people::{SimulatedUsers, holds::awaited_hold, open_block},
     processes::Processes,
     script::{
-        Action, Again, Bundle, Control, Covered, Ending, Name, Person, Script, Shown, Skill, Timed,
-        Vote, When, Wire, Workers,
+        Action, Bundle, Control, EndingBehavior, ExecutionName, HoldTarget, LatencyProfile, Person,
+        RedeliveryScope, ReviewedContent, Script, Skill, TimedAction, Vote, When, Workers,
     },
-    sea::{BEGINNING, Sea},
-    seen::Seen,
+    sea::{Network, START_TIME},
+    seen::Observer,
     shop, workers,
 };
 
 /// The maximum time from the last fault until everything has finished, in milliseconds. Skipped idle time does not
 /// count.
-const ENDING_MS: u64 = 240_000;
+const SETTLE_TIMEOUT_MS: u64 = 240_000;
 
 /// The longest regular timer: ten days. Only the timer of an execution that waits for a hold is later, and progress
 /// must not depend on it.
-const AHEAD_MS_MAX: u64 = 10 * 24 * 60 * 60 * 1000;
+const TIMER_MS_MAX: u64 = 10 * 24 * 60 * 60 * 1000;
 
 /// The time after which schedules whose runs keep the system busy are disabled, in milliseconds.
-const SCHEDULED_MS: u64 = 30_000;
+const DISABLE_SCHEDULES_AFTER_MS: u64 = 30_000;
 
 /// The interval at which users check for pending work after the faults have stopped.
-const LOOK_EVERY_MS: u64 = 400;
+const POLL_INTERVAL_MS: u64 = 400;
 
 /// The result of a simulation.
 pub struct Outcome {
@@ -58,10 +58,10 @@ pub struct Outcome {
 }
 
 /// Runs a script. `judge` caches the bundles that it has loaded.
-pub fn run(script: &Script, judge: &Arc<Judge>, tells: bool) -> Outcome {
+pub fn run(script: &Script, judge: &Arc<PolicyEvaluator>, tells: bool) -> Outcome {
     prepare();
     let catalogue = &*CATALOGUE;
-    in_paused_time(live(script, judge, catalogue, tells))
+    in_paused_time(simulate(script, judge, catalogue, tells))
 }
 
 /// Creates the state that all simulations share. Must be called before a bug is planted, so that the bug does not
@@ -101,20 +101,20 @@ static CATALOGUE: LazyLock<Vec<Raw>> = LazyLock::new(|| {
     ];
     let script = Script {
         seed: 0,
-        wire: Wire::Prompt,
+        latency: LatencyProfile::Prompt,
         workers: Workers::Honest,
-        ending: Ending::Promise,
+        ending: EndingBehavior::Promise,
         streams: 1,
         actions: (0..)
             .zip(actions)
-            .map(|(number, action)| Timed {
+            .map(|(number, action)| TimedAction {
                 when: When::At(number * 500),
                 action,
             })
             .collect(),
     };
     in_paused_time(async {
-        let lived = live(&script, &Arc::default(), &[], false).await;
+        let lived = simulate(&script, &Arc::default(), &[], false).await;
         let stored = lived.journal.read(StreamId::Catalogue, 0, 100).await;
         let stored = stored.unwrap_or_default();
         stored.into_iter().map(|entry| entry.raw).collect()
@@ -122,16 +122,21 @@ static CATALOGUE: LazyLock<Vec<Raw>> = LazyLock::new(|| {
 });
 
 #[expect(clippy::expect_used, reason = "fixed values")]
-async fn live(script: &Script, judge: &Arc<Judge>, catalogue: &[Raw], tells: bool) -> Outcome {
-    let mut beginning: Timestamp = BEGINNING.parse().expect("the timestamp is valid");
+async fn simulate(
+    script: &Script,
+    judge: &Arc<PolicyEvaluator>,
+    catalogue: &[Raw],
+    tells: bool,
+) -> Outcome {
+    let mut beginning: Timestamp = START_TIME.parse().expect("the timestamp is valid");
     if !catalogue.is_empty() {
         // The first minute ends in the middle of the script, so that schedules run while faults are injected.
         beginning = beginning.plus_ms(600_000 - MINUTE_ENDS_MS);
     }
-    let sea = Arc::new(Sea::new(script, beginning));
+    let sea = Arc::new(Network::new(script, beginning));
     let streams = StreamCount::try_new(script.streams).expect("the stream count is valid");
     let memory = MemoryJournal::new(streams, beginning);
-    let seen = Arc::new(Seen::new(Arc::clone(&sea), tells));
+    let seen = Arc::new(Observer::new(Arc::clone(&sea), tells));
     let processes = Processes::new(
         Arc::clone(&sea),
         memory.clone(),
@@ -143,54 +148,54 @@ async fn live(script: &Script, judge: &Arc<Judge>, catalogue: &[Raw], tells: boo
         let (stored, heard) = (Arc::downgrade(&seen), Arc::downgrade(&seen));
         memory.observe(move |entry| {
             if let Some(seen) = stored.upgrade() {
-                seen.stored(entry);
+                seen.on_stored(entry);
             }
         });
-        sea.listen(move |who, wake| {
+        sea.set_listener(move |who, wake| {
             if let Some(seen) = heard.upgrade() {
-                seen.delivered(who, wake);
+                seen.on_delivered(who, wake);
             }
         });
     }
     for raw in catalogue {
         memory.store_raw(StreamId::Catalogue, raw.clone());
     }
-    seen.begins();
+    seen.on_script_started();
     {
         let (memory, sea) = (memory.clone(), Arc::clone(&sea));
         tokio::spawn(async move {
             let clock = || sea.now();
             let until = |at| sleep_until(sea.instant_of(at));
-            memory.keep_time(clock, until).await;
+            memory.sync_time(clock, until).await;
         });
     }
-    let people = Arc::new(People {
+    let people = Arc::new(SimulatedUsers {
         processes: Arc::clone(&processes),
         memory: memory.clone(),
-        seen: Arc::clone(&seen),
+        observer: Arc::clone(&seen),
     });
     workers::serve(&memory, script, &people).await;
     processes.start_all().await;
     // Time advances only when every process is idle. By then every durable consumer exists.
     sleep(Duration::from_millis(1)).await;
-    sea.begin();
+    sea.enable_latency();
     let world = World {
-        people,
-        sea,
+        users: people,
+        network: sea,
         memory: memory.clone(),
         processes,
-        seen: Arc::clone(&seen),
+        observer: Arc::clone(&seen),
     };
-    world.act(script).await;
-    if seen.is_sound() {
-        world.end(script).await;
+    world.run_script(script).await;
+    if seen.is_violation_free() {
+        world.settle(script).await;
     }
-    if seen.is_sound() {
+    if seen.is_violation_free() {
         world.replay(judge).await;
     }
-    let (violation, mut coverage, transcript) = seen.take();
+    let (violation, mut coverage, transcript) = seen.take_results();
     let events = coverage.events.values().sum();
-    world.count_ends(&mut coverage).await;
+    world.count_outcomes(&mut coverage).await;
     Outcome {
         violation,
         coverage,
@@ -201,33 +206,33 @@ async fn live(script: &Script, judge: &Arc<Judge>, catalogue: &[Raw], tells: boo
 }
 
 struct World {
-    people: Arc<People>,
-    sea: Arc<Sea>,
+    users: Arc<SimulatedUsers>,
+    network: Arc<Network>,
     memory: MemoryJournal,
     processes: Arc<Processes>,
-    seen: Arc<Seen>,
+    observer: Arc<Observer>,
 }
 
 impl World {
-    async fn act(&self, script: &Script) {
+    async fn run_script(&self, script: &Script) {
         let over = CancellationToken::new();
         let mut timeline = Vec::new();
         let mut waiting = Vec::new();
-        for Timed { when, action } in &script.actions {
+        for TimedAction { when, action } in &script.actions {
             match *when {
                 When::At(ms) => timeline.push((ms, action)),
                 When::After { of, event, ms } => {
-                    waiting.push(self.act_after(of, event, ms, action, &over));
+                    waiting.push(self.perform_after(of, event, ms, action, &over));
                 }
             }
         }
         let timeline = async {
             for (at_ms, action) in timeline {
-                sleep_until(self.sea.after_ms(at_ms)).await;
-                self.act_now(action).await;
+                sleep_until(self.network.after_ms(at_ms)).await;
+                self.perform_and_check(action).await;
             }
             // The last requests must have started before the faults stop.
-            let mut chance = Chance::at(script.seed, [place("afterwards")]);
+            let mut chance = SeededRng::at(script.seed, [hash_label("afterwards")]);
             let ms = chance.pick(&[20, 300, 2000, 9000], 300);
             sleep(Duration::from_millis(ms)).await;
             over.cancel();
@@ -237,75 +242,77 @@ impl World {
     }
 
     /// Performs an action after an event has occurred, unless the script ends first.
-    async fn act_after(
+    async fn perform_after(
         &self,
-        of: Name,
+        of: ExecutionName,
         event: EventName,
         ms: u64,
         action: &Action,
         over: &CancellationToken,
     ) {
-        let happened = over.run_until_cancelled(self.seen.happens(of, event));
+        let happened = over.run_until_cancelled(self.observer.wait_for_event(of, event));
         if happened.await.is_some() {
             sleep(Duration::from_millis(ms)).await;
-            self.act_now(action).await;
+            self.perform_and_check(action).await;
         }
     }
 
-    async fn act_now(&self, action: &Action) {
-        if self.seen.is_sound() {
-            self.seen.action(action);
-            self.carry_out(action).await;
+    async fn perform_and_check(&self, action: &Action) {
+        if self.observer.is_violation_free() {
+            self.observer.on_action(action);
+            self.perform(action).await;
             self.check_wake_ups();
         }
     }
 
-    async fn carry_out(&self, action: &Action) {
+    async fn perform(&self, action: &Action) {
         match action {
             Action::Crash { who, at } => {
-                if let Some(line) = self.processes.line(*who) {
-                    line.trap(*at);
+                if let Some(line) = self.processes.link(*who) {
+                    line.arm_crash(*at);
                 }
             }
             Action::Pause { who, ms } => {
-                if let Some(line) = self.processes.line(*who) {
+                if let Some(line) = self.processes.link(*who) {
                     line.pause(*ms);
                 }
             }
             Action::Hesitate { who, ms } => {
-                if let Some(line) = self.processes.line(*who) {
-                    line.hesitate(*ms);
+                if let Some(line) = self.processes.link(*who) {
+                    line.delay_next_append(*ms);
                 }
             }
             Action::Restart { who } => self.processes.stop(*who),
             Action::StepClock { who, ms } => self.processes.step_clock(*who, *ms),
-            Action::Outage { ms } => self.sea.outage(*ms),
-            Action::Full { ms } => self.sea.fill(*ms),
+            Action::Outage { ms } => self.network.start_outage(*ms),
+            Action::Full { ms } => self.network.fill_storage(*ms),
             Action::LoseAnswers { who, count } => {
-                if let Some(line) = self.processes.line(*who) {
-                    line.lose_answers(*count);
+                if let Some(line) = self.processes.link(*who) {
+                    line.drop_responses(*count);
                 }
             }
             Action::LoseAcks { who, count } => {
-                if let Some(line) = self.processes.line(*who) {
-                    line.lose_acks(*count);
+                if let Some(line) = self.processes.link(*who) {
+                    line.drop_acks(*count);
                 }
             }
-            Action::DeliverAgain { what: Again::Held } => {
-                self.memory.deliver_again();
+            Action::DeliverAgain {
+                what: RedeliveryScope::Held,
+            } => {
+                self.memory.redeliver_unacknowledged();
             }
             Action::DeliverAgain {
-                what: Again::Everything,
-            } => self.memory.deliver_everything_again(),
+                what: RedeliveryScope::Everything,
+            } => self.memory.redeliver_all(),
             Action::Lag { events } => self
                 .memory
                 .lag(usize::try_from(*events).unwrap_or(usize::MAX)),
             Action::Reconnect => self.memory.reconnect(),
             Action::Jump { ms } => {
-                self.sea.stood_still();
+                self.network.record_pause();
                 tokio::time::advance(Duration::from_millis(*ms)).await;
-                self.sea.stood_still();
-                self.memory.advance(self.sea.now());
+                self.network.record_pause();
+                self.memory.advance(self.network.now());
             }
             Action::Submit(_)
             | Action::Repeat { .. }
@@ -325,10 +332,10 @@ impl World {
             | Action::Lift { .. }
             | Action::Schedule { .. }
             | Action::Unschedule { .. } => {
-                let (people, action) = (Arc::clone(&self.people), action.clone());
-                let asking = self.seen.asking();
+                let (people, action) = (Arc::clone(&self.users), action.clone());
+                let asking = self.observer.track_request();
                 tokio::spawn(async move {
-                    ask(&people, action).await;
+                    send_request(&people, action).await;
                     drop(asking);
                 });
             }
@@ -337,83 +344,84 @@ impl World {
 
     /// Checks that every unfinished execution has a future wake-up.
     fn check_wake_ups(&self) {
-        for aggregate in self.seen.open() {
-            if let Waking::Timers(timers) = self.memory.will_wake(&aggregate) {
-                self.seen.rests(&aggregate, &timers);
+        for aggregate in self.observer.unfinished() {
+            if let PendingTriggers::Timers(timers) = self.memory.pending_triggers(&aggregate) {
+                self.observer.check_idle(&aggregate, &timers);
             }
         }
     }
 
     /// Stops the faults, and waits until everything has finished.
-    async fn end(&self, script: &Script) {
-        self.seen.tell(|| "the faults stop".to_owned());
-        self.sea.calm_down();
-        self.processes.calm_down();
+    async fn settle(&self, script: &Script) {
+        self.observer.log_line(|| "the faults stop".to_owned());
+        self.network.stop_faults();
+        self.processes.stop_faults();
         self.memory.lag(0);
-        self.memory.advance(self.sea.now());
+        self.memory.advance(self.network.now());
         let mut active_ms = 0;
         loop {
-            sleep(Duration::from_millis(LOOK_EVERY_MS)).await;
-            active_ms += LOOK_EVERY_MS;
+            sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
+            active_ms += POLL_INTERVAL_MS;
             self.check_wake_ups();
-            if !self.seen.is_sound() {
+            if !self.observer.is_violation_free() {
                 return;
             }
-            let open = self.seen.open();
-            let rests = self.memory.is_at_rest() && !self.seen.is_anyone_asking();
-            if self.seen.is_scheduled() && (rests || active_ms > SCHEDULED_MS) {
+            let open = self.observer.unfinished();
+            let rests = self.memory.is_idle() && !self.observer.has_requests_in_flight();
+            if self.observer.is_scheduled() && (rests || active_ms > DISABLE_SCHEDULES_AFTER_MS) {
                 if rests {
-                    self.seen.rests_scheduled();
+                    self.observer.check_idle_schedules();
                 }
                 // Otherwise the simulation would never finish.
-                self.people.unschedule(1).await;
+                self.users.unschedule(1).await;
                 continue;
             }
             if open.is_empty() && rests {
                 break;
             }
-            if active_ms > ENDING_MS {
-                self.seen.stuck(&open, &self.memory.unacknowledged());
+            if active_ms > SETTLE_TIMEOUT_MS {
+                self.observer
+                    .report_stuck(&open, &self.memory.unacknowledged());
                 return;
             }
             let mut asked = false;
             for aggregate in &open {
-                asked |= self.answer(aggregate, script.ending).await;
+                asked |= self.unblock(aggregate, script.ending).await;
             }
             if rests && !asked {
                 // Nothing more happens until time advances.
-                let Some(next) = self.memory.next_instant() else {
-                    self.seen.stuck(&open, &[]);
+                let Some(next) = self.memory.next_deadline() else {
+                    self.observer.report_stuck(&open, &[]);
                     return;
                 };
-                let ahead = next.since_ms(self.sea.now());
-                if ahead > AHEAD_MS_MAX {
+                let ahead = next.since_ms(self.network.now());
+                if ahead > TIMER_MS_MAX {
                     // Lifting a hold should have woken them.
-                    self.seen.stuck(&open, &[]);
+                    self.observer.report_stuck(&open, &[]);
                     return;
                 }
                 tokio::time::advance(Duration::from_millis(ahead)).await;
-                self.memory.advance(self.sea.now());
+                self.memory.advance(self.network.now());
             }
         }
-        self.seen.closes();
+        self.observer.finish();
     }
 
     /// Performs the user action that an execution is waiting for. Returns false if there is none.
-    async fn answer(&self, aggregate: &AggregateId, ending: Ending) -> bool {
+    async fn unblock(&self, aggregate: &AggregateId, ending: EndingBehavior) -> bool {
         let Some(id) = aggregate.execution_id() else {
             return false;
         };
-        let people = &self.people;
+        let people = &self.users;
         let state = people.state(id).await;
-        // Even with `Ending::Silence`, users lift holds and resume paused runs, because those never expire.
+        // Even with `EndingBehavior::Silence`, users lift holds and resume paused runs, because those never expire.
         if let Some((scope, everywhere)) = awaited_hold(&state)
             && people.lift(&scope, everywhere, 2).await
         {
             return true;
         }
         // No user knows the execution if its submission got no response.
-        let Some(name) = self.seen.name(id) else {
+        let Some(name) = self.observer.name(id) else {
             return false;
         };
         let phase = phase(&state);
@@ -421,7 +429,7 @@ impl World {
             people.control(name, Control::Resume, 1).await;
             return true;
         }
-        if ending == Ending::Silence {
+        if ending == EndingBehavior::Silence {
             return false;
         }
         match phase {
@@ -434,14 +442,14 @@ impl World {
                 people.start(name, None, 2).await;
                 true
             }
-            _ => match voters(&state) {
+            _ => match next_approver(&state) {
                 Some(by) => {
                     let vote = Vote {
-                        of: name,
+                        execution: name,
                         by,
                         approves: true,
-                        thinks_ms: 0,
-                        shows: Shown::Everything,
+                        delay_ms: 0,
+                        reviewed: ReviewedContent::Everything,
                         via: 1,
                     };
                     people.vote(&vote).await;
@@ -452,34 +460,36 @@ impl World {
         }
     }
 
-    async fn replay(&self, judge: &Arc<Judge>) {
+    async fn replay(&self, judge: &Arc<PolicyEvaluator>) {
         let source = Source::Journal(Arc::new(self.memory.clone()));
         match replay::run_with(source, &Selection::All, Arc::clone(judge)).await {
             Ok(report) if report.exit_code() == 0 => {}
-            Ok(report) => self.seen.replayed_otherwise(&report.to_string()),
-            Err(error) => self.seen.replayed_otherwise(&journal::chain(&error)),
+            Ok(report) => self.observer.report_replay_difference(&report.to_string()),
+            Err(error) => self
+                .observer
+                .report_replay_difference(&journal::format_error_chain(&error)),
         }
     }
 
-    async fn count_ends(&self, coverage: &mut Coverage) {
-        for id in self.seen.ids() {
-            let state = self.people.state(id).await;
+    async fn count_outcomes(&self, coverage: &mut Coverage) {
+        for id in self.observer.ids() {
+            let state = self.users.state(id).await;
             let end = match &state {
-                Execution::Known(known) => match &known.stop {
-                    Some(stop) if known.is_ended() => stop.code.as_str().to_owned(),
+                Execution::Valid(known) => match &known.stop {
+                    Some(stop) if known.is_finished() => stop.code.as_str().to_owned(),
                     Some(_) | None => phase(&state).to_owned(),
                 },
                 Execution::NeverReceived | Execution::Corrupt(_) => phase(&state).to_owned(),
             };
-            crate::coverage::count(&mut coverage.ends, &end);
+            crate::coverage::count(&mut coverage.outcomes, &end);
         }
     }
 }
 
 /// Returns an approver who has not yet voted on the open block.
-fn voters(state: &Execution) -> Option<Person> {
+fn next_approver(state: &Execution) -> Option<Person> {
     let (_, block) = open_block(state)?;
-    let excluded = domain::record::approval(state.known()?, &block).excluded;
+    let excluded = domain::record::approval(state.valid_state()?, &block).excluded;
     let voters = block.votes.keys().chain(excluded.iter().flatten());
     [Person::Grace, Person::Heidi].into_iter().find(|person| {
         !voters
@@ -488,7 +498,7 @@ fn voters(state: &Execution) -> Option<Person> {
     })
 }
 
-async fn ask(people: &People, action: Action) {
+async fn send_request(people: &SimulatedUsers, action: Action) {
     match action {
         Action::Submit(submit) => people.submit(&submit).await,
         Action::Repeat {
@@ -497,21 +507,21 @@ async fn ask(people: &People, action: Action) {
             via,
         } => people.repeat(of, other_body, via).await,
         Action::OfferDraft { of, plan, via } => people.offer_draft(of, plan, via).await,
-        Action::AskPlan { of, via } => people.ask_plan(of, via).await,
+        Action::AskPlan { of, via } => people.request_plan(of, via).await,
         Action::Vote(vote) => people.vote(&vote).await,
         Action::Cancel { of, by, via } => people.cancel(of, by, via).await,
         Action::Start { of, mode, via } => people.start(of, mode, via).await,
         Action::Verify { of, via } => people.verify(of, via).await,
         Action::Control { of, what, via } => people.control(of, what, via).await,
         Action::Resolve { of, by, said, via } => people.resolve(of, by, said, via).await,
-        Action::Tell { of, what, via } => people.tell(of, what, via).await,
+        Action::Tell { of, what, via } => people.send_message(of, what, via).await,
         Action::Activate { bundle, via } => people.activate(bundle, via).await,
         Action::Install { skill, via } => people.install(skill, via).await,
         Action::Disable { skill, via } => people.disable(skill, via).await,
         Action::Hold { what, via } => people.hold(what, via).await,
         Action::Lift { what, via } => {
             people
-                .lift(&shop::scope(what), what == Covered::Everywhere, via)
+                .lift(&shop::scope(what), what == HoldTarget::Everywhere, via)
                 .await;
         }
         Action::Schedule { plan, skips, via } => people.schedule(plan, skips, via).await,

@@ -11,10 +11,10 @@
 use std::{path::Path, sync::Arc};
 
 use expect_test::expect_file;
-use policy::verifier::Judge;
+use policy::verifier::PolicyEvaluator;
 use simulation::{
     draw,
-    run::{self, Worlds},
+    run::{self, SimulationBatch},
     script::Script,
     world,
 };
@@ -24,7 +24,7 @@ const SEEDS: u64 = 60;
 
 #[test]
 fn seeded_simulations_violate_no_rule() {
-    let worlds = Worlds {
+    let worlds = SimulationBatch {
         from: 0,
         seeds: SEEDS,
         threads: 2,
@@ -34,15 +34,15 @@ fn seeded_simulations_violate_no_rule() {
     if let Some(failure) = summary.failure {
         panic!("{}", failure.shrunk(&Arc::default()));
     }
-    assert_eq!(summary.worlds, SEEDS);
+    assert_eq!(summary.simulations, SEEDS);
 }
 
 #[test]
 fn a_seed_always_produces_the_same_history() {
     for seed in [3, 17, 4711] {
         let script = draw::script(seed);
-        // The `Judge` cache is empty in the first run and warm in the second, which must make no difference.
-        let judge = Arc::new(Judge::default());
+        // The `PolicyEvaluator` cache is empty in the first run and warm in the second, which must make no difference.
+        let judge = Arc::new(PolicyEvaluator::default());
         let first = world::run(&script, &judge, true).transcript;
         let again = world::run(&script, &judge, true).transcript;
         assert_eq!(first, again, "seed {seed}");

@@ -5,12 +5,12 @@
 mod order;
 
 use contracts::{
-    canonical::{Digest, Version, ecmascript},
+    canonical::{Digest, Version, format_ecmascript},
     manifest::SkillManifest,
 };
 use serde_json::{Map, Number, Value};
 
-pub use order::{Unsettled, compare};
+pub use order::{AmbiguousOrder, compare};
 
 /// The reason why a manifest cannot be signed: other implementations could interpret it differently.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -20,7 +20,7 @@ pub enum NoCanonicalForm {
         path: String,
         left: String,
         right: String,
-        unsettled: Unsettled,
+        unsettled: AmbiguousOrder,
     },
     #[error("`{path}`: {number} cannot be represented exactly: write it as a string")]
     Number { path: String, number: String },
@@ -77,7 +77,7 @@ fn write(
                 if index > 0 {
                     out.push(',');
                 }
-                within(path, &index.to_string(), |path| {
+                with_path_token(path, &index.to_string(), |path| {
                     write(version, item, path, out)
                 })?;
             }
@@ -103,7 +103,7 @@ fn write_object(
     out: &mut String,
 ) -> Result<(), NoCanonicalForm> {
     let mut sorted: Vec<_> = members.iter().collect();
-    sorted.sort_by(|(left, _), (right, _)| order::total(left, right));
+    sorted.sort_by(|(left, _), (right, _)| order::total_order(left, right));
     // Comparing neighbors is sufficient: a key between two keys with an ambiguous order has an ambiguous order
     // with one of them.
     for ((left, _), (right, _)) in sorted.iter().zip(sorted.iter().skip(1)) {
@@ -121,13 +121,13 @@ fn write_object(
         }
         write(version, &Value::String(key.clone()), path, out)?;
         out.push(':');
-        within(path, key, |path| write(version, item, path, out))?;
+        with_path_token(path, key, |path| write(version, item, path, out))?;
     }
     out.push('}');
     Ok(())
 }
 
-fn within<T>(path: &mut String, token: &str, then: impl FnOnce(&mut String) -> T) -> T {
+fn with_path_token<T>(path: &mut String, token: &str, then: impl FnOnce(&mut String) -> T) -> T {
     let length = path.len();
     path.push('/');
     path.push_str(&token.replace('~', "~0").replace('/', "~1"));
@@ -139,7 +139,7 @@ fn within<T>(path: &mut String, token: &str, then: impl FnOnce(&mut String) -> T
 /// Formats a number as JavaScript does, but never rounds it, because the signed number must be the one that others
 /// read.
 fn number_text(version: Version, number: &Number) -> Option<String> {
-    let text = ecmascript(number.as_f64().filter(|float| float.is_finite())?);
+    let text = format_ecmascript(number.as_f64().filter(|float| float.is_finite())?);
     if number.is_f64() {
         return Some(text);
     }

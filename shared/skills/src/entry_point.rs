@@ -17,7 +17,7 @@ pub enum InvalidEntryPoint {
     #[error(
         "`builtin:` is reserved for the control plane's own skills, whose keys start with `core.`"
     )]
-    BuiltinOfAnother,
+    ReservedBuiltin,
 }
 
 /// The maximum name length. It keeps subjects readable and far below the server's 4 KiB limit for a protocol line.
@@ -31,7 +31,7 @@ pub fn check(text: &str, key: &str) -> Result<(), InvalidEntryPoint> {
     match scheme {
         "nats" => check_name(name),
         "builtin" if is_reserved(key) => check_name(name),
-        "builtin" => Err(InvalidEntryPoint::BuiltinOfAnother),
+        "builtin" => Err(InvalidEntryPoint::ReservedBuiltin),
         "https" | "wasm" | "mcp" => Err(InvalidEntryPoint::NotSupportedYet(scheme.to_owned())),
         _ => Err(InvalidEntryPoint::UnknownScheme(excerpt(scheme))),
     }

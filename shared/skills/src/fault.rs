@@ -46,14 +46,14 @@ codes! {
 
 /// A verification error and its details. `Display` produces the issue message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum ManifestError {
     /// Only schema version 1.0.0 is supported.
     #[error("unsupported schema version `{0}`: use `1.0.0`")]
     SchemaVersion(String),
 
     /// The manifest must match the request.
     #[error("the request specifies `{asked}`, but the manifest's `{member}` is `{found}`")]
-    NotAsRequested {
+    RequestMismatch {
         member: &'static str,
         asked: String,
         found: String,
@@ -67,7 +67,7 @@ pub enum Fault {
     EntryPoint(#[from] InvalidEntryPoint),
     /// A string that other documents refer to must be non-empty, short and printable.
     #[error("`{member}` must be 1 to {max} characters without whitespace or control characters")]
-    Text { member: String, max: usize },
+    InvalidString { member: String, max: usize },
     /// File paths must be unique and inside the artifact.
     #[error("invalid artifact file `{path}`: {problem}")]
     ArtifactFile { path: String, problem: &'static str },
@@ -110,11 +110,11 @@ pub enum Fault {
     #[error("unsupported signature algorithm `{0}`: use `ed25519` or `rsa-pss-sha256`")]
     Algorithm(String),
     #[error("the signature specifies the algorithm `{stated}`, but its key is for `{key}`")]
-    AlgorithmOfAnotherKey { stated: Algorithm, key: Algorithm },
+    AlgorithmMismatch { stated: Algorithm, key: Algorithm },
     #[error("the signature's key is unusable: {0}")]
     SignatureKey(InvalidPublicKey),
     #[error("the signature is not valid base64")]
-    SignatureForm,
+    SignatureEncoding,
     #[error("the signature is {found} bytes, but signatures for this key are {expected} bytes")]
     SignatureLength { expected: usize, found: usize },
     #[error("the signature does not match the manifest: sign the manifest again after changing it")]
@@ -123,7 +123,7 @@ pub enum Fault {
     #[error(
         "the signature's issue time {issued_at} is later than the current time {now}: check the clocks"
     )]
-    SignedLater {
+    SignedInFuture {
         issued_at: Timestamp,
         now: Timestamp,
     },
@@ -132,17 +132,17 @@ pub enum Fault {
 
     /// A publisher is trusted only if the policy bundle lists it.
     #[error("publisher `{0}` is not in the trust document of the active policy")]
-    Publisher(String),
+    UntrustedPublisher(String),
     /// Keys are trusted by their bytes.
     #[error("the signing key is not trusted for publisher `{0}`")]
-    Key(String),
+    UntrustedKey(String),
     #[error("the signing key was trusted for publisher `{publisher}` only until {not_after}")]
     KeyRetired {
         publisher: String,
         not_after: Timestamp,
     },
     #[error("the signing key is not trusted for publisher `{publisher}` until {not_before}")]
-    KeyNotYet {
+    KeyNotYetValid {
         publisher: String,
         not_before: Timestamp,
     },
@@ -150,7 +150,7 @@ pub enum Fault {
     #[error(
         "the signature's key ID is `{stated}`, but the trust document lists this key as `{trusted}`"
     )]
-    KeyName { stated: String, trusted: String },
+    KeyIdMismatch { stated: String, trusted: String },
     #[error("provenance `{provenance}` is not trusted for publisher `{publisher}`")]
     Provenance {
         provenance: String,
@@ -177,14 +177,14 @@ pub enum Fault {
     Capability(String),
 }
 
-impl Fault {
+impl ManifestError {
     pub const fn code(&self) -> Code {
         match self {
             Self::SchemaVersion(_) => Code::SchemaVersionInvalid,
-            Self::NotAsRequested { .. }
+            Self::RequestMismatch { .. }
             | Self::ReservedKey(_)
             | Self::EntryPoint(_)
-            | Self::Text { .. }
+            | Self::InvalidString { .. }
             | Self::ArtifactFile { .. }
             | Self::NoCanonicalForm(_)
             | Self::Metadata(_)
@@ -197,18 +197,18 @@ impl Fault {
             Self::ArtifactDigest { .. } => Code::ArtifactDigestMismatch,
             Self::Unsigned => Code::SignatureMissing,
             Self::Algorithm(_)
-            | Self::AlgorithmOfAnotherKey { .. }
+            | Self::AlgorithmMismatch { .. }
             | Self::SignatureKey(_)
-            | Self::SignatureForm
+            | Self::SignatureEncoding
             | Self::SignatureLength { .. }
             | Self::SignatureMismatch
-            | Self::SignedLater { .. } => Code::SignatureInvalid,
+            | Self::SignedInFuture { .. } => Code::SignatureInvalid,
             Self::SignatureExpired(_) => Code::SignatureExpired,
-            Self::Publisher(_) => Code::PublisherUntrusted,
-            Self::Key(_)
+            Self::UntrustedPublisher(_) => Code::PublisherUntrusted,
+            Self::UntrustedKey(_)
             | Self::KeyRetired { .. }
-            | Self::KeyNotYet { .. }
-            | Self::KeyName { .. } => Code::KeyUntrusted,
+            | Self::KeyNotYetValid { .. }
+            | Self::KeyIdMismatch { .. } => Code::KeyUntrusted,
             Self::Provenance { .. } => Code::ProvenanceUntrusted,
             Self::ContractsSpecUnknown => Code::ContractsSpecVersionMissing,
             Self::ContractsSpecTooOld { .. } => Code::ContractsSpecTooOld,
@@ -226,11 +226,11 @@ impl Fault {
         let dotted = |member: &str| format!("/{}", member.replace('.', "/"));
         match self {
             Self::SchemaVersion(_) => "/schemaVersion".to_owned(),
-            Self::NotAsRequested { member, .. } => dotted(member),
+            Self::RequestMismatch { member, .. } => dotted(member),
             Self::ReservedKey(_) => "/skill/key".to_owned(),
             Self::EntryPoint(_) => "/skill/entryPoint".to_owned(),
-            Self::Text { member, .. } if member.contains('/') => format!("/{member}"),
-            Self::Text { member, .. } => dotted(member),
+            Self::InvalidString { member, .. } if member.contains('/') => format!("/{member}"),
+            Self::InvalidString { member, .. } => dotted(member),
             Self::ArtifactFile { .. } => "/artifact/files".to_owned(),
             Self::NoCanonicalForm(
                 NoCanonicalForm::Keys { path, .. } | NoCanonicalForm::Number { path, .. },
@@ -245,18 +245,18 @@ impl Fault {
             Self::ArtifactDigest { .. } => "/artifact/digest".to_owned(),
             Self::Unsigned
             | Self::Algorithm(_)
-            | Self::AlgorithmOfAnotherKey { .. }
+            | Self::AlgorithmMismatch { .. }
             | Self::SignatureKey(_)
-            | Self::SignatureForm
+            | Self::SignatureEncoding
             | Self::SignatureLength { .. }
             | Self::SignatureMismatch
-            | Self::SignedLater { .. }
+            | Self::SignedInFuture { .. }
             | Self::SignatureExpired(_)
-            | Self::KeyName { .. } => "/signature".to_owned(),
-            Self::Publisher(_)
-            | Self::Key(_)
+            | Self::KeyIdMismatch { .. } => "/signature".to_owned(),
+            Self::UntrustedPublisher(_)
+            | Self::UntrustedKey(_)
             | Self::KeyRetired { .. }
-            | Self::KeyNotYet { .. } => "/publisher/id".to_owned(),
+            | Self::KeyNotYetValid { .. } => "/publisher/id".to_owned(),
             Self::Provenance { .. } => "/publisher/provenance".to_owned(),
             Self::ContractsSpecUnknown
             | Self::ContractsSpecTooOld { .. }

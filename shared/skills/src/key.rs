@@ -43,6 +43,6 @@ pub fn private_key_from_pem(pem: &str) -> Result<SigningKey, InvalidPrivateKey> 
 pub fn public_key_text(key: &VerifyingKey) -> Result<String, InvalidPublicKey> {
     let der = key
         .to_public_key_der()
-        .map_err(|_| InvalidPublicKey::Form)?;
+        .map_err(|_| InvalidPublicKey::Malformed)?;
     Ok(STANDARD.encode(der.as_bytes()))
 }

@@ -8,11 +8,12 @@ mod playbooks;
 use compiler::{
     draft::{self, Findings},
     schema::{
-        Described, at,
+        SchemaLookup,
         findings::{
-            INVALID_VALUE, MISSING_MEMBER, UNKNOWN_MEMBER, WRONG_TYPE, faults, finding, nearest,
+            INVALID_VALUE, MISSING_MEMBER, UNKNOWN_MEMBER, WRONG_TYPE, finding, nearest,
+            validate_document,
         },
-        join, types,
+        join, subschema_at, types,
     },
 };
 use contracts::{
@@ -23,18 +24,18 @@ use contracts::{
 use serde_json::{Map, Value};
 
 use crate::{
-    fault::{Code, Fault},
-    verify::of_manifest,
+    fault::{Code, ManifestError},
+    verify::manifest_errors,
 };
 
 /// The fields of `metadata` that the control plane reads.
-const READ: [&str; 3] = ["description", "actions", "playbooks"];
+const KNOWN_FIELDS: [&str; 3] = ["description", "actions", "playbooks"];
 
 /// Findings, each with a JSON pointer into the manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Review {
     /// Errors that prevent the manifest from being installed.
-    pub faults: Vec<Finding>,
+    pub errors: Vec<Finding>,
     /// Warnings about a manifest that can be installed but may not behave as its author intends.
     pub warnings: Vec<Finding>,
 }
@@ -45,55 +46,55 @@ pub fn review(manifest: &SkillManifest) -> Review {
     let Some(metadata) = manifest.metadata.given() else {
         return review;
     };
-    members(metadata, &mut review);
+    check_fields(metadata, &mut review);
     for (name, action) in object(metadata, "actions", &mut review) {
         let path = join("/metadata/actions", name);
         if let Err(error) = name.parse::<ActionName>() {
-            review.fault(&path, INVALID_VALUE, error.to_string());
+            review.error(&path, INVALID_VALUE, error.to_string());
         }
-        if let Some(action) = fitting(&path, &ActionDefinition::schema(), action, &mut review) {
-            limits(&path, action, &mut review);
+        if let Some(action) = validate(&path, &ActionDefinition::schema(), action, &mut review) {
+            check_limits(&path, action, &mut review);
             if let Ok(action) = serde_json::from_value(action.clone()) {
-                amount(&path, &action, &mut review);
-                visible(&path, &action, &mut review);
+                check_amount(&path, &action, &mut review);
+                check_visible_inputs(&path, &action, &mut review);
             }
         }
     }
     for (name, playbook) in object(metadata, "playbooks", &mut review) {
         let path = join("/metadata/playbooks", name);
-        if let Some(playbook) = fitting(&path, &Playbook::schema(), playbook, &mut review) {
+        if let Some(playbook) = validate(&path, &Playbook::schema(), playbook, &mut review) {
             playbooks::check(&path, manifest, playbook, &mut review);
         }
     }
-    review.faults.sort();
+    review.errors.sort();
     review.warnings.sort();
     review
 }
 
 /// Returns all warnings and every error that prevents installing a manifest, regardless of who signs it. Compiles
 /// the manifest's schemas, which can be slow.
-pub fn complete(manifest: &SkillManifest) -> Review {
+pub fn full_review(manifest: &SkillManifest) -> Review {
     let mut review = review(manifest);
-    let mut others = of_manifest(manifest);
+    let mut others = manifest_errors(manifest);
     // If the manifest does not parse, prefer the per-field errors from schema validation.
-    if !review.faults.is_empty() {
-        others.retain(|fault| !matches!(fault, Fault::Metadata(_)));
+    if !review.errors.is_empty() {
+        others.retain(|fault| !matches!(fault, ManifestError::Metadata(_)));
     }
-    let others: Vec<Finding> = others.iter().map(found).collect();
+    let others: Vec<Finding> = others.iter().map(finding_from_error).collect();
     // Both sets of rules may report the same limit.
-    review.faults.retain(|fault| {
+    review.errors.retain(|fault| {
         !others
             .iter()
             .any(|other| is_within(&other.path, &fault.path))
     });
-    review.faults.extend(others);
-    review.faults.sort();
+    review.errors.extend(others);
+    review.errors.sort();
     review
 }
 
 /// Returns the review errors as verification issues, for a caller that verifies a manifest before installing it.
 pub fn issues(manifest: &SkillManifest) -> Vec<VerificationIssue> {
-    let faults = review(manifest).faults.into_iter();
+    let faults = review(manifest).errors.into_iter();
     let issues = faults.map(|fault| VerificationIssue {
         code: Code::ManifestInvalid.as_str().to_owned(),
         message: format!("`{}`: {}", fault.path, fault.message),
@@ -102,19 +103,19 @@ pub fn issues(manifest: &SkillManifest) -> Vec<VerificationIssue> {
 }
 
 /// Adds the manifest path to each verification issue that has one.
-pub fn placed(manifest: &SkillManifest, issues: Vec<Finding>) -> Vec<Finding> {
-    let faults = of_manifest(manifest);
+pub fn with_paths(manifest: &SkillManifest, issues: Vec<Finding>) -> Vec<Finding> {
+    let faults = manifest_errors(manifest);
     let issues = issues.into_iter().map(|issue| {
         let fault = faults.iter().find(|it| it.to_string() == issue.message);
         Finding {
-            path: fault.map_or(issue.path, Fault::path),
+            path: fault.map_or(issue.path, ManifestError::path),
             ..issue
         }
     });
     issues.collect()
 }
 
-fn found(fault: &Fault) -> Finding {
+fn finding_from_error(fault: &ManifestError) -> Finding {
     finding(fault.path(), fault.code().as_str(), fault.to_string())
 }
 
@@ -125,8 +126,8 @@ fn is_within(pointer: &str, other: &str) -> bool {
 }
 
 impl Review {
-    fn fault(&mut self, path: &str, code: &str, message: String) {
-        self.faults.push(finding(path.to_owned(), code, message));
+    fn error(&mut self, path: &str, code: &str, message: String) {
+        self.errors.push(finding(path.to_owned(), code, message));
     }
 
     fn warn(&mut self, path: &str, code: &str, message: String) {
@@ -136,14 +137,14 @@ impl Review {
 
 /// Checks the field names of `metadata`. Other systems may add their own fields, which are ignored, but actions or
 /// playbooks under a misspelled name would be lost silently.
-fn members(metadata: &Map<String, Value>, review: &mut Review) {
+fn check_fields(metadata: &Map<String, Value>, review: &mut Review) {
     for (name, value) in metadata {
-        if READ.contains(&name.as_str()) {
+        if KNOWN_FIELDS.contains(&name.as_str()) {
             continue;
         }
         let path = join("/metadata", name);
-        match nearest(name, READ) {
-            Some(meant) if value.is_object() && !metadata.contains_key(meant) => review.fault(
+        match nearest(name, KNOWN_FIELDS) {
+            Some(meant) if value.is_object() && !metadata.contains_key(meant) => review.error(
                 &path,
                 UNKNOWN_MEMBER,
                 format!("unknown field: did you mean `{meant}`?"),
@@ -167,7 +168,7 @@ fn object<'a>(
         None => None,
         Some(_) => {
             let path = join("/metadata", name);
-            review.fault(&path, WRONG_TYPE, "must be an object".to_owned());
+            review.error(&path, WRONG_TYPE, "must be an object".to_owned());
             None
         }
     };
@@ -175,15 +176,15 @@ fn object<'a>(
 }
 
 /// Returns the value if it matches its schema, and records the errors otherwise.
-fn fitting<'a>(
+fn validate<'a>(
     path: &str,
     schema: &Value,
     value: &'a Value,
     review: &mut Review,
 ) -> Option<&'a Value> {
-    let found = faults(schema, value);
+    let found = validate_document(schema, value);
     let fits = found.is_empty();
-    review.faults.extend(found.into_iter().map(|found| Finding {
+    review.errors.extend(found.into_iter().map(|found| Finding {
         path: format!("{path}{}", found.path),
         ..found
     }));
@@ -191,7 +192,7 @@ fn fitting<'a>(
 }
 
 /// Checks the limits of an action. A manifest is subject to the same limits as a draft.
-fn limits(path: &str, action: &Value, review: &mut Review) {
+fn check_limits(path: &str, action: &Value, review: &mut Review) {
     let mut findings = Findings::default();
     if let Some(retry) = action.get("retry").filter(|it| !it.is_null()) {
         draft::retry(&format!("{path}/retry"), retry, &mut findings);
@@ -199,12 +200,12 @@ fn limits(path: &str, action: &Value, review: &mut Review) {
     if let Some(timeout) = action.get("timeoutMs").filter(|it| !it.is_null()) {
         draft::timeout(&format!("{path}/timeoutMs"), timeout, &mut findings);
     }
-    review.faults.extend(findings.into_sorted());
+    review.errors.extend(findings.into_sorted());
 }
 
 /// Checks the pointers to an amount. Policies see only the amount at the path that the manifest specifies, so a
 /// dangling pointer would hide it.
-fn amount(path: &str, action: &ActionDefinition, review: &mut Review) {
+fn check_amount(path: &str, action: &ActionDefinition, review: &mut Review) {
     let Some(amount) = &action.amount else {
         if action.effect == Effect::Money {
             let message = "this action moves money but does not specify its amount, so policies cannot see it: add `amount`";
@@ -218,30 +219,30 @@ fn amount(path: &str, action: &ActionDefinition, review: &mut Review) {
         ("currency", &amount.currency, &["string"]),
     ] {
         if let Some(at) = at {
-            pointer(&format!("{path}/amount/{field}"), action, at, kinds, review);
+            check_pointer(&format!("{path}/amount/{field}"), action, at, kinds, review);
         }
     }
 }
 
 /// Checks the pointers to the inputs that are visible to policies.
-fn visible(path: &str, action: &ActionDefinition, review: &mut Review) {
+fn check_visible_inputs(path: &str, action: &ActionDefinition, review: &mut Review) {
     for (name, at) in &action.visible {
         let path = join(&format!("{path}/visible"), name);
         let kinds = ["string", "integer", "number", "boolean"];
-        pointer(&path, action, at, &kinds, review);
+        check_pointer(&path, action, at, &kinds, review);
     }
 }
 
 /// Checks that the input schema allows a value of one of these types at a pointer.
-fn pointer(
+fn check_pointer(
     path: &str,
     action: &ActionDefinition,
     pointer: &str,
     kinds: &[&str],
     review: &mut Review,
 ) {
-    match at(&action.input, pointer) {
-        Described::As(schema) => {
+    match subschema_at(&action.input, pointer) {
+        SchemaLookup::Found(schema) => {
             let found = types(schema);
             if !found.is_empty() && !kinds.iter().any(|kind| found.contains(kind)) {
                 let message = format!(
@@ -249,11 +250,11 @@ fn pointer(
                     found.join(" or "),
                     kinds.first().copied().unwrap_or_default()
                 );
-                review.fault(path, WRONG_TYPE, message);
+                review.error(path, WRONG_TYPE, message);
             }
         }
-        Described::Open if !is_listed(&action.input, pointer) => {}
-        Described::Open | Described::Absent => {
+        SchemaLookup::Open if !is_listed(&action.input, pointer) => {}
+        SchemaLookup::Open | SchemaLookup::Absent => {
             let names = action.input.get("properties").and_then(Value::as_object);
             let names = names.into_iter().flat_map(Map::keys).take(10);
             let names: Vec<_> = names.map(|name| format!("`{}`", join("", name))).collect();
@@ -261,7 +262,7 @@ fn pointer(
                 "the input schema has no field at `{pointer}`; its fields are {}",
                 names.join(", ")
             );
-            review.fault(path, INVALID_VALUE, message);
+            review.error(path, INVALID_VALUE, message);
         }
     }
 }
@@ -283,7 +284,7 @@ fn is_listed(schema: &Value, pointer: &str) -> bool {
         "unevaluatedProperties",
     ];
     let parent = pointer.rsplit_once('/').map_or("", |(parent, _)| parent);
-    let Described::As(parent) = at(schema, parent) else {
+    let SchemaLookup::Found(parent) = subschema_at(schema, parent) else {
         return false;
     };
     parent.get("properties").is_some() && !ELSEWHERE.iter().any(|it| parent.get(it).is_some())

@@ -9,7 +9,7 @@ use ed25519_dalek::{Signer, SigningKey};
 
 use crate::{
     canonical::{NoCanonicalForm, canonical_bytes},
-    fault::Fault,
+    fault::ManifestError,
     key::{self, Algorithm, BadSignature, InvalidPublicKey, PublicKey},
 };
 
@@ -51,12 +51,13 @@ pub fn sign(
 }
 
 /// Parses the public key of a signature, without checking whether it is trusted.
-pub(crate) fn key_of(signature: &ManifestSignature) -> Result<PublicKey, Fault> {
+pub(crate) fn key_of(signature: &ManifestSignature) -> Result<PublicKey, ManifestError> {
     let stated = Algorithm::named(&signature.algorithm)
-        .ok_or_else(|| Fault::Algorithm(signature.algorithm.chars().take(40).collect()))?;
-    let key = key::public_key_from_text(&signature.public_key).map_err(Fault::SignatureKey)?;
+        .ok_or_else(|| ManifestError::Algorithm(signature.algorithm.chars().take(40).collect()))?;
+    let key =
+        key::public_key_from_text(&signature.public_key).map_err(ManifestError::SignatureKey)?;
     if key.algorithm() != stated {
-        return Err(Fault::AlgorithmOfAnotherKey {
+        return Err(ManifestError::AlgorithmMismatch {
             stated,
             key: key.algorithm(),
         });
@@ -69,15 +70,15 @@ pub(crate) fn check(
     signature: &ManifestSignature,
     key: &PublicKey,
     signed: &[u8],
-) -> Result<(), Fault> {
+) -> Result<(), ManifestError> {
     let bytes = STANDARD
         .decode(&signature.signature)
-        .map_err(|_| Fault::SignatureForm)?;
+        .map_err(|_| ManifestError::SignatureEncoding)?;
     key.verify(signed, &bytes).map_err(|bad| match bad {
-        BadSignature::Length { expected } => Fault::SignatureLength {
+        BadSignature::Length { expected } => ManifestError::SignatureLength {
             expected,
             found: bytes.len(),
         },
-        BadSignature::Mismatch => Fault::SignatureMismatch,
+        BadSignature::Mismatch => ManifestError::SignatureMismatch,
     })
 }

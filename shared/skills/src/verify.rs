@@ -14,7 +14,7 @@ use contracts::{
 
 use crate::{
     canonical,
-    fault::{Code, Fault},
+    fault::{Code, ManifestError},
 };
 
 pub use compatibility::Runtime;
@@ -41,16 +41,16 @@ pub fn verify_on(
     trust: &Trust,
     now: Timestamp,
 ) -> VerificationReport {
-    report(&faults(runtime, request, trust, now))
+    report(&run_checks(runtime, request, trust, now))
 }
 
 /// Returns all findings, in the order of the checks.
-pub fn faults(
+pub fn run_checks(
     runtime: &Runtime<'_>,
     request: &Request<'_>,
     trust: &Trust,
     now: Timestamp,
-) -> Vec<Fault> {
+) -> Vec<ManifestError> {
     let manifest = request.manifest;
     let mut faults = Vec::new();
     content::schema_version(manifest, &mut faults);
@@ -65,7 +65,7 @@ pub fn faults(
     content::metadata(manifest, runtime, &mut faults);
     content::artifact_digest(request, &mut faults);
     trust::signature(manifest, signed.as_deref(), &mut faults);
-    trust::signed_instants(manifest, trust, now, &mut faults);
+    trust::signature_timestamps(manifest, trust, now, &mut faults);
     trust::publisher(manifest, trust, now, &mut faults);
     compatibility::ranges(manifest, &mut faults);
     compatibility::contracts_spec(manifest, runtime, &mut faults);
@@ -75,20 +75,24 @@ pub fn faults(
 }
 
 /// Returns the errors in the manifest itself, independent of the request, the signer and the trust document.
-pub fn of_manifest(manifest: &SkillManifest) -> Vec<Fault> {
+pub fn manifest_errors(manifest: &SkillManifest) -> Vec<ManifestError> {
     let mut faults = Vec::new();
     content::schema_version(manifest, &mut faults);
     content::reserved_key(manifest, &mut faults);
     content::entry_point(manifest, &mut faults);
     content::publisher(manifest, &mut faults);
     content::artifact(manifest, &mut faults);
-    faults.extend(canonical::canonical_bytes(manifest).err().map(Fault::from));
+    faults.extend(
+        canonical::canonical_bytes(manifest)
+            .err()
+            .map(ManifestError::from),
+    );
     content::metadata(manifest, &Runtime::this_build(), &mut faults);
     compatibility::ranges(manifest, &mut faults);
     faults
 }
 
-fn report(faults: &[Fault]) -> VerificationReport {
+fn report(faults: &[ManifestError]) -> VerificationReport {
     let none_of = |codes: &[Code]| !faults.iter().any(|fault| codes.contains(&fault.code()));
     VerificationReport {
         verified: faults.is_empty(),
@@ -96,7 +100,7 @@ fn report(faults: &[Fault]) -> VerificationReport {
         signature_verified: none_of(&[Code::SignatureMissing, Code::SignatureInvalid])
             && !faults
                 .iter()
-                .any(|fault| matches!(fault, Fault::NoCanonicalForm(_))),
+                .any(|fault| matches!(fault, ManifestError::NoCanonicalForm(_))),
         publisher_trusted: none_of(&[
             Code::SignatureMissing,
             Code::SignatureExpired,
@@ -114,7 +118,7 @@ fn report(faults: &[Fault]) -> VerificationReport {
             Code::CapabilityMissing,
         ]) && !faults
             .iter()
-            .any(|fault| matches!(fault, Fault::Version { .. })),
-        issues: faults.iter().map(Fault::issue).collect(),
+            .any(|fault| matches!(fault, ManifestError::Version { .. })),
+        issues: faults.iter().map(ManifestError::issue).collect(),
     }
 }

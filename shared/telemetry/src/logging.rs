@@ -19,8 +19,8 @@ use contracts::{
     ids::Incarnation,
     subject::{AggregateId, AggregateKind},
 };
-use journal::chain;
 use journal::delivery::Message;
+use journal::format_error_chain;
 use opentelemetry::KeyValue;
 use opentelemetry_sdk::{Resource, resource::TelemetryResourceDetector};
 use tracing::{Span, error_span, field::Empty};
@@ -30,7 +30,7 @@ use crate::{
     metrics::Metrics,
     trace::{
         export::{self, Tracer},
-        settings::{Collector, Traces},
+        settings::{Collector, TraceSettings},
         trace_id,
     },
 };
@@ -58,7 +58,7 @@ pub fn start(filter: &str, format: LogFormat) {
         LogFormat::Text => builder.try_init(),
         LogFormat::Json => builder
             .fmt_fields(JsonFields::new())
-            .event_format(json::Lines)
+            .event_format(json::JsonFormatter)
             .try_init(),
     };
     if unreadable {
@@ -67,19 +67,19 @@ pub fn start(filter: &str, format: LogFormat) {
 }
 
 /// Returns the logging span for handling a message. Lines within it include the message's aggregate.
-pub fn woken(message: &Message) -> Span {
+pub fn message_span(message: &Message) -> Span {
     match message {
         Message::Event { recorded, .. } => {
             let traceparent = recorded.attributes.traceparent.as_deref();
-            about(&recorded.subject.aggregate, traceparent)
+            aggregate_span(&recorded.subject.aggregate, traceparent)
         }
-        Message::Timer(timer) => about(&timer.aggregate, None),
-        Message::Letter { .. } | Message::Unreadable { .. } => Span::none(),
+        Message::Timer(timer) => aggregate_span(&timer.aggregate, None),
+        Message::Inbox { .. } | Message::Unreadable { .. } => Span::none(),
     }
 }
 
 /// Returns a logging span whose lines include an aggregate and its trace, if any.
-pub fn about(aggregate: &AggregateId, traceparent: Option<&str>) -> Span {
+pub fn aggregate_span(aggregate: &AggregateId, traceparent: Option<&str>) -> Span {
     let trace = traceparent.and_then(trace_id);
     match aggregate.kind() {
         // An incident about an execution has the execution's ID.
@@ -95,17 +95,17 @@ pub fn about(aggregate: &AggregateId, traceparent: Option<&str>) -> Span {
 }
 
 /// Returns the logging span for handling an operation.
-pub fn asked(operation: &'static str) -> Span {
+pub fn operation_span(operation: &'static str) -> Span {
     error_span!("asked", operation, execution = Empty, trace = Empty)
 }
 
 /// Adds an execution ID to the current logging span, for all subsequent lines.
-pub fn is_about(execution: &str) {
+pub fn record_execution(execution: &str) {
     Span::current().record("execution", execution);
 }
 
 /// Adds a trace ID to the current logging span, for all subsequent lines. It can be set only once per span.
-pub fn belongs_to(traceparent: Option<&str>) {
+pub fn record_trace(traceparent: Option<&str>) {
     if let Some(trace) = traceparent.and_then(trace_id) {
         Span::current().record("trace", trace);
     }
@@ -120,15 +120,15 @@ pub struct Process {
 
 /// Starts the span exporter if a collector is configured. On error, logs it and lets the service run without
 /// tracing.
-pub fn tracer(process: &Process, traces: &Traces, metrics: &Arc<Metrics>) -> Option<Tracer> {
+pub fn tracer(process: &Process, traces: &TraceSettings, metrics: &Arc<Metrics>) -> Option<Tracer> {
     for ignored in &traces.ignored {
         tracing::warn!("{ignored}");
     }
-    let to = traces.to.as_ref()?;
+    let to = traces.collector.as_ref()?;
     match export::start(to, &resource(process, to), metrics) {
         Ok(started) => Some(started),
         Err(error) => {
-            tracing::error!("span export is disabled: {}", chain(&error));
+            tracing::error!("span export is disabled: {}", format_error_chain(&error));
             None
         }
     }

@@ -7,7 +7,7 @@
 //! * [`described`]: metric names and descriptions, and the committed table of all metrics
 //! * [`log`], [`decisions`], [`consumption`]: event log usage, in every service
 //! * [`requests`]: operations over HTTP and NATS
-//! * [`driving`], [`reading`], [`archiving`], [`notices`]: metrics specific to the executor, projector and notifier
+//! * [`executor`], [`read_model`], [`archiving`], [`notices`]: metrics specific to the executor, projector and notifier
 //! * [`spans`]: exported and dropped spans
 //!
 //! Values that the operating system already reports, such as process memory and CPU time, are omitted.
@@ -37,14 +37,14 @@ use prometheus_client::{
 };
 
 use self::{
-    archiving::Archiving,
+    archiving::ArchiveMetrics,
     consumption::Consumption,
     decisions::Decisions,
-    described::{Described, Description},
-    driving::Driving,
+    described::{Description, MetricRegistry},
+    driving::ExecutorMetrics,
     log::Log,
     notices::Notices,
-    reading::Reading,
+    reading::ReadModelMetrics,
     requests::Requests,
     spans::Spans,
 };
@@ -55,9 +55,9 @@ pub struct Metrics {
     pub decisions: Decisions,
     pub consumption: Consumption,
     pub requests: Requests,
-    pub driving: Driving,
-    pub reading: Reading,
-    pub archiving: Archiving,
+    pub executor: ExecutorMetrics,
+    pub read_model: ReadModelMetrics,
+    pub archiving: ArchiveMetrics,
     pub notices: Notices,
     pub spans: Spans,
     process: Process,
@@ -76,24 +76,24 @@ struct Process {
 
 impl Metrics {
     pub fn new(service: Service, started: Timestamp) -> Self {
-        Self::of(&[service], Some(service), started)
+        Self::for_services(&[service], Some(service), started)
     }
 
     /// Returns the deduplicated descriptions of all services' metrics, without recording anything.
-    pub fn of_all() -> Vec<Description> {
-        Self::of(&Service::ALL, None, Timestamp::from_millis(0)).descriptions
+    pub fn all_descriptions() -> Vec<Description> {
+        Self::for_services(&Service::ALL, None, Timestamp::from_millis(0)).descriptions
     }
 
     /// Creates the metrics of `services`. `one` is the service whose name is added as a label to every series.
-    fn of(services: &[Service], one: Option<Service>, started: Timestamp) -> Self {
-        let mut described = Described::new(one);
+    fn for_services(services: &[Service], one: Option<Service>, started: Timestamp) -> Self {
+        let mut described = MetricRegistry::new(one);
         let has = |wanted: &[Service]| services.iter().any(|service| wanted.contains(service));
 
         let process = Process::default();
-        process.describe(&mut described);
+        process.register(&mut described);
         process.started.set(seconds(started));
         let log = Log::new(services);
-        log.describe(&mut described);
+        log.register(&mut described);
         let decisions = Decisions::default();
         let consumption = Consumption::default();
         if has(&[
@@ -103,39 +103,39 @@ impl Metrics {
             Service::Executor,
             Service::Notifier,
         ]) {
-            consumption.describe(&mut described);
-            decisions.describe(&mut described);
+            consumption.register(&mut described);
+            decisions.register(&mut described);
         }
         let requests = Requests::default();
         if has(&[Service::Intake, Service::Projector]) {
-            requests.describe(&mut described);
+            requests.register(&mut described);
         }
-        let driving = Driving::default();
+        let driving = ExecutorMetrics::default();
         if has(&[Service::Executor]) {
-            driving.describe(&mut described);
+            driving.register(&mut described);
         }
-        let reading = Reading::default();
+        let reading = ReadModelMetrics::default();
         if has(&[Service::Projector]) {
-            reading.describe(&mut described);
+            reading.register(&mut described);
         }
-        let archiving = Archiving::default();
+        let archiving = ArchiveMetrics::default();
         if has(&[Service::Projector]) {
-            archiving.describe(&mut described);
+            archiving.register(&mut described);
         }
         let notices = Notices::default();
         if has(&[Service::Notifier]) {
-            notices.describe(&mut described);
+            notices.register(&mut described);
         }
         let spans = Spans::default();
-        spans.describe(&mut described);
+        spans.register(&mut described);
         let (registry, descriptions) = described.into_parts();
         Self {
             log,
             decisions,
             consumption,
             requests,
-            driving,
-            reading,
+            executor: driving,
+            read_model: reading,
             archiving,
             notices,
             spans,
@@ -146,15 +146,15 @@ impl Metrics {
     }
 
     /// Counts a stored event.
-    pub fn stored(&self, event: &Event, took: Duration) {
-        self.log.stored(event.name(), took);
-        self.driving.stored(event);
+    pub fn record_stored(&self, event: &Event, took: Duration) {
+        self.log.record_stored(event.name(), took);
+        self.executor.record_stored(event);
     }
 
     /// Returns the current metrics as the response body for `GET /metrics`.
-    pub fn text(&self, is_ready: bool, journal: &dyn Journal) -> String {
-        self.process.look(is_ready, journal);
-        self.consumption.look();
+    pub fn render(&self, is_ready: bool, journal: &dyn Journal) -> String {
+        self.process.refresh(is_ready, journal);
+        self.consumption.refresh();
         let mut text = String::new();
         // Writing to a string cannot fail.
         let _ = encode(&mut text, &self.registry);
@@ -169,7 +169,7 @@ impl fmt::Debug for Metrics {
 }
 
 impl Process {
-    fn describe(&self, described: &mut Described) {
+    fn register(&self, described: &mut MetricRegistry) {
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         described.info(
             "build",
@@ -177,7 +177,7 @@ impl Process {
             "Always 1, labeled with the version of the running binary",
             build,
         );
-        described.usual(
+        described.standard(
             "process_start_time_seconds",
             "Start time of the process, in seconds since the Unix epoch",
             self.started.clone(),
@@ -199,7 +199,7 @@ impl Process {
         );
     }
 
-    fn look(&self, is_ready: bool, journal: &dyn Journal) {
+    fn refresh(&self, is_ready: bool, journal: &dyn Journal) {
         self.connected.set(i64::from(journal.is_connected()));
         self.ready.set(i64::from(is_ready));
         let before = self.reconnections.get();

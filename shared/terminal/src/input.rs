@@ -8,7 +8,7 @@ use std::{
 };
 
 use client::failure::Failure;
-use compiler::input::fitting;
+use compiler::input::parse_with_schema;
 use contracts::canonical::reading::{Reader, file, places, text};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -22,12 +22,12 @@ pub struct InputText {
 }
 
 impl InputText {
-    pub fn file(path: &Path) -> Result<Self, Failure> {
-        Self::decoded(path.display().to_string(), &read(path)?)
+    pub fn read_file(path: &Path) -> Result<Self, Failure> {
+        Self::decode(path.display().to_string(), &read(path)?)
     }
 
     /// Reads a file, standard input (`-`), or inline JSON. Error messages refer to inline JSON as `name`.
-    pub fn argument(given: &str, name: &str) -> Result<Self, Failure> {
+    pub fn read_argument(given: &str, name: &str) -> Result<Self, Failure> {
         if given.trim_start().starts_with('{') {
             return Ok(Self {
                 name: name.to_owned(),
@@ -36,16 +36,16 @@ impl InputText {
             });
         }
         if given != "-" {
-            return Self::file(Path::new(given));
+            return Self::read_file(Path::new(given));
         }
         let mut bytes = Vec::new();
         stdin()
             .read_to_end(&mut bytes)
             .map_err(|error| Failure::Usage(format!("cannot read standard input: {error}")))?;
-        Self::decoded("standard input".to_owned(), &bytes)
+        Self::decode("standard input".to_owned(), &bytes)
     }
 
-    fn decoded(name: String, bytes: &[u8]) -> Result<Self, Failure> {
+    fn decode(name: String, bytes: &[u8]) -> Result<Self, Failure> {
         match file::decode(bytes, Path::new(&name)) {
             Ok(file::Document { json, is_converted }) => Ok(Self {
                 name,
@@ -74,11 +74,11 @@ impl InputText {
     pub fn document<T: DeserializeOwned>(&self, schema: &Value) -> Result<T, Failure> {
         // An import file describes all of its manifests at once, so the value count is unlimited here. The server
         // enforces the limits for each manifest.
-        let value = self.read(Reader {
+        let value = self.parse_with(Reader {
             values_max: usize::MAX,
             ..Reader::DOCUMENT
         })?;
-        fitting(schema, &value).map_err(|findings| {
+        parse_with_schema(schema, &value).map_err(|findings| {
             let faults = findings.iter().map(|found| {
                 let line = (!self.is_converted).then(|| places::line(&self.text, &found.path));
                 let line = line.map(|it| format!("line {it}, ")).unwrap_or_default();
@@ -90,10 +90,10 @@ impl InputText {
     }
 
     pub fn value(&self) -> Result<Value, Failure> {
-        self.read(Reader::LARGE_INPUT)
+        self.parse_with(Reader::LARGE_INPUT)
     }
 
-    fn read(&self, reader: Reader) -> Result<Value, Failure> {
+    fn parse_with(&self, reader: Reader) -> Result<Value, Failure> {
         reader
             .value(self.text.as_bytes())
             .map_err(|error| Failure::Usage(format!("cannot parse `{}`\n{error}", self.name)))
@@ -101,8 +101,8 @@ impl InputText {
 }
 
 /// Reads a text file and normalizes it to Unix line endings, so that a bundle is identical on every platform.
-pub fn lines(path: &Path) -> Result<String, Failure> {
-    match text::decoded(&read(path)?) {
+pub fn read_normalized(path: &Path) -> Result<String, Failure> {
+    match text::decode_text(&read(path)?) {
         Ok(text) => Ok(text.replace("\r\n", "\n")),
         Err(error) => Err(Failure::Usage(format!(
             "cannot read `{}`: {error}",

@@ -7,11 +7,11 @@ use edge::{
     config::names,
     http::tls::{self, Tls},
 };
-use journal::chain;
+use journal::format_error_chain;
 
 /// TLS options for client connections. Connections between local processes are not encrypted.
 #[derive(Debug, Clone, Default, clap::Args)]
-pub struct Encryption {
+pub struct TlsArgs {
     /// Certificate chain (PEM); if set, only HTTPS is served
     #[arg(
         long,
@@ -35,7 +35,7 @@ pub struct Encryption {
     pub plaintext: Option<String>,
 }
 
-impl Encryption {
+impl TlsArgs {
     pub fn load(&self, listen: Option<SocketAddr>) -> Result<Option<Arc<Tls>>, Failure> {
         if let (Some(cert), Some(key)) = (&self.tls_cert, &self.tls_key) {
             let files = tls::Files {
@@ -43,7 +43,8 @@ impl Encryption {
                 key: key.clone(),
                 client_ca: None,
             };
-            let tls = Tls::load(files).map_err(|error| Failure::Usage(chain(&error)))?;
+            let tls =
+                Tls::load(files).map_err(|error| Failure::Usage(format_error_chain(&error)))?;
             return Ok(Some(Arc::new(tls)));
         }
         match listen {
@@ -59,7 +60,7 @@ impl Encryption {
 }
 
 /// Parses a socket address, or a port on the loopback interface.
-pub fn listen(text: &str) -> Result<SocketAddr, String> {
+pub fn parse_listen_address(text: &str) -> Result<SocketAddr, String> {
     if let Ok(port) = text.parse::<u16>() {
         return Ok(SocketAddr::from(([127, 0, 0, 1], port)));
     }

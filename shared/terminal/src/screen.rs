@@ -7,7 +7,7 @@ use std::{
 
 use client::failure::Failure;
 use contracts::canonical::decimal;
-pub use contracts::wording::{count, plain};
+pub use contracts::wording::{count, sanitize_text};
 use serde::Serialize;
 use serde_json::json;
 
@@ -15,8 +15,8 @@ use serde_json::json;
 #[derive(Debug, Clone, Copy)]
 pub struct Screen {
     json: bool,
-    colour: bool,
-    is_aside: bool,
+    color: bool,
+    notes_to_stderr: bool,
 }
 
 /// The maximum width of a table cell, wide enough for a full digest.
@@ -27,22 +27,22 @@ const CELL_CHARS_MAX: usize = 64;
 const COLUMNS: usize = 80;
 
 /// The width of the label column.
-const TOPIC_COLUMNS: usize = 12;
+const LABEL_COLUMNS: usize = 12;
 
 impl Screen {
     pub fn new(json: bool, no_colour: bool) -> Self {
         Self {
             json,
-            colour: !json && !no_colour && io::stdout().is_terminal(),
-            is_aside: false,
+            color: !json && !no_colour && io::stdout().is_terminal(),
+            notes_to_stderr: false,
         }
     }
 
     /// Returns a screen that sends notes to standard error, leaving standard output for the result.
     #[must_use]
-    pub fn aside(self) -> Self {
+    pub fn with_notes_to_stderr(self) -> Self {
         Self {
-            is_aside: true,
+            notes_to_stderr: true,
             ..self
         }
     }
@@ -52,18 +52,18 @@ impl Screen {
     }
 
     /// Prints a result, either as JSON or as the text returned by `people`.
-    pub fn answer<T: Serialize>(self, value: &T, people: impl FnOnce() -> String) {
+    pub fn print_result<T: Serialize>(self, value: &T, people: impl FnOnce() -> String) {
         if self.json {
-            put(&serde_json::to_string(value).unwrap_or_default());
+            print_line(&serde_json::to_string(value).unwrap_or_default());
         } else {
-            put(people().trim_end_matches('\n'));
+            print_line(people().trim_end_matches('\n'));
         }
     }
 
     /// Prints one page of results in JSON mode only. Text mode prints a summary at the end instead.
-    pub fn part<T: Serialize>(self, value: &T) {
+    pub fn print_json_page<T: Serialize>(self, value: &T) {
         if self.json {
-            put(&serde_json::to_string(value).unwrap_or_default());
+            print_line(&serde_json::to_string(value).unwrap_or_default());
         }
     }
 
@@ -72,19 +72,23 @@ impl Screen {
         let line = if self.json {
             json!({ "topic": topic, "text": text }).to_string()
         } else {
-            format!("{} {}", self.bold(&format!("{topic:<11}")), plain(text))
+            format!(
+                "{} {}",
+                self.bold(&format!("{topic:<11}")),
+                sanitize_text(text)
+            )
         };
-        if self.is_aside {
+        if self.notes_to_stderr {
             let _ = writeln!(io::stderr().lock(), "{line}");
         } else {
-            put(&line);
+            print_line(&line);
         }
     }
 
     /// Prints a line in text mode only.
     pub fn line(self, text: &str) {
         if !self.json {
-            put(text);
+            print_line(text);
         }
     }
 
@@ -94,9 +98,13 @@ impl Screen {
             eprintln!("{}", failure.to_json());
             return;
         }
-        eprintln!("{} {}", self.alert("error:"), lines(&failure.chain()));
-        if let Failure::Refused(refusal) = failure {
-            eprint!("{}", refusal.explained());
+        eprintln!(
+            "{} {}",
+            self.alert("error:"),
+            indent_continuation(&failure.chain())
+        );
+        if let Failure::Rejected(refusal) = failure {
+            eprint!("{}", refusal.describe());
         }
     }
 
@@ -108,7 +116,7 @@ impl Screen {
         self.styled("2", text)
     }
 
-    pub fn good(self, text: &str) -> String {
+    pub fn success(self, text: &str) -> String {
         self.styled("32", text)
     }
 
@@ -123,7 +131,7 @@ impl Screen {
     /// Colors a status according to its meaning.
     pub fn state(self, word: &str) -> String {
         match word.trim_end() {
-            "completed" | "autonomous" | "low" | "installed" | "activated" => self.good(word),
+            "completed" | "autonomous" | "low" | "installed" | "activated" => self.success(word),
             "failed" | "rejected" | "corrupt" | "high" | "refused" => self.alert(word),
             "blocked" | "assist" | "medium" | "paused" | "disabled" => self.waiting(word),
             _ => word.to_owned(),
@@ -131,10 +139,10 @@ impl Screen {
     }
 
     /// Formats a label and its text, wrapped to the terminal width.
-    pub fn told(self, topic: &str, text: &str) -> String {
-        let lines = folded(&plain(text), COLUMNS - TOPIC_COLUMNS);
-        let below = format!("\n{}", " ".repeat(TOPIC_COLUMNS));
-        let topic = self.bold(&format!("{topic:<width$}", width = TOPIC_COLUMNS - 1));
+    pub fn labeled(self, topic: &str, text: &str) -> String {
+        let lines = wrap_text(&sanitize_text(text), COLUMNS - LABEL_COLUMNS);
+        let below = format!("\n{}", " ".repeat(LABEL_COLUMNS));
+        let topic = self.bold(&format!("{topic:<width$}", width = LABEL_COLUMNS - 1));
         format!("{topic} {}", lines.join(&below))
     }
 
@@ -144,7 +152,7 @@ impl Screen {
             .iter()
             .map(|row| {
                 row.iter()
-                    .map(|cell| shortened(&plain(cell), CELL_CHARS_MAX))
+                    .map(|cell| truncate_text(&sanitize_text(cell), CELL_CHARS_MAX))
                     .collect()
             })
             .collect();
@@ -173,7 +181,7 @@ impl Screen {
     }
 
     fn styled(self, code: &str, text: &str) -> String {
-        if self.colour {
+        if self.color {
             format!("\u{1b}[{code}m{text}\u{1b}[0m")
         } else {
             text.to_owned()
@@ -182,29 +190,29 @@ impl Screen {
 }
 
 /// The first error from writing to standard output.
-static BROKEN: OnceLock<io::Error> = OnceLock::new();
+static STDOUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 
 /// Writes a line to standard output and records the first error.
-pub fn put(text: &str) {
+pub fn print_line(text: &str) {
     if let Err(error) = writeln!(io::stdout().lock(), "{}", decimal::untag(text)) {
-        let _ = BROKEN.set(error);
+        let _ = STDOUT_ERROR.set(error);
     }
 }
 
 /// Returns true if standard output is closed or unwritable. A command that only prints can then stop.
 pub fn is_closed() -> bool {
-    BROKEN.get().is_some()
+    STDOUT_ERROR.get().is_some()
 }
 
 /// Returns the error that prevented writing output. Ignores a broken pipe, which means that the reader did not want
 /// the rest.
-pub fn unwritten() -> Option<&'static io::Error> {
-    let error = BROKEN.get()?;
+pub fn stdout_error() -> Option<&'static io::Error> {
+    let error = STDOUT_ERROR.get()?;
     (error.kind() != io::ErrorKind::BrokenPipe).then_some(error)
 }
 
 /// Quotes a string as a single shell word.
-pub fn quoted(word: &str) -> String {
+pub fn shell_quote(word: &str) -> String {
     let is_bare = |c: char| c.is_ascii_alphanumeric() || "_@%+=:,./-".contains(c);
     if !word.is_empty() && word.chars().all(is_bare) {
         return word.to_owned();
@@ -213,17 +221,17 @@ pub fn quoted(word: &str) -> String {
 }
 
 /// Formats a value as indented JSON.
-pub fn pretty(value: &serde_json::Value, indent: &str) -> String {
+pub fn pretty_json(value: &serde_json::Value, indent: &str) -> String {
     let text = serde_json::to_string_pretty(value).unwrap_or_default();
     let lines: Vec<String> = text
         .lines()
-        .map(|line| format!("{indent}{}", plain(line)))
+        .map(|line| format!("{indent}{}", sanitize_text(line)))
         .collect();
     lines.join("\n")
 }
 
 /// Formats a value as single-line JSON, with spaces so that it can be wrapped between fields.
-pub fn spaced(value: &serde_json::Value) -> String {
+pub fn single_line_json(value: &serde_json::Value) -> String {
     let text = serde_json::to_string_pretty(value).unwrap_or_default();
     let text = decimal::untag(&text);
     let lines: Vec<&str> = text.lines().map(str::trim_start).collect();
@@ -232,7 +240,7 @@ pub fn spaced(value: &serde_json::Value) -> String {
 
 /// Wraps text into lines of at most `width` characters. Breaks between words, or within a word that exceeds the
 /// width.
-pub fn folded(text: &str, width: usize) -> Vec<String> {
+pub fn wrap_text(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     let mut used = 0;
     for word in text.split(' ') {
@@ -241,28 +249,28 @@ pub fn folded(text: &str, width: usize) -> Vec<String> {
             lines.push(String::new());
             used = 0;
         } else if used > 0 {
-            push(&mut lines, &[' ']);
+            append_word(&mut lines, &[' ']);
             used += 1;
         }
         while rest.len() > width {
             let beyond = rest.split_off(width);
-            push(&mut lines, &rest);
+            append_word(&mut lines, &rest);
             lines.push(String::new());
             rest = beyond;
         }
-        push(&mut lines, &rest);
+        append_word(&mut lines, &rest);
         used += rest.len();
     }
     lines
 }
 
-fn push(lines: &mut [String], word: &[char]) {
+fn append_word(lines: &mut [String], word: &[char]) {
     if let Some(line) = lines.last_mut() {
         line.extend(word);
     }
 }
 
-pub fn shortened(text: &str, chars_max: usize) -> String {
+pub fn truncate_text(text: &str, chars_max: usize) -> String {
     if text.chars().count() <= chars_max {
         return text.to_owned();
     }
@@ -272,7 +280,7 @@ pub fn shortened(text: &str, chars_max: usize) -> String {
 }
 
 /// Indents every line but the first, so that none of them looks like a separate message.
-fn lines(text: &str) -> String {
-    let lines: Vec<String> = text.lines().map(plain).collect();
+fn indent_continuation(text: &str) -> String {
+    let lines: Vec<String> = text.lines().map(sanitize_text).collect();
     lines.join("\n  ")
 }

@@ -5,39 +5,39 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::{Args, builder::FalseyValueParser};
 use client::{
-    api::{Api, Over},
+    api::{Api, ApiTransport},
     context::{
         Context, DEFAULT_FILE,
-        kept::{Kept, is_name},
+        kept::{ContextStore, is_valid_name},
     },
     failure::Failure,
 };
 use contracts::ids::WorkspaceId;
 
-use crate::screen::{Screen, quoted};
+use crate::screen::{Screen, shell_quote};
 
 /// The `--help` heading of the global options.
-const COMMON: &str = "Common options";
+const COMMON_HEADING: &str = "Common options";
 
 /// Options accepted by every command.
 #[derive(Debug, Args)]
-pub struct Global {
+pub struct GlobalArgs {
     /// Print output as JSON
-    #[arg(long, global = true, help_heading = COMMON)]
+    #[arg(long, global = true, help_heading = COMMON_HEADING)]
     json: bool,
     /// Context to use: a file written by `up`, or a name saved by `login` [default: `.control-plane/context.json`
     /// if it exists, otherwise the most recently selected context]
     #[arg(
         long,
         global = true,
-        help_heading = COMMON,
+        help_heading = COMMON_HEADING,
         value_name = "FILE|NAME",
         env = "CONTROL_PLANE_CONTEXT",
         hide_env_values = true
     )]
     context: Option<PathBuf>,
     /// Use the saved context for this workspace on the same control plane
-    #[arg(short = 'w', global = true, help_heading = COMMON, value_name = "WORKSPACE")]
+    #[arg(short = 'w', global = true, help_heading = COMMON_HEADING, value_name = "WORKSPACE")]
     in_workspace: Option<WorkspaceId>,
     #[arg(
         long,
@@ -51,13 +51,13 @@ pub struct Global {
     home: Option<PathBuf>,
     /// Identity to act as: `submitter`, `approver` or `admin` [default: the one suited to the command, or the only
     /// one]
-    #[arg(long = "as", global = true, help_heading = COMMON, value_name = "IDENTITY")]
+    #[arg(long = "as", global = true, help_heading = COMMON_HEADING, value_name = "IDENTITY")]
     identity: Option<String>,
     /// Transport for API calls; live feeds always use HTTP
-    #[arg(long, global = true, help_heading = COMMON, value_enum, default_value_t, hide_possible_values = true, value_name = "http|nats")]
-    over: Over,
+    #[arg(long, global = true, help_heading = COMMON_HEADING, value_enum, default_value_t, hide_possible_values = true, value_name = "http|nats")]
+    over: ApiTransport,
     /// Disable colors, which are used only on terminals
-    #[arg(long, global = true, help_heading = COMMON, env = "NO_COLOR", value_parser = FalseyValueParser::new(), hide_env = true)]
+    #[arg(long, global = true, help_heading = COMMON_HEADING, env = "NO_COLOR", value_parser = FalseyValueParser::new(), hide_env = true)]
     no_color: bool,
 }
 
@@ -66,11 +66,11 @@ pub struct Session {
     pub api: Api,
     pub screen: Screen,
     /// The command prefix to use in suggested commands.
-    pub typed: String,
+    pub command_prefix: String,
 }
 
-impl Global {
-    pub fn over(&self) -> Over {
+impl GlobalArgs {
+    pub fn transport(&self) -> ApiTransport {
         self.over
     }
 
@@ -81,14 +81,20 @@ impl Global {
     pub fn context(&self) -> Result<Context, Failure> {
         let context = Context::read(&self.context_file())?;
         match &self.in_workspace {
-            Some(wanted) if *wanted != context.workspace => self.of_workspace(&context, wanted),
+            Some(wanted) if *wanted != context.workspace => {
+                self.context_for_workspace(&context, wanted)
+            }
             Some(_) | None => Ok(context),
         }
     }
 
     /// Finds the context for another workspace on the same control plane. A token is valid for only one workspace.
-    fn of_workspace(&self, context: &Context, wanted: &WorkspaceId) -> Result<Context, Failure> {
-        let all = self.kept()?.all().into_iter();
+    fn context_for_workspace(
+        &self,
+        context: &Context,
+        wanted: &WorkspaceId,
+    ) -> Result<Context, Failure> {
+        let all = self.context_store()?.all().into_iter();
         let mut found = all
             .map(|(_, other)| other)
             .filter(|other| other.url == context.url && other.workspace == *wanted);
@@ -101,30 +107,30 @@ impl Global {
     }
 
     /// Returns the directory where `login` saves contexts.
-    pub fn kept(&self) -> Result<Kept, Failure> {
+    pub fn context_store(&self) -> Result<ContextStore, Failure> {
         let home = || self.home.as_ref().map(|home| home.join(".config"));
         let directory = self.config_home.clone().or_else(home);
         let directory = directory.ok_or_else(|| {
             Failure::Usage("cannot determine the home directory: set `XDG_CONFIG_HOME`".to_owned())
         })?;
-        Ok(Kept::new(directory.join("controlplane")))
+        Ok(ContextStore::new(directory.join("controlplane")))
     }
 
     /// Returns the context file to use: the one specified, the one in the current directory, or the most recently
     /// selected one.
     fn context_file(&self) -> PathBuf {
         let usual = PathBuf::from(DEFAULT_FILE);
-        let kept = self.kept().ok();
+        let kept = self.context_store().ok();
         match &self.context {
             Some(named) if named.exists() => named.clone(),
             Some(named) => {
-                let name = named.to_str().filter(|name| is_name(name));
+                let name = named.to_str().filter(|name| is_valid_name(name));
                 let file = name.zip(kept).map(|(name, kept)| kept.file(name));
                 file.unwrap_or_else(|| named.clone())
             }
             None if usual.exists() => usual,
             None => kept
-                .and_then(|kept| Some(kept.file(&kept.chosen()?)))
+                .and_then(|kept| Some(kept.file(&kept.selected()?)))
                 .unwrap_or(usual),
         }
     }
@@ -138,49 +144,52 @@ impl Global {
 
     /// Returns true if the context was created by `login`, which means that the control plane is remote.
     pub fn is_logged_in(&self) -> bool {
-        let kept = self.kept().ok();
-        kept.is_some_and(|kept| kept.has(&self.context_file()))
+        let kept = self.context_store().ok();
+        kept.is_some_and(|kept| kept.contains(&self.context_file()))
     }
 
     /// Returns the path of a file next to the context file.
-    pub fn beside_context(&self, name: &str) -> PathBuf {
+    pub fn context_sibling(&self, name: &str) -> PathBuf {
         self.context_file().with_file_name(name)
     }
 
     /// Opens a session as the specified identity, or as the command's default identity.
     pub fn session(&self, usually: &str) -> Result<Session, Failure> {
         let context = self.context()?;
-        let identity = context.asking(self.identity.as_deref(), usually)?;
+        let identity = context.select_identity(self.identity.as_deref(), usually)?;
         Ok(Session {
-            api: Api::of(&context, identity, self.over)?,
+            api: Api::for_identity(&context, identity, self.over)?,
             screen: self.screen(),
-            typed: self.typed(),
+            command_prefix: self.command_prefix(),
         })
     }
 
     /// Returns the command prefix that addresses the same control plane, for use in suggestions.
-    pub fn typed(&self) -> String {
-        self.typed_for(&self.context_file())
+    pub fn command_prefix(&self) -> String {
+        self.command_prefix_for(&self.context_file())
     }
 
-    pub fn typed_for(&self, context: &Path) -> String {
+    pub fn command_prefix_for(&self, context: &Path) -> String {
         let program = std::env::args()
             .next()
             .unwrap_or_else(|| "controlplane".to_owned());
         let usual = PathBuf::from(DEFAULT_FILE);
-        let kept = self.kept().ok();
+        let kept = self.context_store().ok();
         let is_chosen = || {
-            let file = kept.and_then(|kept| Some(kept.file(&kept.chosen()?)));
+            let file = kept.and_then(|kept| Some(kept.file(&kept.selected()?)));
             !usual.exists() && file.is_some_and(|file| file == context)
         };
         let is_usual = is_chosen()
             || context == usual
             || usual.canonicalize().is_ok_and(|usual| usual == context);
-        let program = quoted(&program);
+        let program = shell_quote(&program);
         if is_usual {
             program
         } else {
-            format!("{program} --context {}", quoted(&context.to_string_lossy()))
+            format!(
+                "{program} --context {}",
+                shell_quote(&context.to_string_lossy())
+            )
         }
     }
 }

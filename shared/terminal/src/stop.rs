@@ -8,8 +8,8 @@ use tokio_util::sync::CancellationToken;
 /// Shutdown signals. The first signal cancels `asked`, and the second cancels `hurry`.
 #[derive(Clone, Default)]
 pub struct Stop {
-    asked: CancellationToken,
-    hurry: CancellationToken,
+    graceful: CancellationToken,
+    force: CancellationToken,
 }
 
 impl Stop {
@@ -25,10 +25,10 @@ impl Stop {
             let stop = stop.clone();
             tokio::spawn(async move {
                 while signals.recv().await.is_some() {
-                    if stop.asked.is_cancelled() {
-                        stop.hurry.cancel();
+                    if stop.graceful.is_cancelled() {
+                        stop.force.cancel();
                     }
-                    stop.asked.cancel();
+                    stop.graceful.cancel();
                 }
             });
         }
@@ -36,27 +36,27 @@ impl Stop {
     }
 
     pub async fn wait(&self) {
-        self.asked.cancelled().await;
+        self.graceful.cancelled().await;
     }
 
     /// Returns the token that is cancelled to start a graceful shutdown.
-    pub fn asked(&self) -> CancellationToken {
-        self.asked.clone()
+    pub fn graceful_token(&self) -> CancellationToken {
+        self.graceful.clone()
     }
 
     /// Returns the token that is cancelled to kill everything immediately.
-    pub fn hurry(&self) -> CancellationToken {
-        self.hurry.clone()
+    pub fn force_token(&self) -> CancellationToken {
+        self.force.clone()
     }
 
     /// Returns the result of `work`, or an error if a shutdown signal arrives first.
-    pub async fn unless<T>(
+    pub async fn run_until_stopped<T>(
         &self,
         work: impl Future<Output = Result<T, Failure>>,
     ) -> Result<T, Failure> {
         tokio::select! {
             biased;
-            () = self.asked.cancelled() => Err(Failure::Interrupted),
+            () = self.graceful.cancelled() => Err(Failure::Interrupted),
             outcome = work => outcome,
         }
     }

@@ -12,36 +12,36 @@ use tokio::{
 };
 
 /// The maximum time to wait for the broker to report a permission violation.
-const REFUSED_WITHIN: Duration = Duration::from_secs(30);
+const DENIAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The maximum time to wait for a response.
-const ANSWERED_WITHIN: Duration = Duration::from_mins(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A subject that no user can publish to. The broker processes messages in order, so once it has denied this
 /// subject, it has reported all earlier denials.
-const NOBODYS: &str = "nobody.may.publish.this";
+const FORBIDDEN_SUBJECT: &str = "nobody.may.publish.this";
 
 /// A request for the connection's own user information. Any response, even a denial, shows that the broker has
 /// received everything sent before it.
-const QUESTION: &str = "$SYS.REQ.USER.INFO";
+const USER_INFO_SUBJECT: &str = "$SYS.REQ.USER.INFO";
 
 /// A broker connection for one user.
-pub struct Guest {
+pub struct UserClient {
     pub client: Client,
-    /// The number of times the broker has denied [`QUESTION`].
-    unasked: watch::Receiver<u64>,
-    refusals: mpsc::UnboundedReceiver<String>,
+    /// The number of times the broker has denied [`USER_INFO_SUBJECT`].
+    user_info_denials: watch::Receiver<u64>,
+    denials: mpsc::UnboundedReceiver<String>,
 }
 
 /// A received message.
 #[derive(Debug, Clone)]
-pub struct Heard {
+pub struct ReceivedMessage {
     pub subject: String,
     pub headers: Vec<(String, String)>,
     pub payload: Vec<u8>,
 }
 
-impl Guest {
+impl UserClient {
     /// Connects as a user. `inbox` is the prefix of the subjects on which the user can receive responses.
     pub async fn connect(url: &str, user: &str, password: &str, inbox: &str) -> Self {
         let (tell, refusals) = mpsc::unbounded_channel();
@@ -51,7 +51,7 @@ impl Guest {
             .custom_inbox_prefix(inbox)
             .event_callback(move |event| {
                 let text = event.to_string();
-                if text.contains(QUESTION) {
+                if text.contains(USER_INFO_SUBJECT) {
                     counts.send_modify(|count| *count += 1);
                 }
                 let _ = tell.send(text);
@@ -60,8 +60,8 @@ impl Guest {
         match options.connect(url).await {
             Ok(client) => Self {
                 client,
-                unasked,
-                refusals,
+                user_info_denials: unasked,
+                denials: refusals,
             },
             Err(error) => panic!("`{user}` cannot connect: {error}"),
         }
@@ -70,14 +70,14 @@ impl Guest {
     /// Returns true if the broker accepts a message on this subject.
     pub async fn may_publish(&mut self, subject: &str) -> bool {
         self.publish(subject, b"x").await;
-        !self.is_refused(&format!("Publish to \"{subject}\"")).await
+        !self.is_denied(&format!("Publish to \"{subject}\"")).await
     }
 
     /// Returns true if the broker accepts a subscription to this subject.
     pub async fn may_subscribe(&mut self, subject: &str) -> bool {
         let _subscriber = self.subscribe(subject).await;
         !self
-            .is_refused(&format!("Subscription to \"{subject}\""))
+            .is_denied(&format!("Subscription to \"{subject}\""))
             .await
     }
 
@@ -92,16 +92,16 @@ impl Guest {
 
     /// Returns once the broker has received everything that was published.
     pub async fn flush(&self) {
-        let mut unasked = self.unasked.clone();
+        let mut unasked = self.user_info_denials.clone();
         unasked.mark_unchanged();
         let question = Request::new().timeout(None);
         let answered = async {
             tokio::select! {
-                _ = self.client.send_request(QUESTION, question) => {}
+                _ = self.client.send_request(USER_INFO_SUBJECT, question) => {}
                 _ = unasked.changed() => {}
             }
         };
-        let taken = timeout(REFUSED_WITHIN, answered).await;
+        let taken = timeout(DENIAL_TIMEOUT, answered).await;
         assert!(
             taken.is_ok(),
             "the broker did not confirm the published messages"
@@ -114,7 +114,7 @@ impl Guest {
         subject: &str,
         headers: &[(&str, &str)],
         payload: Vec<u8>,
-    ) -> Option<Heard> {
+    ) -> Option<ReceivedMessage> {
         let mut sent = HeaderMap::new();
         for (name, value) in headers {
             sent.append(*name, *value);
@@ -122,9 +122,9 @@ impl Guest {
         let request = Request::new()
             .headers(sent)
             .payload(payload.into())
-            .timeout(Some(ANSWERED_WITHIN));
+            .timeout(Some(RESPONSE_TIMEOUT));
         match self.client.send_request(subject.to_owned(), request).await {
-            Ok(message) => Some(Heard {
+            Ok(message) => Some(ReceivedMessage {
                 subject: message.subject.to_string(),
                 headers: message.headers.as_ref().map(pairs).unwrap_or_default(),
                 payload: message.payload.to_vec(),
@@ -135,14 +135,14 @@ impl Guest {
     }
 
     /// Collects the messages on this subject from now on.
-    pub async fn listen(&self, subject: &str) -> mpsc::UnboundedReceiver<Heard> {
+    pub async fn listen(&self, subject: &str) -> mpsc::UnboundedReceiver<ReceivedMessage> {
         let mut subscriber = self.subscribe(subject).await;
         self.flush().await;
         let (tell, heard) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             while let Some(message) = subscriber.next().await {
                 let headers = message.headers.as_ref().map(pairs).unwrap_or_default();
-                let said = tell.send(Heard {
+                let said = tell.send(ReceivedMessage {
                     subject: message.subject.to_string(),
                     headers,
                     payload: message.payload.to_vec(),
@@ -156,7 +156,7 @@ impl Guest {
     }
 
     /// Responds to each message on this subject with the result of `answer`.
-    pub async fn answer(
+    pub async fn respond(
         &self,
         subject: &str,
         answer: impl Fn(&[(String, String)], &[u8]) -> Vec<u8> + Send + 'static,
@@ -182,15 +182,15 @@ impl Guest {
         }
     }
 
-    async fn is_refused(&mut self, what: &str) -> bool {
-        self.publish(NOBODYS, b"x").await;
+    async fn is_denied(&mut self, what: &str) -> bool {
+        self.publish(FORBIDDEN_SUBJECT, b"x").await;
         let mut refused = false;
         loop {
-            let Ok(Some(text)) = timeout(REFUSED_WITHIN, self.refusals.recv()).await else {
-                panic!("expected the broker to deny `{NOBODYS}`");
+            let Ok(Some(text)) = timeout(DENIAL_TIMEOUT, self.denials.recv()).await else {
+                panic!("expected the broker to deny `{FORBIDDEN_SUBJECT}`");
             };
             refused |= text.contains(what);
-            if text.contains(NOBODYS) {
+            if text.contains(FORBIDDEN_SUBJECT) {
                 return refused;
             }
         }

@@ -45,7 +45,7 @@ enum Pair {
 
 impl SigningKey {
     pub fn rsa(id: &str) -> Self {
-        Self::of(
+        Self::with_pair(
             id,
             RsaKeyPair::from_pkcs8(&der(RSA)).map(|it| Pair::Rsa(Box::new(it))),
         )
@@ -54,16 +54,16 @@ impl SigningKey {
     pub fn p256(id: &str) -> Self {
         let signing = &ECDSA_P256_SHA256_FIXED_SIGNING;
         let pair = EcdsaKeyPair::from_pkcs8(signing, &der(P256), &SystemRandom::new());
-        Self::of(id, pair.map(Pair::P256))
+        Self::with_pair(id, pair.map(Pair::P256))
     }
 
     /// Creates a different key for each seed.
     pub fn ed25519(id: &str, seed: u8) -> Self {
         let pair = Ed25519KeyPair::from_seed_unchecked(&[seed; 32]);
-        Self::of(id, pair.map(Pair::Ed25519))
+        Self::with_pair(id, pair.map(Pair::Ed25519))
     }
 
-    fn of<E: std::fmt::Display>(id: &str, pair: Result<Pair, E>) -> Self {
+    fn with_pair<E: std::fmt::Display>(id: &str, pair: Result<Pair, E>) -> Self {
         match pair {
             Ok(pair) => Self {
                 id: id.to_owned(),
@@ -78,7 +78,7 @@ impl SigningKey {
         let mut key = match &self.pair {
             Pair::Rsa(pair) => {
                 let PublicKeyComponents::<Vec<u8>> { n, e } = pair.public().into();
-                json!({ "kty": "RSA", "n": encoded(&n), "e": encoded(&e) })
+                json!({ "kty": "RSA", "n": encode_base64url(&n), "e": encode_base64url(&e) })
             }
             Pair::P256(pair) => {
                 let (x, y) = pair
@@ -87,10 +87,10 @@ impl SigningKey {
                     .get(1..)
                     .unwrap_or_default()
                     .split_at(32);
-                json!({ "kty": "EC", "crv": "P-256", "x": encoded(x), "y": encoded(y) })
+                json!({ "kty": "EC", "crv": "P-256", "x": encode_base64url(x), "y": encode_base64url(y) })
             }
             Pair::Ed25519(pair) => {
-                let x = encoded(pair.public_key().as_ref());
+                let x = encode_base64url(pair.public_key().as_ref());
                 json!({ "kty": "OKP", "crv": "Ed25519", "x": x })
             }
         };
@@ -113,11 +113,11 @@ impl SigningKey {
     /// Signs a token with these claims.
     pub fn token(&self, claims: &Value) -> String {
         let header = json!({ "alg": self.algorithm(), "kid": self.id, "typ": "JWT" });
-        self.signed(&header.to_string(), &claims.to_string())
+        self.sign_token(&header.to_string(), &claims.to_string())
     }
 
     /// Signs a token with this header and these claims, even if they are invalid.
-    pub fn signed(&self, header: &str, claims: &str) -> String {
+    pub fn sign_token(&self, header: &str, claims: &str) -> String {
         let is_pss = header.contains("PS256");
         compact(header, claims, |signed| self.sign(is_pss, signed))
     }
@@ -150,14 +150,14 @@ impl SigningKey {
 pub fn compact(header: &str, claims: &str, sign: impl FnOnce(&[u8]) -> Vec<u8>) -> String {
     let signed = format!(
         "{}.{}",
-        encoded(header.as_bytes()),
-        encoded(claims.as_bytes())
+        encode_base64url(header.as_bytes()),
+        encode_base64url(claims.as_bytes())
     );
     let signature = sign(signed.as_bytes());
-    format!("{signed}.{}", encoded(&signature))
+    format!("{signed}.{}", encode_base64url(&signature))
 }
 
-pub fn encoded(bytes: &[u8]) -> String {
+pub fn encode_base64url(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
@@ -178,8 +178,8 @@ fn der(pem: &str) -> Vec<u8> {
 /// An HTTP server that returns the same response to every request until the test changes it.
 pub struct KeyServer {
     pub address: SocketAddr,
-    answer: Arc<Mutex<String>>,
-    asked: Arc<AtomicUsize>,
+    response: Arc<Mutex<String>>,
+    requests: Arc<AtomicUsize>,
 }
 
 impl KeyServer {
@@ -193,11 +193,11 @@ impl KeyServer {
         };
         let server = Self {
             address,
-            answer: Arc::default(),
-            asked: Arc::default(),
+            response: Arc::default(),
+            requests: Arc::default(),
         };
-        server.answer_keys(keys);
-        let (answer, asked) = (Arc::clone(&server.answer), Arc::clone(&server.asked));
+        server.serve_keys(keys);
+        let (answer, asked) = (Arc::clone(&server.response), Arc::clone(&server.requests));
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
                 asked.fetch_add(1, Ordering::SeqCst);
@@ -218,8 +218,8 @@ impl KeyServer {
         format!("http://{}/keys", self.address)
     }
 
-    pub fn answer_keys(&self, keys: &Value) {
-        self.answer_with(
+    pub fn serve_keys(&self, keys: &Value) {
+        self.respond_with(
             "200 OK",
             "content-type: application/json\r\n",
             &keys.to_string(),
@@ -227,16 +227,16 @@ impl KeyServer {
     }
 
     /// Sets the response. Each header is a complete line that ends with `\r\n`.
-    pub fn answer_with(&self, status: &str, headers: &str, body: &str) {
+    pub fn respond_with(&self, status: &str, headers: &str, body: &str) {
         let length = body.len();
         let text = format!(
             "HTTP/1.1 {status}\r\n{headers}content-length: {length}\r\nconnection: close\r\n\r\n{body}"
         );
-        *self.answer.lock().unwrap_or_else(PoisonError::into_inner) = text;
+        *self.response.lock().unwrap_or_else(PoisonError::into_inner) = text;
     }
 
     /// Returns the number of requests received so far.
-    pub fn asked(&self) -> usize {
-        self.asked.load(Ordering::SeqCst)
+    pub fn request_count(&self) -> usize {
+        self.requests.load(Ordering::SeqCst)
     }
 }

@@ -18,7 +18,7 @@ use crate::{process::Process, relay::Relay};
 
 /// The oldest version that supports everything under test. Older versions have no or only partial support for
 /// batched appends.
-const OLDEST: (u32, u32) = (2, 15);
+const VERSION_MIN: (u32, u32) = (2, 15);
 
 /// A placeholder in configuration files for the test's own storage directory.
 pub const DATA_DIRECTORY: &str = "@DATA@";
@@ -44,7 +44,7 @@ pub struct NatsServer {
 
 impl NatsServer {
     pub async fn start(options: ServerOptions) -> Self {
-        let directory = temporary();
+        let directory = temp_directory();
         let jetstream = if options.config.contains("jetstream") {
             String::new()
         } else {
@@ -145,7 +145,7 @@ impl Cluster {
         let ports: Vec<_> = (0..size).map(|_| Port::free()).collect();
         let mut relays = Vec::new();
         for port in &ports {
-            let relay = Relay::to(&format!("127.0.0.1:{}", port.number)).await;
+            let relay = Relay::start(&format!("127.0.0.1:{}", port.number)).await;
             relay.delay_only(ENTRIES, lag);
             relays.push(relay);
         }
@@ -170,7 +170,7 @@ impl Cluster {
                 port.number,
                 address(index, port)
             );
-            NatsServer::launch(name, temporary(), config)
+            NatsServer::launch(name, temp_directory(), config)
         });
         let servers = join_all(starting).await;
         for server in &servers {
@@ -258,7 +258,7 @@ fn is_new_enough(binary: &OsStr) -> bool {
     let version = text.trim().rsplit('v').next().unwrap_or_default();
     let mut numbers = version.split('.').map(str::parse);
     match (numbers.next(), numbers.next()) {
-        (Some(Ok(major)), Some(Ok(minor))) => (major, minor) >= OLDEST,
+        (Some(Ok(major)), Some(Ok(minor))) => (major, minor) >= VERSION_MIN,
         _ => false,
     }
 }
@@ -269,7 +269,7 @@ fn is_new_enough(binary: &OsStr) -> bool {
 /// server.
 struct Port {
     number: u16,
-    _kept: Option<TcpSocket>,
+    _socket: Option<TcpSocket>,
 }
 
 impl Port {
@@ -280,14 +280,14 @@ impl Port {
             socket.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
             Ok(Self {
                 number: socket.local_addr()?.port(),
-                _kept: cfg!(target_os = "linux").then_some(socket),
+                _socket: cfg!(target_os = "linux").then_some(socket),
             })
         };
         keep().unwrap_or_else(|error| panic!("no free port: {error}"))
     }
 }
 
-fn temporary() -> TempDir {
+fn temp_directory() -> TempDir {
     match tempfile::Builder::new()
         .prefix("control-plane-nats-")
         .tempdir()

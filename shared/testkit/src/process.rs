@@ -15,13 +15,13 @@ use tokio::{sync::watch, time::timeout};
 
 /// The maximum time to wait for a process to print or do something. It is generous because builds and other tests
 /// share the CPU cores.
-pub const PATIENCE: Duration = Duration::from_mins(1);
+pub const WAIT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The number of output lines kept in memory. The log file has all of them.
 const LINES_MAX: usize = 20_000;
 
 /// The log filter for services under test: debug level, but only warnings from `async_nats` and `sqlx`.
-pub const SAYS_ALL: &str = "debug,async_nats=warn,sqlx=warn";
+pub const LOG_FILTER: &str = "debug,async_nats=warn,sqlx=warn";
 
 /// A running child process. It is killed when this value is dropped.
 pub struct Process {
@@ -75,7 +75,7 @@ impl Process {
     /// Kills the process with SIGKILL and waits until it has exited.
     pub async fn kill9(&self) {
         self.signal(libc::SIGKILL);
-        self.wait(PATIENCE).await;
+        self.wait(WAIT_TIMEOUT).await;
     }
 
     /// Suspends the process and waits until all its threads have stopped. SIGSTOP is asynchronous, and on a busy
@@ -125,7 +125,7 @@ impl Process {
             found.nth(count.saturating_sub(1)).cloned()
         };
         let mut output = self.output.clone();
-        let lines = timeout(PATIENCE, output.wait_for(|lines| nth(lines).is_some())).await;
+        let lines = timeout(WAIT_TIMEOUT, output.wait_for(|lines| nth(lines).is_some())).await;
         let found = lines
             .ok()
             .and_then(Result::ok)

@@ -26,24 +26,24 @@ const CHUNK_BYTES: usize = 64 * 1024;
 /// An address that clients connect to instead of the server's. Dropping the relay closes it.
 pub struct Relay {
     address: SocketAddr,
-    wire: watch::Sender<Wire>,
-    carried: Arc<AtomicUsize>,
+    conditions: watch::Sender<LinkConditions>,
+    connections: Arc<AtomicUsize>,
     _accepting: JoinSet<()>,
 }
 
 #[derive(Clone, Copy, Default)]
-struct Wire {
+struct LinkConditions {
     delay: Duration,
     /// Only writes that start with this prefix are delayed.
-    delayed: &'static str,
-    is_silent: bool,
+    delayed_prefix: &'static str,
+    is_stalled: bool,
     /// The number of times the connections were cut.
-    breaks: u64,
+    cuts: u64,
 }
 
 impl Relay {
     /// Starts a relay to the nats-server at `url`, which runs on this machine.
-    pub async fn to(url: &str) -> Self {
+    pub async fn start(url: &str) -> Self {
         let Ok(target) = url.trim_start_matches("nats://").parse() else {
             panic!("invalid address `{url}`");
         };
@@ -55,7 +55,7 @@ impl Relay {
             Ok(address) => address,
             Err(error) => panic!("the relay has no address: {error}"),
         };
-        let (wire, carrying) = watch::channel(Wire::default());
+        let (wire, carrying) = watch::channel(LinkConditions::default());
         let carried = Arc::new(AtomicUsize::new(0));
         let mut accepting = JoinSet::new();
         let count = Arc::clone(&carried);
@@ -65,15 +65,15 @@ impl Relay {
                 let (wire, count) = (carrying.clone(), Arc::clone(&count));
                 all.spawn(async move {
                     count.fetch_add(1, Ordering::Relaxed);
-                    carry(near, target, wire).await;
+                    relay_connection(near, target, wire).await;
                     count.fetch_sub(1, Ordering::Relaxed);
                 });
             }
         });
         Self {
             address,
-            wire,
-            carried,
+            conditions: wire,
+            connections: carried,
             _accepting: accepting,
         }
     }
@@ -88,7 +88,7 @@ impl Relay {
 
     /// Returns true while a client is connected through the relay.
     pub fn is_used(&self) -> bool {
-        self.carried.load(Ordering::Relaxed) > 0
+        self.connections.load(Ordering::Relaxed) > 0
     }
 
     /// Delays all bytes sent from now on, in each direction.
@@ -98,26 +98,30 @@ impl Relay {
 
     /// Delays the writes that start with `prefix`. Later bytes on the same connection are queued behind them.
     pub fn delay_only(&self, prefix: &'static str, each_way: Duration) {
-        self.wire
-            .send_modify(|wire| (wire.delayed, wire.delay) = (prefix, each_way));
+        self.conditions
+            .send_modify(|wire| (wire.delayed_prefix, wire.delay) = (prefix, each_way));
     }
 
     /// Stops all traffic without closing any connection. New connections get no response.
-    pub fn silence(&self) {
-        self.wire.send_modify(|wire| wire.is_silent = true);
+    pub fn stall(&self) {
+        self.conditions.send_modify(|wire| wire.is_stalled = true);
     }
 
     /// Closes every connection but continues to accept new ones.
     pub fn cut(&self) {
-        self.wire.send_modify(|wire| wire.breaks += 1);
+        self.conditions.send_modify(|wire| wire.cuts += 1);
     }
 }
 
-async fn carry(near: TcpStream, target: SocketAddr, mut wire: watch::Receiver<Wire>) {
-    if wire.wait_for(|wire| !wire.is_silent).await.is_err() {
+async fn relay_connection(
+    near: TcpStream,
+    target: SocketAddr,
+    mut wire: watch::Receiver<LinkConditions>,
+) {
+    if wire.wait_for(|wire| !wire.is_stalled).await.is_err() {
         return;
     }
-    let breaks = wire.borrow().breaks;
+    let breaks = wire.borrow().cuts;
     let Ok(far) = TcpStream::connect(target).await else {
         return;
     };
@@ -131,19 +135,27 @@ async fn carry(near: TcpStream, target: SocketAddr, mut wire: watch::Receiver<Wi
     tokio::select! {
         () = pump(near_reads, far_writes, wire.clone()) => {}
         () = pump(far_reads, near_writes, wire.clone()) => {}
-        _ = wire.wait_for(|wire| wire.breaks != breaks) => {}
+        _ = wire.wait_for(|wire| wire.cuts != breaks) => {}
     }
 }
 
 /// Forwards bytes in one direction until the connection closes.
-async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut wire: watch::Receiver<Wire>) {
+async fn pump(
+    mut from: OwnedReadHalf,
+    mut to: OwnedWriteHalf,
+    mut wire: watch::Receiver<LinkConditions>,
+) {
     let (take, mut chunks) = mpsc::unbounded_channel();
     let settings = wire.clone();
     let reading = async move {
         let mut buffer = vec![0; CHUNK_BYTES];
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
             let chunk = buffer.split_at(length).0.to_vec();
-            let Wire { delay, delayed, .. } = *settings.borrow();
+            let LinkConditions {
+                delay,
+                delayed_prefix: delayed,
+                ..
+            } = *settings.borrow();
             let is_delayed = chunk.starts_with(delayed.as_bytes());
             let due = is_delayed.then(|| Instant::now() + delay);
             if take.send((due, chunk)).is_err() {
@@ -156,7 +168,7 @@ async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut wire: watch::
             if let Some(due) = due {
                 sleep_until(due).await;
             }
-            let passes = wire.wait_for(|wire| !wire.is_silent).await.is_ok();
+            let passes = wire.wait_for(|wire| !wire.is_stalled).await.is_ok();
             if !passes || to.write_all(&chunk).await.is_err() {
                 return;
             }

@@ -7,18 +7,18 @@ use client::failure::Failure;
 use journal::jetstream::{self, ConnectOptions, InstallOptions};
 use local::up::{
     broker as server,
-    child::{Children, Recipe, die_with_parent},
+    child::{ChildSpec, Children, die_with_parent},
     directory::Directory,
-    sign::{Sign, own_address},
+    sign::{ReadinessCheck, broker_address},
 };
-use ops::{install::Survives, log::refused};
+use ops::{install::DurabilityLevel, log::connection_error};
 
 use super::{
-    cluster::{Cluster, Servers},
+    cluster::{Cluster, ServerCount},
     conditions::Conditions,
 };
 use crate::{
-    pattern::{Part, Pattern},
+    pattern::{Pattern, ProcessRole},
     process::{Generator, READY, command},
 };
 
@@ -35,24 +35,26 @@ pub async fn start(
         replicas: Some(conditions.servers.number()),
         ..InstallOptions::new(conditions.streams)
     };
-    jetstream::install(&options, asked).await.map_err(refused)?;
+    jetstream::install(&options, asked)
+        .await
+        .map_err(connection_error)?;
     let file = directory.run().join("floor.json");
     let text = serde_json::to_vec(pattern).map_err(anyhow::Error::new)?;
     fs::write(&file, text).context("cannot write the traffic pattern")?;
-    for part in Part::ALL {
-        if part == Part::Intake || (part == Part::Worker && !pattern.calls) {
+    for part in ProcessRole::ALL {
+        if part == ProcessRole::Intake || (part == ProcessRole::Worker && !pattern.calls) {
             continue;
         }
         let (url, file) = (url.clone(), file.clone());
-        let recipe = Recipe {
+        let recipe = ChildSpec {
             name: format!("floor-{}", part.as_str()),
             log: directory.log(&format!("floor-{}", part.as_str())),
-            sign: Sign::Logged(READY),
+            readiness: ReadinessCheck::Logged(READY),
             command: Box::new(move || command(part, &url, &file)),
         };
         children.start_other(recipe).ready().await?;
     }
-    let mut intake = command(Part::Intake, &url, &file);
+    let mut intake = command(ProcessRole::Intake, &url, &file);
     die_with_parent(&mut intake);
     Ok(Generator::start(intake).await?)
 }
@@ -68,13 +70,13 @@ async fn start_broker(
     let binary = server::find(conditions.nats_server.as_deref(), children.screen()).await?;
     let config = |store: &Path| {
         let sync = match conditions.durability {
-            Survives::Process => "",
-            Survives::Disk => ", sync_interval: always",
+            DurabilityLevel::Process => "",
+            DurabilityLevel::Disk => ", sync_interval: always",
         };
         let store = store.display();
         format!("listen: \"127.0.0.1:-1\"\njetstream {{ store_dir: \"{store}\"{sync} }}\n")
     };
-    if conditions.servers == Servers::Three {
+    if conditions.servers == ServerCount::Three {
         let cluster = Cluster {
             name: NAME,
             root,
@@ -88,15 +90,15 @@ async fn start_broker(
     let file = root.join("nats-server.conf");
     fs::write(&file, config(&root.join("data")))
         .context("cannot write the broker configuration")?;
-    let recipe = Recipe {
+    let recipe = ChildSpec {
         name: NAME.to_owned(),
         log: directory.log(NAME),
-        sign: Sign::Broker { run: run.clone() },
+        readiness: ReadinessCheck::Broker { run: run.clone() },
         command: Box::new({
             let run = run.clone();
             move || server::command(&binary, &file, &run)
         }),
     };
     children.start_broker(recipe).ready().await?;
-    own_address(&run)
+    broker_address(&run)
 }

@@ -11,17 +11,17 @@ use client::{failure::Failure, secrets::write_private};
 use local::up::{
     ANY_ADDRESS,
     broker::{self, Broker},
-    child::{Children, Recipe},
+    child::{ChildSpec, Children},
     directory::Directory,
-    ground::Ground,
-    sign::{Sign, own_address},
+    ground::LocalSetup,
+    sign::{ReadinessCheck, broker_address},
 };
 use ops::users::Passwords;
 use tokio::net::TcpSocket;
 
 /// The number of servers in a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Servers {
+pub enum ServerCount {
     /// A single server
     #[value(name = "1")]
     One,
@@ -30,7 +30,7 @@ pub enum Servers {
     Three,
 }
 
-impl Servers {
+impl ServerCount {
     pub fn number(self) -> u8 {
         match self {
             Self::One => 1,
@@ -40,7 +40,7 @@ impl Servers {
 }
 
 /// Starts the cluster that the services use.
-pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broker, Failure> {
+pub async fn start(ground: &LocalSetup<'_>, children: &mut Children) -> Result<Broker, Failure> {
     let passwords = Passwords(ground.directory.secrets());
     let cluster = Cluster {
         name: "nats-server",
@@ -53,8 +53,8 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
     Ok(Broker {
         url,
         passwords: Some(passwords),
-        replicas: Some(Servers::Three.number()),
-        is_ours: true,
+        replicas: Some(ServerCount::Three.number()),
+        is_managed: true,
         staging: None,
     })
 }
@@ -76,7 +76,7 @@ impl Cluster {
         config: impl Fn(&Path) -> Result<String, Failure>,
         children: &mut Children,
     ) -> Result<String, Failure> {
-        let held = hold_ports(Servers::Three.number()).context("no free ports")?;
+        let held = reserve_ports(ServerCount::Three.number()).context("no free ports")?;
         let ports: Vec<u16> = held.iter().map(|(_, port)| *port).collect();
         let routes = ports
             .iter()
@@ -99,10 +99,10 @@ impl Cluster {
             write_private(&file, text.as_bytes())
                 .context("cannot write the broker configuration")?;
             let name = format!("{}-{own}", self.name);
-            children.start_broker(Recipe {
+            children.start_broker(ChildSpec {
                 log: directory.log(&name),
                 name,
-                sign: Sign::Clustered { run: run.clone() },
+                readiness: ReadinessCheck::Clustered { run: run.clone() },
                 command: Box::new({
                     let (binary, run) = (self.binary.clone(), run.clone());
                     move || broker::command(&binary, &file, &run)
@@ -113,14 +113,15 @@ impl Cluster {
         for child in children.brokers() {
             child.ready().await?;
         }
-        let urls: Result<Vec<String>, Failure> = runs.iter().map(|run| own_address(run)).collect();
+        let urls: Result<Vec<String>, Failure> =
+            runs.iter().map(|run| broker_address(run)).collect();
         Ok(urls?.join(","))
     }
 }
 
 /// Reserves free ports, because each server must know the others' ports before any of them listens. The OS does not
 /// assign a reserved port as an ephemeral port, but a server can still bind to it explicitly.
-fn hold_ports(number: u8) -> std::io::Result<Vec<(TcpSocket, u16)>> {
+fn reserve_ports(number: u8) -> std::io::Result<Vec<(TcpSocket, u16)>> {
     let hold = |_| {
         let socket = TcpSocket::new_v4()?;
         socket.set_reuseaddr(true)?;

@@ -10,7 +10,7 @@ use crate::{compare, report::Report};
 pub fn run(before: &Path, after: &Path, screen: Screen) -> Result<(), Failure> {
     let (old, new) = (read(before)?, read(after)?);
     let compared = compare::figures(&old, &new);
-    screen.answer(&compared, || {
+    screen.print_result(&compared, || {
         let rows: Vec<Vec<String>> = compared
             .iter()
             .map(|it| {
@@ -23,7 +23,7 @@ pub fn run(before: &Path, after: &Path, screen: Screen) -> Result<(), Failure> {
             })
             .collect();
         let table = screen.table(&["figure", "before", "after", "after/before"], &rows);
-        if compare::is_fair(&old, &new) {
+        if compare::is_comparable(&old, &new) {
             table
         } else {
             format!("{table}\nthe runs were measured under different conditions: see both reports")

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use journal::layout::StreamCount;
-use ops::install::{Survives, stream_count};
+use ops::install::{DurabilityLevel, parse_stream_count};
 
-use super::cluster::Servers;
-use crate::plan::{Size, Through, Width};
+use super::cluster::ServerCount;
+use crate::plan::{Size, StepLayout, StepRunner};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Conditions {
@@ -25,19 +25,19 @@ pub struct Conditions {
     #[command(flatten)]
     pub size: Size,
     /// Whether the steps run sequentially or in parallel
-    #[arg(long, value_enum, default_value_t = Width::Sequence)]
-    pub plan: Width,
+    #[arg(long, value_enum, default_value_t = StepLayout::Sequence)]
+    pub plan: StepLayout,
     /// Whether the steps run in the executor or in a worker process
-    #[arg(long, value_enum, default_value_t = Through::Builtin)]
-    pub through: Through,
+    #[arg(long, value_enum, default_value_t = StepRunner::Builtin)]
+    pub through: StepRunner,
     /// Which kind of failure an acknowledged event must survive
-    #[arg(long, value_enum, default_value_t = Survives::Process)]
-    pub durability: Survives,
+    #[arg(long, value_enum, default_value_t = DurabilityLevel::Process)]
+    pub durability: DurabilityLevel,
     /// Number of NATS servers in each broker (the services' and the baseline's)
     #[arg(long, value_enum, value_name = "NUMBER", default_value = "1")]
-    pub servers: Servers,
+    pub servers: ServerCount,
     /// Number of streams to partition executions across
-    #[arg(long, default_value = "1", value_parser = stream_count)]
+    #[arg(long, default_value = "1", value_parser = parse_stream_count)]
     pub streams: StreamCount,
     /// Directory on the disk to measure; data is stored in a temporary subdirectory [default: the system's
     /// temporary directory]

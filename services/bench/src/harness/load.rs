@@ -37,32 +37,32 @@ use crate::{
 };
 
 /// The time after which an execution is considered hung.
-const END_WITHIN: Duration = Duration::from_mins(2);
+const COMPLETION_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The maximum number of retries of a rate-limited submission.
-const REFUSED_MAX: u32 = 100;
+const RETRIES_MAX: u32 = 100;
 
 /// The delay before a rate-limited submission is retried.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// How many log entries before an execution's completion are searched for its events, which are interleaved with
 /// those of other executions.
-const LOOKED_AT: u64 = 20_000;
+const SEARCH_WINDOW: u64 = 20_000;
 
 /// How fast executions are submitted.
 #[derive(Debug, Clone, Copy)]
 pub enum Pace {
-    AtOnce(usize),
+    Concurrent(usize),
     /// Submissions per second, regardless of how long earlier executions take.
-    ASecond(u32),
+    PerSecond(u32),
 }
 
 pub struct Load {
     submitters: Vec<Api>,
     journal: JetStreamJournal,
     body: Arc<Value>,
-    ends: Arc<Ends>,
-    _hearing: JoinSet<()>,
+    completions: Arc<Completions>,
+    _reader: JoinSet<()>,
 }
 
 impl Load {
@@ -71,42 +71,42 @@ impl Load {
         journal: JetStreamJournal,
         body: Value,
     ) -> Result<Self, Failure> {
-        let after = ends_of(&journal).await?;
-        let ends = Arc::new(Ends::default());
+        let after = last_positions(&journal).await?;
+        let ends = Arc::new(Completions::default());
         // Follow a single event type, as the baseline does. Several types would cost the broker more.
         let scope = Scope::Live(vec![EventName::ExecutionCompleted]);
         let tail = journal.tail(&after, scope).await;
         let tail = tail.map_err(|error| Failure::unreachable("cannot follow the log", error))?;
         let mut hearing = JoinSet::new();
-        hearing.spawn(hear(tail, Arc::clone(&ends)));
+        hearing.spawn(read_completions(tail, Arc::clone(&ends)));
         Ok(Self {
             submitters,
             journal,
             body: Arc::new(body),
-            ends,
-            _hearing: hearing,
+            completions: ends,
+            _reader: hearing,
         })
     }
 
     pub async fn run(&mut self, number: usize, pace: Pace) -> Result<Timings, Failure> {
         let begun = Instant::now();
         let mut timings = match pace {
-            Pace::AtOnce(at_once) => self.at_once(number, at_once).await?,
-            Pace::ASecond(rate) => self.a_second(number, rate).await?,
+            Pace::Concurrent(at_once) => self.run_concurrently(number, at_once).await?,
+            Pace::PerSecond(rate) => self.run_at_rate(number, rate).await?,
         };
-        timings.all = begun.elapsed();
+        timings.elapsed = begun.elapsed();
         Ok(timings)
     }
 
-    async fn at_once(&self, number: usize, at_once: usize) -> Result<Timings, Failure> {
+    async fn run_concurrently(&self, number: usize, at_once: usize) -> Result<Timings, Failure> {
         let next = Arc::new(AtomicUsize::new(0));
         let mut users = JoinSet::new();
         for user in 0..at_once.min(number) {
-            let (one, next) = (self.one(user), Arc::clone(&next));
+            let (one, next) = (self.submitter(user), Arc::clone(&next));
             users.spawn(async move {
                 let mut all = Vec::new();
                 while next.fetch_add(1, Ordering::Relaxed) < number {
-                    all.push(one.execute_patiently().await?);
+                    all.push(one.execute_with_retry().await?);
                 }
                 Ok::<_, Failure>(all)
             });
@@ -120,44 +120,44 @@ impl Load {
         Ok(timings)
     }
 
-    async fn a_second(&self, number: usize, rate: u32) -> Result<Timings, Failure> {
+    async fn run_at_rate(&self, number: usize, rate: u32) -> Result<Timings, Failure> {
         let mut tick = interval(Duration::from_secs(1) / rate);
         let mut executions = JoinSet::new();
         for user in 0..number {
             tick.tick().await;
-            let one = self.one(user);
+            let one = self.submitter(user);
             executions.spawn(async move { one.execute().await });
         }
         let mut timings = Timings::default();
         while let Some(ended) = executions.join_next().await {
             match ended.map_err(anyhow::Error::new)? {
                 Ok((to_answer, to_end)) => timings.add(to_answer, to_end),
-                Err(failure) if is_limit(&failure) => timings.refused += 1,
-                Err(Failure::Unreachable { .. }) => timings.unanswered += 1,
+                Err(failure) if is_rate_limited(&failure) => timings.rate_limited += 1,
+                Err(Failure::Unreachable { .. }) => timings.timed_out += 1,
                 Err(failure) => return Err(failure),
             }
         }
         Ok(timings)
     }
 
-    fn one(&self, user: usize) -> One {
+    fn submitter(&self, user: usize) -> Submitter {
         let api = self
             .submitters
             .iter()
             .cycle()
             .nth(user % self.submitters.len().max(1));
-        One {
+        Submitter {
             api: api.cloned(),
             body: Arc::clone(&self.body),
-            ends: Arc::clone(&self.ends),
+            completions: Arc::clone(&self.completions),
         }
     }
 
-    pub async fn stored(&self) -> Result<LogSize, Failure> {
+    pub async fn log_size(&self) -> Result<LogSize, Failure> {
         let mut stored = LogSize::default();
         for stream in self.journal.streams() {
             if stream != StreamId::Catalogue {
-                let size = self.journal.size(stream).await.map_err(unread)?;
+                let size = self.journal.size(stream).await.map_err(read_error)?;
                 stored.events += size.last_seq;
                 stored.live += size.messages;
                 stored.live_bytes += size.bytes;
@@ -168,8 +168,8 @@ impl Load {
 
     /// Waits for the read model to catch up with the log, so that its work is included in the measured resource
     /// usage.
-    pub async fn caught_up(&self) -> Result<(), Failure> {
-        let reached = ends_of(&self.journal).await?;
+    pub async fn wait_for_read_model(&self) -> Result<(), Failure> {
+        let reached = last_positions(&self.journal).await?;
         let Some(api) = self.submitters.first() else {
             return Ok(());
         };
@@ -181,12 +181,12 @@ impl Load {
         let begun = Instant::now();
         loop {
             let answer: Result<Value, Failure> =
-                api.ask(OperationName::ExecutionList, &input).await;
+                api.call(OperationName::ExecutionList, &input).await;
             match answer {
                 Ok(_) => return Ok(()),
                 // The read model lags by more than a query is willing to wait.
-                Err(Failure::Refused(refusal))
-                    if refusal.status == 503 && begun.elapsed() < END_WITHIN => {}
+                Err(Failure::Rejected(refusal))
+                    if refusal.status == 503 && begun.elapsed() < COMPLETION_TIMEOUT => {}
                 Err(failure) => return Err(failure),
             }
         }
@@ -197,29 +197,29 @@ impl Load {
         let entries = self.last_execution().await?;
         let events = entries.iter().filter_map(|entry| {
             let recorded = entry.recorded.as_ref().ok()?;
-            Some(PatternEvent::of(recorded.subject.event, &entry.raw))
+            Some(PatternEvent::new(recorded.subject.event, &entry.raw))
         });
         Ok(events.collect())
     }
 
-    pub async fn events_of_one(&self) -> Result<u64, Failure> {
+    pub async fn events_per_execution(&self) -> Result<u64, Failure> {
         Ok(self.last_execution().await?.len().max(1) as u64)
     }
 
     async fn last_execution(&self) -> Result<Vec<Entry>, Failure> {
-        let last = self.ends.lock().last;
+        let last = self.completions.lock().last;
         let Some((stream, sequence)) = last else {
             return Err(Failure::Unsuccessful(
                 "no execution has completed".to_owned(),
             ));
         };
-        let after = sequence.saturating_sub(LOOKED_AT);
+        let after = sequence.saturating_sub(SEARCH_WINDOW);
         let mut read = Vec::new();
         let mut reached = after;
         while reached < sequence {
             let most = usize::try_from(sequence - reached).unwrap_or(usize::MAX);
             let some = self.journal.read(stream, reached, most.min(1000)).await;
-            let some = some.map_err(unread)?;
+            let some = some.map_err(read_error)?;
             let Some(last) = some.last() else { break };
             reached = last.position.sequence;
             read.extend(some);
@@ -235,38 +235,38 @@ impl Load {
 }
 
 /// Returns the last position of each stream.
-async fn ends_of(journal: &JetStreamJournal) -> Result<Positions, Failure> {
-    let mut ends = Positions::beginning();
+async fn last_positions(journal: &JetStreamJournal) -> Result<Positions, Failure> {
+    let mut ends = Positions::start();
     for stream in journal.streams() {
-        let sequence = journal.last_sequence(stream).await.map_err(unread)?;
+        let sequence = journal.last_sequence(stream).await.map_err(read_error)?;
         ends.advance(Position { stream, sequence });
     }
     Ok(ends)
 }
 
-fn unread(error: journal::Unavailable) -> Failure {
+fn read_error(error: journal::Unavailable) -> Failure {
     Failure::unreachable("cannot read the log", error)
 }
 
 /// Completions that a submitter is waiting for, and completions that arrived before anyone waited. Only successful
 /// completions are tracked, because no other outcome is expected.
 #[derive(Default)]
-struct Ends(Mutex<Waiting>);
+struct Completions(Mutex<CompletionState>);
 
 #[derive(Default)]
-struct Waiting {
+struct CompletionState {
     awaited: HashMap<ExecutionId, oneshot::Sender<Instant>>,
     early: HashMap<ExecutionId, Instant>,
     last: Option<(StreamId, u64)>,
 }
 
-impl Ends {
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+impl Completions {
+    fn lock(&self) -> MutexGuard<'_, CompletionState> {
         // A panic cannot leave the contents inconsistent.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn of(&self, id: ExecutionId) -> Option<Instant> {
+    async fn wait_for(&self, id: ExecutionId) -> Option<Instant> {
         let receiver = {
             let mut waiting = self.lock();
             if let Some(end) = waiting.early.remove(&id) {
@@ -276,11 +276,11 @@ impl Ends {
             waiting.awaited.insert(id, sender);
             receiver
         };
-        timeout(END_WITHIN, receiver).await.ok()?.ok()
+        timeout(COMPLETION_TIMEOUT, receiver).await.ok()?.ok()
     }
 }
 
-async fn hear(mut tail: Box<dyn Tail>, ends: Arc<Ends>) {
+async fn read_completions(mut tail: Box<dyn Tail>, ends: Arc<Completions>) {
     loop {
         let entry = tail.next().await;
         let now = Instant::now();
@@ -301,22 +301,22 @@ async fn hear(mut tail: Box<dyn Tail>, ends: Arc<Ends>) {
 }
 
 /// A submitter.
-struct One {
+struct Submitter {
     api: Option<Api>,
     body: Arc<Value>,
-    ends: Arc<Ends>,
+    completions: Arc<Completions>,
 }
 
-impl One {
+impl Submitter {
     /// Like [`Self::execute`], but retries while the submission is rate-limited.
-    async fn execute_patiently(&self) -> Result<(Duration, Duration), Failure> {
+    async fn execute_with_retry(&self) -> Result<(Duration, Duration), Failure> {
         let mut refused = 0;
         loop {
             match self.execute().await {
-                Err(failure) if is_limit(&failure) && refused < REFUSED_MAX => refused += 1,
+                Err(failure) if is_rate_limited(&failure) && refused < RETRIES_MAX => refused += 1,
                 done => return done,
             }
-            tokio::time::sleep(AGAIN_AFTER).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
@@ -326,16 +326,16 @@ impl One {
         let api = self.api.as_ref().ok_or_else(nobody)?;
         let begun = Instant::now();
         let output: SubmitOutput = api
-            .ask(OperationName::IntentSubmit, self.body.as_ref())
+            .call(OperationName::IntentSubmit, self.body.as_ref())
             .await?;
         let to_answer = begun.elapsed();
         let id = output.execution_id;
         let hangs = || Failure::Unsuccessful(format!("execution {id} did not complete"));
-        let at = self.ends.of(id).await.ok_or_else(hangs)?;
+        let at = self.completions.wait_for(id).await.ok_or_else(hangs)?;
         Ok((to_answer, at.duration_since(begun)))
     }
 }
 
-fn is_limit(failure: &Failure) -> bool {
-    matches!(failure, Failure::Refused(refusal) if refusal.status == 429)
+fn is_rate_limited(failure: &Failure) -> bool {
+    matches!(failure, Failure::Rejected(refusal) if refusal.status == 429)
 }

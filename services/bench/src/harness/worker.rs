@@ -1,17 +1,17 @@
 //! The worker process used by the benchmark.
 
 use client::{
-    api::{Api, Over},
+    api::{Api, ApiTransport},
     calls,
     failure::Failure,
 };
 use contracts::manifest::SkillManifest;
 use local::up::{
-    Plane,
+    LocalControlPlane,
     bootstrap::PUBLISHER,
-    child::{Children, Recipe},
+    child::{ChildSpec, Children},
     directory::Directory,
-    sign::Sign,
+    sign::ReadinessCheck,
 };
 use ops::{
     keys::{self, DEVELOPMENT},
@@ -28,7 +28,7 @@ use crate::{
 /// Starts the worker as a child process, and installs its skill.
 pub async fn start(
     directory: &Directory,
-    plane: &Plane,
+    plane: &LocalControlPlane,
     children: &mut Children,
 ) -> Result<(), Failure> {
     let context = &plane.context;
@@ -38,10 +38,10 @@ pub async fn start(
             "the broker has no worker user".to_owned(),
         ));
     };
-    let recipe = Recipe {
+    let recipe = ChildSpec {
         name: WORKER.to_owned(),
         log: directory.log(WORKER),
-        sign: Sign::Logged(READY),
+        readiness: ReadinessCheck::Logged(READY),
         command: Box::new(move || {
             let mut command = Command::new(std::env::current_exe().unwrap_or_default());
             command
@@ -55,8 +55,8 @@ pub async fn start(
     let manifest = manifest(PUBLISHER, DEVELOPMENT);
     let manifest: SkillManifest = serde_json::from_value(manifest).map_err(anyhow::Error::new)?;
     let key = directory.keys().join(format!("{PUBLISHER}.pem"));
-    let signed = keys::signed(&manifest, &key, Validity::default())?;
-    let admin = Api::new(context, "admin", Over::Http)?;
+    let signed = keys::sign_manifest(&manifest, &key, Validity::default())?;
+    let admin = Api::new(context, "admin", ApiTransport::Http)?;
     calls::install_skill(&admin, signed, artifact()).await?;
     Ok(())
 }

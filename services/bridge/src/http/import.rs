@@ -36,7 +36,7 @@ use self::{
 };
 use crate::{
     file::{HttpAction, HttpApi, Remote, Tools},
-    proposal::{Access, Found, LeftOut, Note, classify, shortened},
+    proposal::{Access, DiscoveredActions, Note, SkippedTool, classify, truncate_text},
 };
 
 /// The number of operation names that an error message lists.
@@ -73,20 +73,20 @@ pub struct Options {
 
 /// A document's title, version and operations.
 #[derive(Debug)]
-pub struct Described {
+pub struct ImportedApi {
     pub title: String,
     pub version: String,
-    pub found: Found,
+    pub discovered: DiscoveredActions,
     pub notes: Vec<Note>,
 }
 
-pub fn read(path: &Path, options: &Options) -> Result<Described, ImportError> {
+pub fn read(path: &Path, options: &Options) -> Result<ImportedApi, ImportError> {
     let document = Document::read(path, options.reference_root.as_deref());
     let document = document.map_err(ImportError::Unreadable)?;
     let root = document.root();
     check_version(root)?;
     let (operations, mut left_out) = operation::list(root);
-    let names = operation::names(&operations);
+    let names = operation::assign_names(&operations);
     let routes = operations.iter().map(Operation::typed_route).collect();
     let selected = select(&operations, names, &left_out, &options.only)?;
     let operations: Vec<_> = selected.iter().map(|(operation, _)| *operation).collect();
@@ -107,11 +107,11 @@ pub fn read(path: &Path, options: &Options) -> Result<Described, ImportError> {
         let name = name.ok_or_else(|| "another operation has the same method and path".to_owned());
         match name.and_then(|name| Ok((name, importer.import(operation)?))) {
             Ok((name, (definition, action, messages))) => {
-                notes.extend(messages.into_iter().map(|it| Note::about(&name, it)));
+                notes.extend(messages.into_iter().map(|it| Note::for_action(&name, it)));
                 definitions.insert(name.clone(), definition);
                 actions.insert(name, action);
             }
-            Err(reason) => left_out.push(LeftOut {
+            Err(reason) => left_out.push(SkippedTool {
                 name: operation.id.clone(),
                 reason,
             }),
@@ -119,18 +119,18 @@ pub fn read(path: &Path, options: &Options) -> Result<Described, ImportError> {
     }
     let info = |field: &str| root.get("info")?.resolved().ok()?.text(field);
     let description = info("description").filter(|text| !text.is_empty());
-    Ok(Described {
+    Ok(ImportedApi {
         title: info("title").unwrap_or_default().to_owned(),
         version: info("version").unwrap_or_default().to_owned(),
-        found: Found {
-            description: description.or_else(|| info("title")).map(shortened),
+        discovered: DiscoveredActions {
+            description: description.or_else(|| info("title")).map(truncate_text),
             actions: definitions,
             tools: Tools::Http(HttpApi {
                 server: configured.server,
                 actions,
                 routes,
             }),
-            left_out,
+            skipped: left_out,
         },
         notes,
     })
@@ -158,7 +158,7 @@ type Selected<'a, 'b> = Vec<(&'b Operation<'a>, Option<ActionName>)>;
 fn select<'a, 'b>(
     operations: &'b [Operation<'a>],
     names: Vec<Option<ActionName>>,
-    unreadable: &[LeftOut],
+    unreadable: &[SkippedTool],
     only: &[String],
 ) -> Result<Selected<'a, 'b>, ImportError> {
     let mut selected: Selected = operations.iter().zip(names).collect();
@@ -179,7 +179,7 @@ fn select<'a, 'b>(
         return Ok(selected);
     };
     let mut known: Vec<_> = operations.iter().map(|it| &it.id).collect();
-    known.sort_by_cached_key(|id| edit_distance(&shortened(id), &shortened(name)));
+    known.sort_by_cached_key(|id| edit_distance(&truncate_text(id), &truncate_text(name)));
     let known: Vec<String> = known
         .iter()
         .take(LISTED_MAX)
@@ -201,9 +201,9 @@ fn base_url(
         return Ok(url.clone());
     }
     let variables = &options.server_variables;
-    let own = servers::of_document(root, variables).map_err(ImportError::Server)?;
+    let own = servers::document_url(root, variables).map_err(ImportError::Server)?;
     let others = operations.iter();
-    let mut others = others.filter_map(|it| servers::of_operation(it, variables).ok()?);
+    let mut others = others.filter_map(|it| servers::operation_url(it, variables).ok()?);
     let url = own.or_else(|| others.find(|url| servers::is_absolute(url)));
     url.ok_or(ImportError::NoServer)
 }
@@ -227,7 +227,7 @@ impl<'a> Importer<'a, '_> {
         let inputs = inputs::describe(operation, &mut self.translator, self.server, omitted)?;
         let mut notes = inputs.notes;
         let (output, response) = responses::describe(operation, &mut self.outlines, &mut notes);
-        if let Some(needed) = security::unmet(operation, self.schemes) {
+        if let Some(needed) = security::describe_unmet_requirements(operation, self.schemes) {
             notes.insert(format!("no credentials are configured for {needed}"));
         }
         // Documents append a fragment to describe several operations at one path.
@@ -235,7 +235,7 @@ impl<'a> Importer<'a, '_> {
         let action = HttpAction {
             method: operation.method.to_ascii_uppercase(),
             path: format!("/{}", path.strip_prefix('/').unwrap_or(path)),
-            server: self.own_server(operation, &mut notes)?,
+            server: self.server_override(operation, &mut notes)?,
             parameters: inputs.parameters,
             bodies: inputs.bodies,
             response: Some(response),
@@ -247,11 +247,11 @@ impl<'a> Importer<'a, '_> {
             "delete" => (Effect::Irreversible, DeclaredRisk::High),
             _ => (Effect::External, DeclaredRisk::Medium),
         };
-        let takes_key = effect != Effect::Read && inputs.takes_idempotency_key;
+        let takes_key = effect != Effect::Read && inputs.accepts_idempotency_key;
         let texts = ["summary", "description"].map(|field| operation.node.text(field));
         let description = texts.into_iter().flatten().find(|text| !text.is_empty());
         let mut definition = ActionDefinition {
-            description: description.map(shortened),
+            description: description.map(truncate_text),
             input: inputs.schema,
             output,
             effect,
@@ -271,7 +271,7 @@ impl<'a> Importer<'a, '_> {
     }
 
     /// Returns the server of an operation, if it differs from the API's.
-    fn own_server(
+    fn server_override(
         &self,
         operation: &Operation<'_>,
         notes: &mut BTreeSet<String>,
@@ -280,8 +280,8 @@ impl<'a> Importer<'a, '_> {
             return Ok(None);
         }
         let base = &self.server.url;
-        let own = servers::of_operation(operation, &self.options.server_variables)?;
-        let own = own.map(|url| servers::resolved(base, &url));
+        let own = servers::operation_url(operation, &self.options.server_variables)?;
+        let own = own.map(|url| servers::resolve_url(base, &url));
         let own = own.filter(|url| url.trim_end_matches('/') != base.trim_end_matches('/'));
         if let Some(url) = &own {
             if !servers::is_absolute(url) {

@@ -5,13 +5,12 @@ use reqwest::{StatusCode, header::LOCATION};
 use serde_json::{Value, json};
 use worker::{Failure, Reply, Response, Unavailable};
 
-use super::response::Received;
+use super::response::ReceivedResponse;
 use crate::{
     OUTPUT_BYTES_MAX,
     file::HttpAction,
-    in_doubt_permanently,
     mcp::native,
-    milliseconds,
+    milliseconds, permanent_unknown_outcome,
     remote::{self, Secrets},
 };
 
@@ -19,33 +18,33 @@ use crate::{
 const QUOTED_CHARS_MAX: usize = 600;
 
 /// The reason why a request got no response.
-pub enum Unanswered {
+pub enum NoResponse {
     /// No connection or credential was available, so the request can be retried later.
     Unreachable(Failure),
     Failed(Failure),
 }
 
-impl From<Failure> for Unanswered {
+impl From<Failure> for NoResponse {
     fn from(failure: Failure) -> Self {
         Self::Failed(failure)
     }
 }
 
-pub fn of_timeout() -> Failure {
+pub fn timeout_failure() -> Failure {
     Failure::in_doubt("TIMEOUT", "the API did not respond in time")
 }
 
-pub fn of_error(error: &reqwest::Error, secrets: &Secrets) -> Unanswered {
+pub fn classify_error(error: &reqwest::Error, secrets: &Secrets) -> NoResponse {
     let reason = secrets.mask(&remote::reason(error));
     if !error.is_connect() {
         return Failure::in_doubt("API_BROKE_OFF", reason).into();
     }
     let message = format!("cannot reach the API: {reason}");
-    Unanswered::Unreachable(Failure::transient("API_UNREACHABLE", message))
+    NoResponse::Unreachable(Failure::transient("API_UNREACHABLE", message))
 }
 
-pub fn of_response(
-    received: &Received,
+pub fn classify_response(
+    received: &ReceivedResponse,
     action: &HttpAction,
     inputs: &Value,
     secrets: &Secrets,
@@ -54,13 +53,13 @@ pub fn of_response(
     if status == StatusCode::ACCEPTED && action.reports_later {
         return Reply::Accepted(json!({})).into();
     }
-    let is_result = is_result(received, action);
+    let is_result = completes_step(received, action);
     let is_raw = is_result && super::response::is_raw_requested(action, inputs);
     let output = received.output(action, is_raw, secrets);
     if is_result {
         let Some(output) = output else {
             let message = format!("the response is larger than {OUTPUT_BYTES_MAX} bytes");
-            return Reply::Error(in_doubt_permanently("OUTPUT_TOO_LARGE", message)).into();
+            return Reply::Error(permanent_unknown_outcome("OUTPUT_TOO_LARGE", message)).into();
         };
         return Response::succeeded(output);
     }
@@ -92,7 +91,7 @@ pub fn of_response(
             let message = format!(
                 "the API responded with {status} to `{target}`, which the bridge does not follow: {remedy}"
             );
-            in_doubt_permanently("API_REDIRECTS", message)
+            permanent_unknown_outcome("API_REDIRECTS", message)
         }
         _ => return rejection(Failure::permanent("API_REFUSED", message), output.as_ref()),
     };
@@ -101,7 +100,7 @@ pub fn of_response(
 
 /// Returns whether a response completes the step. A 303 after a write points to the result of that write, unless an
 /// authentication proxy sent it.
-pub fn is_result(received: &Received, action: &HttpAction) -> bool {
+pub fn completes_step(received: &ReceivedResponse, action: &HttpAction) -> bool {
     let status = received.status;
     if status.is_redirection()
         && !action.is_safe()

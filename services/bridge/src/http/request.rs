@@ -35,7 +35,7 @@ pub fn method(action: &HttpAction) -> Option<Method> {
 }
 
 /// Returns the request without credentials, or the reason why the inputs are invalid.
-pub fn of(
+pub fn build(
     base: &Url,
     routes: &Routes,
     action: &HttpAction,
@@ -63,7 +63,11 @@ pub fn of(
 
 /// Copies a request for a URL and adds credentials. They replace headers of the same name, so that no input
 /// can override them.
-pub fn authenticated(request: &Request, url: &Url, credentials: &Credentials) -> Option<Request> {
+pub fn with_credentials(
+    request: &Request,
+    url: &Url,
+    credentials: &Credentials,
+) -> Option<Request> {
     let mut copy = request.try_clone()?;
     *copy.url_mut() = url.clone();
     credentials.apply(&mut copy);
@@ -74,7 +78,8 @@ fn url(base: &Url, routes: &Routes, action: &HttpAction, inputs: &Value) -> Resu
     let mut target = action.path.clone();
     for (input, parameter, value) in parameters(action, inputs, Place::Path) {
         let Parameter { name, encoding, .. } = parameter;
-        let text = style::expanded(name, &value, encoding, Escape::Reserved).unwrap_or_default();
+        let text =
+            style::expand_value(name, &value, encoding, Escape::Reserved).unwrap_or_default();
         // An empty or all-dots segment would address another resource, however it is encoded.
         if text.chars().all(|c| c == '.') {
             return Err(format!(
@@ -108,7 +113,7 @@ fn headers(action: &HttpAction, call: &Call) -> Result<HeaderMap, String> {
     set(&mut headers, IDEMPOTENCY_KEY, &call.idempotency_key)?;
     for (_, parameter, value) in parameters(action, &call.inputs, Place::Header) {
         let Parameter { name, encoding, .. } = parameter;
-        if let Some(text) = style::expanded(name, &value, encoding, Escape::Nothing) {
+        if let Some(text) = style::expand_value(name, &value, encoding, Escape::Nothing) {
             set(&mut headers, name, &text)?;
         }
     }

@@ -31,7 +31,7 @@ const OMITTED: [&str; 7] = [
     "transfer-encoding",
 ];
 
-pub struct Received {
+pub struct ReceivedResponse {
     pub status: StatusCode,
     pub headers: HeaderMap,
     /// `None` if the body exceeds the output size limit.
@@ -44,7 +44,7 @@ pub fn is_raw_requested(action: &HttpAction, inputs: &Value) -> bool {
 }
 
 /// Sends a request and reads the response, up to the size limit for outputs.
-pub async fn fetch(client: &Client, request: Request) -> Result<Received, reqwest::Error> {
+pub async fn fetch(client: &Client, request: Request) -> Result<ReceivedResponse, reqwest::Error> {
     let mut response = client.execute(request).await?;
     let mut bytes = Vec::new();
     while let Some(chunk) = response.chunk().await? {
@@ -54,13 +54,12 @@ pub async fn fetch(client: &Client, request: Request) -> Result<Received, reqwes
         }
     }
     let mut headers = std::mem::take(response.headers_mut());
-    if let Some(plain) = decompressed(&headers, &bytes).filter(|_| bytes.len() <= OUTPUT_BYTES_MAX)
-    {
+    if let Some(plain) = decompress(&headers, &bytes).filter(|_| bytes.len() <= OUTPUT_BYTES_MAX) {
         bytes = plain;
         headers.remove(CONTENT_ENCODING);
         headers.remove(CONTENT_LENGTH);
     }
-    Ok(Received {
+    Ok(ReceivedResponse {
         status: response.status(),
         headers,
         bytes: (bytes.len() <= OUTPUT_BYTES_MAX).then_some(bytes),
@@ -69,7 +68,7 @@ pub async fn fetch(client: &Client, request: Request) -> Result<Received, reqwes
 
 /// Decompresses a body, reading up to one byte past the size limit. Some servers compress a body even if the
 /// request did not accept compression.
-fn decompressed(headers: &HeaderMap, bytes: &[u8]) -> Option<Vec<u8>> {
+fn decompress(headers: &HeaderMap, bytes: &[u8]) -> Option<Vec<u8>> {
     let decoder: Box<dyn Read + '_> = match headers
         .get(CONTENT_ENCODING)?
         .to_str()
@@ -89,7 +88,7 @@ fn decompressed(headers: &HeaderMap, bytes: &[u8]) -> Option<Vec<u8>> {
     Some(plain)
 }
 
-impl Received {
+impl ReceivedResponse {
     pub fn header(&self, name: &HeaderName) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
     }
@@ -105,13 +104,13 @@ impl Received {
         };
         if action.response.is_none() {
             let text = String::from_utf8_lossy(bytes).into_owned();
-            let body = masked(parsed(text, media_type.contains("json")));
+            let body = masked(parse_body(text, media_type.contains("json")));
             return Some(json!({ "status": status, "body": body }));
         }
         let headers = masked(self.header_fields());
-        Some(match decoded(bytes, media_type).filter(|_| !is_raw) {
+        Some(match decode_text(bytes, media_type).filter(|_| !is_raw) {
             Some(text) => {
-                let body = masked(parsed(text, Media::of(media_type) == Media::Json));
+                let body = masked(parse_body(text, Media::of(media_type) == Media::Json));
                 json!({ "status": status, "headers": headers, "body": body })
             }
             None => json!({
@@ -141,7 +140,7 @@ impl Received {
 }
 
 /// Decodes the body as text. Returns `None` if it is binary or cannot be decoded without loss.
-fn decoded(bytes: &[u8], media_type: &str) -> Option<String> {
+fn decode_text(bytes: &[u8], media_type: &str) -> Option<String> {
     let essence = media::essence(media_type);
     let charset = media::charset(media_type);
     let textual = ["text/", "json", "xml", "yaml", "script", "urlencoded"];
@@ -153,7 +152,7 @@ fn decoded(bytes: &[u8], media_type: &str) -> Option<String> {
         _ if !is_text => None,
         None | Some("utf-8" | "utf8" | "us-ascii") => String::from_utf8(bytes.to_vec()).ok(),
         Some("iso-8859-1" | "latin1") => Some(latin1(bytes)),
-        Some("utf-16") => text::decoded(bytes).ok().map(Into::into),
+        Some("utf-16") => text::decode_text(bytes).ok().map(Into::into),
         Some(label) => {
             let (text, _, has_errors) =
                 Encoding::for_label_no_replacement(label.as_bytes())?.decode(bytes);
@@ -167,7 +166,7 @@ fn latin1(bytes: &[u8]) -> String {
 }
 
 /// Parses a JSON body. JSON that cannot be parsed without loss is kept as text.
-fn parsed(text: String, is_json: bool) -> Value {
+fn parse_body(text: String, is_json: bool) -> Value {
     if text.is_empty() {
         return Value::Null;
     }

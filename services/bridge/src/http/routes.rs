@@ -54,7 +54,7 @@ impl Routes {
             .0
             .iter()
             .filter(|it| it.method == own.method && it.specificity > own.specificity);
-        match others.find(|other| other.is_reached(&own, &segments)) {
+        match others.find(|other| other.matches_request(&own, &segments)) {
             Some(Route { method, path, .. }) => Err(format!(
                 "with these path parameters, the server could run `{method} {path}` instead: call that operation \
                  directly"
@@ -80,7 +80,7 @@ impl Route {
 
     /// Returns whether a request for `own` matches this route. A document does not specify which parameters span
     /// several segments, so the last parameter of either route is assumed to be able to.
-    fn is_reached(&self, own: &Self, segments: &[&str]) -> bool {
+    fn matches_request(&self, own: &Self, segments: &[&str]) -> bool {
         if segments.len() < self.segments.len() {
             return false;
         }

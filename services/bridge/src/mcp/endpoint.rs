@@ -9,7 +9,7 @@ use tokio::{
 };
 
 use crate::{
-    file::{McpServer, Process, Unusable},
+    file::{BridgeFileError, McpServer, Process},
     remote::{Connection, Secrets},
 };
 
@@ -39,11 +39,11 @@ pub enum Kind {
 }
 
 impl Endpoint {
-    pub fn new(server: &McpServer, start_timeout_ms: Option<u64>) -> Result<Self, Unusable> {
+    pub fn new(server: &McpServer, start_timeout_ms: Option<u64>) -> Result<Self, BridgeFileError> {
         let kind = match server {
             McpServer::Http(remote) => Kind::Http(Connection::new(remote)?),
             McpServer::Process(process) if process.command.is_empty() => {
-                return Err(Unusable::NoCommand);
+                return Err(BridgeFileError::NoCommand);
             }
             McpServer::Process(process) => Kind::Process(process.clone(), Secrets::default()),
         };
@@ -57,7 +57,7 @@ impl Endpoint {
     }
 
     /// Returns the current values of the variables that the bridge file sets for a child process.
-    pub fn environment(&self) -> Result<Environment, Unusable> {
+    pub fn environment(&self) -> Result<Environment, BridgeFileError> {
         let Kind::Process(process, secrets) = &self.kind else {
             return Ok(Environment::new());
         };

@@ -35,11 +35,11 @@ use tokio::time::timeout;
 use super::endpoint::MESSAGE_BYTES_MAX;
 use crate::remote::{Connection, Credentials, CredentialsError};
 
-const PING_WITHIN: Duration = Duration::from_secs(5);
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub type Error = StreamableHttpError<reqwest::Error>;
 type Headers = HashMap<HeaderName, HeaderValue>;
-type Posted = Result<StreamableHttpPostResponse, Error>;
+type PostResult = Result<StreamableHttpPostResponse, Error>;
 
 #[derive(Clone)]
 pub struct HttpClient {
@@ -50,7 +50,7 @@ pub struct HttpClient {
 
 impl HttpClient {
     /// Returns the current credentials, and the URL and headers with the credentials applied.
-    async fn authorise(
+    async fn authorize(
         &self,
         mut headers: Headers,
     ) -> Result<(Credentials, Arc<str>, Headers), Error> {
@@ -68,14 +68,14 @@ impl HttpClient {
         message: &ClientJsonRpcMessage,
         session: Option<&Arc<str>>,
         headers: &Headers,
-    ) -> Posted {
+    ) -> PostResult {
         let client = self.connection.client();
         let mut limits = StreamableHttpResponseLimits::default();
         limits.max_json_response_size = MESSAGE_BYTES_MAX;
         limits.max_sse_event_size = MESSAGE_BYTES_MAX;
-        let mut rejected: Option<(Credentials, Posted)> = None;
+        let mut rejected: Option<(Credentials, PostResult)> = None;
         loop {
-            let (credentials, url, headers) = self.authorise(headers.clone()).await?;
+            let (credentials, url, headers) = self.authorize(headers.clone()).await?;
             let is_retry = rejected.is_some();
             if let Some((_, posted)) = rejected.take_if(|(old, _)| *old == credentials) {
                 return posted;
@@ -90,24 +90,24 @@ impl HttpClient {
             };
             if let Ok(StreamableHttpPostResponse::Sse(events, session)) = posted {
                 return Ok(StreamableHttpPostResponse::Sse(
-                    exact::tagged(events),
+                    exact::tag_events(events),
                     session,
                 ));
             }
             let posted = posted.map_err(without_url);
-            if is_retry || !posted.as_ref().is_err_and(is_unauthorised) {
+            if is_retry || !posted.as_ref().is_err_and(is_unauthorized) {
                 return posted;
             }
-            self.connection.rejected(&credentials);
+            self.connection.invalidate(&credentials);
             rejected = Some((credentials, posted));
         }
     }
 
     /// Returns whether the server is reachable and rejects a ping in this session.
-    async fn has_forgotten(&self, session: &Arc<str>, headers: &Headers) -> bool {
+    async fn has_lost_session(&self, session: &Arc<str>, headers: &Headers) -> bool {
         let request = ClientRequest::PingRequest(PingRequest::default());
         let ping = JsonRpcMessage::request(request, RequestId::String("session-check".into()));
-        let pinged = timeout(PING_WITHIN, self.post(&ping, Some(session), headers)).await;
+        let pinged = timeout(PING_TIMEOUT, self.post(&ping, Some(session), headers)).await;
         match pinged {
             Ok(Ok(StreamableHttpPostResponse::Json(JsonRpcMessage::Error(failure), _))) => {
                 failure.error.code != ErrorCode::METHOD_NOT_FOUND
@@ -129,7 +129,7 @@ impl StreamableHttpClient for HttpClient {
         session: Option<Arc<str>>,
         _: Option<String>,
         headers: Headers,
-    ) -> Posted {
+    ) -> PostResult {
         let posted = self.post(&message, session.as_ref(), &headers).await;
         let Some(session) = session else {
             return posted;
@@ -148,7 +148,7 @@ impl StreamableHttpClient for HttpClient {
             }
             Ok(_) | Err(_) => return posted,
         };
-        if !self.has_forgotten(&session, &headers).await {
+        if !self.has_lost_session(&session, &headers).await {
             return posted;
         }
         self.is_lost.store(true, Ordering::Relaxed);
@@ -173,7 +173,7 @@ impl StreamableHttpClient for HttpClient {
         if self.is_lost.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let (_, url, headers) = self.authorise(headers).await?;
+        let (_, url, headers) = self.authorize(headers).await?;
         let client = self.connection.client();
         let deleted = client.delete_session(url, session, None, headers).await;
         deleted.map_err(without_url)
@@ -187,12 +187,12 @@ impl StreamableHttpClient for HttpClient {
         _: Option<String>,
         headers: Headers,
     ) -> Result<BoxStream<'static, Result<Sse, SseError>>, Error> {
-        let (_, url, headers) = self.authorise(headers).await?;
+        let (_, url, headers) = self.authorize(headers).await?;
         let client = self.connection.client();
         let size = MESSAGE_BYTES_MAX;
         let stream = client
             .get_stream_with_max_sse_event_size(url, session, last_event, None, headers, size);
-        stream.await.map(exact::tagged).map_err(without_url)
+        stream.await.map(exact::tag_events).map_err(without_url)
     }
 }
 
@@ -213,7 +213,7 @@ pub fn was_not_handled(error: &ServiceError) -> bool {
     })
 }
 
-pub fn is_unauthorised(error: &Error) -> bool {
+pub fn is_unauthorized(error: &Error) -> bool {
     matches!(error, Error::AuthRequired(_))
         || matches!(error, Error::UnexpectedServerResponse(text) if text.starts_with("HTTP 401"))
 }

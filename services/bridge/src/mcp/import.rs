@@ -16,11 +16,11 @@ use serde_json::{Map, Value, json};
 
 use super::{
     endpoint::Endpoint,
-    link::{Link, OpenError, list_tools},
+    link::{McpConnection, OpenError, list_tools},
 };
 use crate::{
-    file::{McpAction, McpMethod, McpServer, McpTools, Tools, Unusable},
-    proposal::{Found, LeftOut, action_name, classify},
+    file::{BridgeFileError, McpAction, McpMethod, McpServer, McpTools, Tools},
+    proposal::{DiscoveredActions, SkippedTool, action_name, classify},
 };
 
 /// Common error prefixes of servers that never set `isError`.
@@ -37,7 +37,7 @@ const PREFIXES_MAX: usize = 100;
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     #[error(transparent)]
-    Unusable(#[from] Unusable),
+    BridgeFile(#[from] BridgeFileError),
     #[error("cannot use the MCP server: {0}")]
     Open(#[from] OpenError),
 }
@@ -51,10 +51,10 @@ pub struct Timeouts {
 
 /// A server's actions, with the name and version that it reports.
 #[derive(Debug)]
-pub struct Offered {
+pub struct ImportedServer {
     pub name: String,
     pub version: String,
-    pub found: Found,
+    pub discovered: DiscoveredActions,
 }
 
 /// Everything that a server lists.
@@ -66,9 +66,12 @@ struct Listing {
 }
 
 /// Connects to a server and lists what it offers.
-pub async fn ask(server: McpServer, timeouts: Timeouts) -> Result<Offered, ImportError> {
+pub async fn discover(
+    server: McpServer,
+    timeouts: Timeouts,
+) -> Result<ImportedServer, ImportError> {
     let endpoint = Endpoint::new(&server, timeouts.start_ms)?;
-    let link = Link::open(&endpoint).await?;
+    let link = McpConnection::open(&endpoint).await?;
     let listing = tokio::time::timeout(endpoint.start_timeout, list(&link, &endpoint)).await;
     let info = link.peer().peer_info();
     link.close().await;
@@ -93,10 +96,10 @@ pub async fn ask(server: McpServer, timeouts: Timeouts) -> Result<Offered, Impor
         action.exclusive = is_process && action.method.is_tool() && !action.reads_only;
     }
     let about = info.as_ref().and_then(|info| info.server_info.as_ref());
-    Ok(Offered {
+    Ok(ImportedServer {
         name: about.map(|it| it.name.clone()).unwrap_or_default(),
         version: about.map(|it| it.version.clone()).unwrap_or_default(),
-        found: Found {
+        discovered: DiscoveredActions {
             description: info.as_ref().and_then(|info| info.instructions.clone()),
             actions: actions.definitions,
             tools: Tools::Mcp(McpTools {
@@ -104,12 +107,12 @@ pub async fn ask(server: McpServer, timeouts: Timeouts) -> Result<Offered, Impor
                 start_timeout_ms: timeouts.start_ms,
                 actions: actions.requests,
             }),
-            left_out: actions.skipped,
+            skipped: actions.skipped,
         },
     })
 }
 
-async fn list(link: &Link, endpoint: &Endpoint) -> Result<Listing, OpenError> {
+async fn list(link: &McpConnection, endpoint: &Endpoint) -> Result<Listing, OpenError> {
     /// Treats an unimplemented method as an empty list. Some servers declare a capability but implement only some
     /// of its requests.
     fn optional<T>(listed: Result<Vec<T>, ServiceError>) -> Result<Vec<T>, ServiceError> {
@@ -148,7 +151,7 @@ struct Actions {
     timeout_ms: u64,
     definitions: BTreeMap<ActionName, ActionDefinition>,
     requests: BTreeMap<ActionName, McpAction>,
-    skipped: Vec<LeftOut>,
+    skipped: Vec<SkippedTool>,
 }
 
 impl Actions {
@@ -167,12 +170,12 @@ impl Actions {
             *schema = json!({});
         }
         let input = Value::Object(tool.input_schema.as_ref().clone());
-        let mut definition = self.read(
+        let mut definition = self.read_definition(
             tool.description.as_deref(),
             input,
             McpListing::Tool(listing),
         );
-        (definition.effect, definition.risk) = judged(hints);
+        (definition.effect, definition.risk) = classify_hints(hints);
         definition.output = match &tool.output_schema {
             Some(schema) => Value::Object(schema.as_ref().clone()),
             None => unstructured_output(),
@@ -213,19 +216,23 @@ impl Actions {
             "required": required.map(|it| &it.name).collect::<BTreeSet<_>>(),
         });
         let listing = McpListing::Prompt(fields(prompt));
-        let definition = self.read(prompt.description.as_deref(), input, listing);
+        let definition = self.read_definition(prompt.description.as_deref(), input, listing);
         let name = format!("prompts.{}", prompt.name);
-        self.add(&name, definition, read(McpMethod::GetPrompt, &prompt.name));
+        self.add(
+            &name,
+            definition,
+            read_action(McpMethod::GetPrompt, &prompt.name),
+        );
     }
 
     fn add_resources(&mut self, resources: &[Resource], templates: &[ResourceTemplate]) {
         let about = "List the resources of the server.";
         let input = json!({ "type": "object" });
-        let definition = self.read(Some(about), input, McpListing::ListResources {});
+        let definition = self.read_definition(Some(about), input, McpListing::ListResources {});
         self.add(
             "resources.list",
             definition,
-            read(McpMethod::ListResources, ""),
+            read_action(McpMethod::ListResources, ""),
         );
 
         let fixed = templates
@@ -246,18 +253,19 @@ impl Actions {
         let input = json!({
             "type": "object", "properties": { "uri": { "type": "string" } }, "required": ["uri"],
         });
-        let mut definition = self.read(Some("Read a resource of the server."), input, listing);
+        let mut definition =
+            self.read_definition(Some("Read a resource of the server."), input, listing);
         definition
             .visible
             .insert("uri".to_owned(), "/uri".to_owned());
         self.add(
             "resources.read",
             definition,
-            read(McpMethod::ReadResource, ""),
+            read_action(McpMethod::ReadResource, ""),
         );
     }
 
-    fn read(
+    fn read_definition(
         &self,
         description: Option<&str>,
         input: Value,
@@ -294,14 +302,14 @@ impl Actions {
     }
 
     fn skip(&mut self, name: &str, reason: &str) {
-        self.skipped.push(LeftOut {
+        self.skipped.push(SkippedTool {
             name: name.to_owned(),
             reason: reason.to_owned(),
         });
     }
 }
 
-fn read(method: McpMethod, name: &str) -> McpAction {
+fn read_action(method: McpMethod, name: &str) -> McpAction {
     McpAction {
         method,
         tool: name.to_owned(),
@@ -319,7 +327,7 @@ fn fields(listed: &impl Serialize) -> Map<String, Value> {
 
 /// Derives effect and risk from a tool's hints. The hints are untrusted, so a reviewer must check the result. A
 /// tool without hints is assumed to have arbitrary external effects.
-fn judged(hints: Option<&ToolAnnotations>) -> (Effect, DeclaredRisk) {
+fn classify_hints(hints: Option<&ToolAnnotations>) -> (Effect, DeclaredRisk) {
     let unknown = (Effect::External, DeclaredRisk::Medium);
     let Some(hints) = hints else { return unknown };
     match (
@@ -374,7 +382,7 @@ mod tests {
                 (Effect::Write, DeclaredRisk::Low),
             ),
         ] {
-            assert_eq!(judged(hints.as_ref()), expected, "{hints:?}");
+            assert_eq!(classify_hints(hints.as_ref()), expected, "{hints:?}");
         }
     }
 }

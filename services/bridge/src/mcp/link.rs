@@ -42,10 +42,10 @@ use super::{
 use crate::file::McpMethod;
 
 /// The timeout for closing a connection gracefully.
-const CLOSE_WITHIN: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the tool list is cached before a call refreshes it. Not every server announces changes.
-const LISTED_FOR: Duration = Duration::from_secs(10);
+const TOOL_LIST_TTL: Duration = Duration::from_secs(10);
 
 /// The maximum number of progress notifications queued for forwarding. Older ones are dropped.
 const PROGRESS_QUEUE: usize = 256;
@@ -70,9 +70,9 @@ pub enum OpenError {
 
 /// A connection that all calls share.
 #[derive(Clone)]
-pub struct Link {
+pub struct McpConnection {
     service: Arc<RunningService<RoleClient, Client>>,
-    listed: Arc<Mutex<Listed>>,
+    tool_cache: Arc<Mutex<ToolListCache>>,
     /// The variables that a child process was started with.
     environment: Arc<Environment>,
     is_lost: Arc<AtomicBool>,
@@ -85,9 +85,9 @@ pub struct ListedTool {
     pub has_output_schema: bool,
 }
 
-struct Listed {
+struct ToolListCache {
     tools: BTreeMap<String, ListedTool>,
-    at: Instant,
+    fetched_at: Instant,
 }
 
 /// The client side of the protocol. It declares no capabilities, so a server cannot request input from a model or a
@@ -121,7 +121,7 @@ impl ClientHandler for Client {
     }
 }
 
-impl Link {
+impl McpConnection {
     pub(super) async fn open(endpoint: &Endpoint) -> Result<Self, OpenError> {
         let environment = endpoint.environment().map_err(|error| {
             OpenError::Credentials(Failure::transient(
@@ -149,14 +149,14 @@ impl Link {
             let tools = list_tools(service.peer()).await;
             let tools =
                 tools.map_err(|it| OpenError::List("tools", endpoint.redact(&it.to_string())))?;
-            Ok((service, Listed::of(&tools), is_lost))
+            Ok((service, ToolListCache::of(&tools), is_lost))
         });
         let opened = opened.await;
         let (service, listed, is_lost) =
             opened.map_err(|_| OpenError::Timeout(endpoint.start_timeout))??;
         Ok(Self {
             service: Arc::new(service),
-            listed: Arc::new(Mutex::new(listed)),
+            tool_cache: Arc::new(Mutex::new(listed)),
             environment: Arc::new(environment),
             is_lost,
         })
@@ -175,7 +175,7 @@ impl Link {
     }
 
     /// Makes the next call open a new connection.
-    pub fn abandon(&self) {
+    pub fn invalidate(&self) {
         self.is_lost.store(true, Ordering::Relaxed);
     }
 
@@ -185,14 +185,14 @@ impl Link {
 
     /// Returns the current listing of a tool, or `None` if the server has no such tool.
     pub async fn tool(&self, name: &str) -> Result<Option<ListedTool>, ServiceError> {
-        let mut listed = self.listed.lock().await;
+        let mut listed = self.tool_cache.lock().await;
         let has_changed = &self.service.service().has_changed;
         if has_changed.swap(false, Ordering::Relaxed) {
             // Clear the list first, so that it remains invalidated if the request fails or is cancelled.
             listed.tools.clear();
         }
-        if listed.tools.is_empty() || listed.at.elapsed() >= LISTED_FOR {
-            *listed = Listed::of(&list_tools(self.peer()).await?);
+        if listed.tools.is_empty() || listed.fetched_at.elapsed() >= TOOL_LIST_TTL {
+            *listed = ToolListCache::of(&list_tools(self.peer()).await?);
         }
         Ok(listed.tools.get(name).copied())
     }
@@ -278,12 +278,12 @@ impl Link {
     /// closes when they finish.
     pub async fn close(self) {
         if let Some(mut service) = Arc::into_inner(self.service) {
-            let _ = service.close_with_timeout(CLOSE_WITHIN).await;
+            let _ = service.close_with_timeout(CLOSE_TIMEOUT).await;
         }
     }
 }
 
-impl Listed {
+impl ToolListCache {
     fn of(tools: &[Tool]) -> Self {
         let tools = tools.iter().filter_map(|tool| {
             let listed = ListedTool {
@@ -294,7 +294,7 @@ impl Listed {
         });
         Self {
             tools: tools.collect(),
-            at: Instant::now(),
+            fetched_at: Instant::now(),
         }
     }
 }

@@ -16,11 +16,11 @@ use super::{
 use crate::{
     OUTPUT_BYTES_MAX,
     file::McpAction,
-    in_doubt_permanently,
+    permanent_unknown_outcome,
     remote::{self, Secrets},
 };
 
-pub fn of(
+pub fn classify_result(
     result: Result<ServerResult, ServiceError>,
     action: &McpAction,
     has_output_schema: bool,
@@ -34,11 +34,11 @@ pub fn of(
         }
         Ok(ServerResult::CreateTaskResult(_)) => {
             let message = "the tool started a task, which this bridge does not support";
-            return Reply::Error(in_doubt_permanently("TOOL_FAILED", message)).into();
+            return Reply::Error(permanent_unknown_outcome("TOOL_FAILED", message)).into();
         }
         Ok(result) => json!(result),
         Err(ServiceError::McpError(error)) => return protocol_error(&error, secrets),
-        Err(error) => return Reply::Error(broken(&error)).into(),
+        Err(error) => return Reply::Error(no_response_failure(&error)).into(),
     };
     secrets.mask_json(&mut result);
     if let Value::Object(fields) = &mut result {
@@ -66,7 +66,7 @@ fn tool_result(mut result: Value, action: &McpAction, has_output_schema: bool) -
         || action.error_prefixes.iter().any(begins_with)
     {
         // The tool may have failed after its effect, so the step is not retried automatically.
-        let failure = in_doubt_permanently("TOOL_FAILED", text(&result));
+        let failure = permanent_unknown_outcome("TOOL_FAILED", text(&result));
         return Response::from(Reply::Error(failure)).with_native(native::encode(result, None));
     }
     let output = match within_limit(output(&result, action, has_output_schema)) {
@@ -126,7 +126,7 @@ fn too_large(length: &str) -> Failure {
     let message = format!(
         "the result is {length} bytes, but the limit is {OUTPUT_BYTES_MAX}: request less data"
     );
-    in_doubt_permanently("OUTPUT_TOO_LARGE", message)
+    permanent_unknown_outcome("OUTPUT_TOO_LARGE", message)
 }
 
 fn protocol_error(error: &ErrorData, secrets: &Secrets) -> Response {
@@ -139,7 +139,7 @@ fn protocol_error(error: &ErrorData, secrets: &Secrets) -> Response {
     let failure = if rejections.contains(&error.code) {
         Failure::permanent("TOOL_REFUSED", error.message.as_ref())
     } else {
-        in_doubt_permanently("TOOL_FAILED", error.message.as_ref())
+        permanent_unknown_outcome("TOOL_FAILED", error.message.as_ref())
     };
     let mut error = json!(error);
     secrets.mask_json(&mut error);
@@ -151,9 +151,9 @@ fn protocol_error(error: &ErrorData, secrets: &Secrets) -> Response {
     clippy::wildcard_enum_match_arm,
     reason = "after any other error, the outcome is unknown"
 )]
-fn broken(error: &ServiceError) -> Failure {
+fn no_response_failure(error: &ServiceError) -> Failure {
     if let Some(error) = http_client::cause(error) {
-        return credentials_failure(error).unwrap_or_else(|| over_http(error));
+        return credentials_failure(error).unwrap_or_else(|| http_failure(error));
     }
     match error {
         ServiceError::Timeout { .. } => {
@@ -180,7 +180,7 @@ pub fn credentials_failure(error: &HttpError) -> Option<Failure> {
     }
     let is_forbidden = matches!(error, HttpError::InsufficientScope(_))
         || matches!(error, HttpError::UnexpectedServerResponse(it) if it.starts_with("HTTP 403"));
-    (is_forbidden || http_client::is_unauthorised(error)).then(|| {
+    (is_forbidden || http_client::is_unauthorized(error)).then(|| {
         let message =
             "the MCP server requires valid credentials: check the token or OAuth settings";
         Failure::permanent("TOOL_UNAUTHORIZED", message)
@@ -191,7 +191,7 @@ pub fn credentials_failure(error: &HttpError) -> Option<Failure> {
     clippy::wildcard_enum_match_arm,
     reason = "after any other error, the outcome is unknown"
 )]
-fn over_http(error: &HttpError) -> Failure {
+fn http_failure(error: &HttpError) -> Failure {
     match error {
         HttpError::Client(error) if error.is_connect() => {
             let message = format!("cannot reach the MCP server: {}", remote::reason(error));

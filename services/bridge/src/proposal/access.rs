@@ -39,7 +39,7 @@ pub struct Access {
     pub query: BTreeMap<String, PathBuf>,
     pub oauth: Option<OAuthClient>,
     pub tls: Tls,
-    pub private: bool,
+    pub allow_private: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -52,7 +52,7 @@ pub struct OAuthClient {
     pub scopes: Vec<String>,
 }
 
-pub struct Configured {
+pub struct ConfiguredServer {
     pub server: Remote,
     /// The names of the schemes that have credentials.
     pub schemes: BTreeSet<String>,
@@ -65,21 +65,21 @@ impl Access {
         &self,
         url: String,
         schemes: &[(String, Scheme)],
-    ) -> Result<Configured, String> {
+    ) -> Result<ConfiguredServer, String> {
         let files = |files: &BTreeMap<String, PathBuf>| {
             let files = files.iter();
             files
                 .map(|(name, file)| (name.clone(), secret(file, "")))
                 .collect()
         };
-        let mut configured = Configured {
+        let mut configured = ConfiguredServer {
             server: Remote {
                 url,
                 headers: files(&self.headers),
                 query: files(&self.query),
                 auth: None,
                 tls: self.tls.clone(),
-                private: self.private,
+                private: self.allow_private,
             },
             schemes: BTreeSet::new(),
             notes: Vec::new(),
@@ -101,7 +101,7 @@ impl Access {
             configured.add_oauth(schemes, client)?;
         }
         for (name, scheme) in schemes {
-            if self.supplies(scheme) {
+            if self.satisfies(scheme) {
                 configured.schemes.insert(name.clone());
             }
         }
@@ -117,19 +117,21 @@ impl Access {
             .extend(unreadable.map(|error| format!("{error}; the bridge needs it to start")));
         let url = reqwest::Url::parse(&configured.server.url).ok();
         let host = url.as_ref().and_then(reqwest::Url::host_str);
-        if !self.private && host.is_some_and(outbound::address::is_private_literal) {
+        if !self.allow_private && host.is_some_and(outbound::address::is_private_literal) {
             let note = "the server has a private address, which the bridge rejects: import again with `--private`";
             configured.notes.push(note.to_owned());
         }
         if configured.schemes.is_empty() {
-            let advice = schemes.iter().map(|(name, scheme)| advice(name, scheme));
+            let advice = schemes
+                .iter()
+                .map(|(name, scheme)| describe_options(name, scheme));
             configured.notes.extend(advice);
         }
         Ok(configured)
     }
 
     /// Returns whether an explicitly supplied header, query parameter or certificate satisfies a scheme.
-    fn supplies(&self, scheme: &Scheme) -> bool {
+    fn satisfies(&self, scheme: &Scheme) -> bool {
         let has_header = |name: &str| self.headers.keys().any(|it| it.eq_ignore_ascii_case(name));
         match scheme {
             Scheme::Header(name) => has_header(name),
@@ -143,7 +145,7 @@ impl Access {
     }
 }
 
-impl Configured {
+impl ConfiguredServer {
     fn add_token(&mut self, schemes: &[(String, Scheme)], file: &Path) -> Result<(), String> {
         let usable = schemes.iter().find(|(name, scheme)| {
             !self.schemes.contains(name)
@@ -189,7 +191,9 @@ impl Configured {
                 query.insert(parameter.clone(), secret(file, ""));
                 format!("in the query parameter `{parameter}`")
             }
-            Scheme::ClientCertificate | Scheme::Unsupported(_) => return Err(advice(name, scheme)),
+            Scheme::ClientCertificate | Scheme::Unsupported(_) => {
+                return Err(describe_options(name, scheme));
+            }
         };
         let note = format!("`{}` is sent {how} (scheme `{name}`)", file.display());
         self.notes.push(note);
@@ -260,7 +264,7 @@ impl Configured {
     }
 }
 
-fn advice(name: &str, scheme: &Scheme) -> String {
+fn describe_options(name: &str, scheme: &Scheme) -> String {
     let options = match scheme {
         Scheme::OAuth { .. } => {
             "`--client-id` and `--client-secret-file` for OAuth, or `--token-file`".to_owned()

@@ -12,22 +12,23 @@ const DEPTH_MAX: usize = 5;
 const VISITS_MAX: usize = 20_000;
 
 /// Words that indicate a payment even without an amount: a refund without one refunds everything.
-const PAYING: &str = "pay refund payout withdraw withdrawal topup";
+const PAYMENT_WORDS: &str = "pay refund payout withdraw withdrawal topup";
 
 /// Words that indicate a payment if the inputs contain an amount.
-const PAYMENTS: &str = "payment charge transfer capture authorize reauthorize purchase order \
+const PAYMENT_WORDS_WITH_AMOUNT: &str = "payment charge transfer capture authorize reauthorize purchase order \
                         checkout deposit donate donation debit credit transaction money fund";
 
 /// Words for operations that have a price but move no money.
-const PRICING: &str = "price pricing plan product coupon quote estimate calculation template rate";
+const PRICING_WORDS: &str =
+    "price pricing plan product coupon quote estimate calculation template rate";
 
 /// Words for operations that only read or annotate a payment.
-const BOOKKEEPING: &str = "get list search find update cancel delete";
+const BOOKKEEPING_WORDS: &str = "get list search find update cancel delete";
 
 /// Words in the name of an object that contains the amount of the whole operation.
-const TOTALS: &str = "amount money total payment";
+const TOTAL_WORDS: &str = "amount money total payment";
 
-const LOCATORS: &str = "url uri href link endpoint host hostname domain website webhook";
+const LOCATOR_WORDS: &str = "url uri href link endpoint host hostname domain website webhook";
 
 /// Words that mark a field as a secret when they end its name. `token` is excluded, because most tokens are for
 /// pagination.
@@ -47,10 +48,10 @@ pub fn may_handle_secrets(name: &str, action: &ActionDefinition) -> bool {
             .iter()
             .any(|it| it.fields.keys().any(is_secret))
     };
-    names_secret(name) || has_field(&action.input) || has_field(&action.output)
+    is_secret_name(name) || has_field(&action.input) || has_field(&action.output)
 }
 
-fn names_secret(name: &str) -> bool {
+fn is_secret_name(name: &str) -> bool {
     let name = words(name);
     has_any(&name, "token") || has_any(&name, SECRET_FIELDS)
 }
@@ -66,7 +67,7 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
         if open_world || has_locator {
             action.labels.insert(OPEN_WORLD.to_owned());
         }
-        if names_secret(name) {
+        if is_secret_name(name) {
             action.labels.insert("secret".to_owned());
         }
         return;
@@ -74,11 +75,11 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
     let name = words(name);
     let is_payment = if objects.iter().any(|object| !amounts(object).is_empty()) {
         let has_currency = main_amounts(&objects).any(|amount| amount.currency.is_some());
-        has_any(&name, PAYING)
-            || has_any(&name, PAYMENTS)
-            || (has_currency && !has_any(&name, PRICING))
+        has_any(&name, PAYMENT_WORDS)
+            || has_any(&name, PAYMENT_WORDS_WITH_AMOUNT)
+            || (has_currency && !has_any(&name, PRICING_WORDS))
     } else {
-        has_any(&name, PAYING) && !has_any(&name, BOOKKEEPING)
+        has_any(&name, PAYMENT_WORDS) && !has_any(&name, BOOKKEEPING_WORDS)
     };
     if !is_payment {
         return;
@@ -169,7 +170,7 @@ fn is_locator(name: &str, schemas: &[&Value]) -> bool {
     let mut kinds = schemas.iter().flat_map(|schema| types(schema)).peekable();
     let may_be_text = kinds.peek().is_none() || kinds.any(|it| matches!(it, "string" | "array"));
     let last = words(name).pop();
-    may_be_text && has_any(last.as_slice(), LOCATORS)
+    may_be_text && has_any(last.as_slice(), LOCATOR_WORDS)
 }
 
 /// Returns the amount that an action moves, if exactly one field is a clear candidate. Choosing among several would
@@ -185,7 +186,7 @@ fn main_amounts<'a>(objects: &'a [Object<'_>]) -> impl Iterator<Item = AmountPoi
     let is_main = |object: &&Object<'_>| {
         let path = object.pointer.strip_prefix("/body");
         let path = words(path.unwrap_or(&object.pointer));
-        let names_total = |word| has_any(std::slice::from_ref(word), TOTALS);
+        let names_total = |word| has_any(std::slice::from_ref(word), TOTAL_WORDS);
         !object.is_in_list && path.iter().all(names_total)
     };
     objects.iter().filter(is_main).flat_map(amounts)

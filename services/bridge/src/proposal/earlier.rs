@@ -7,15 +7,15 @@ use crate::file::{BridgedSkill, McpServer, Tools};
 
 /// The entries of the previous bridge file, grouped by how a new import treats them.
 #[derive(Default)]
-pub struct Earlier {
+pub struct EarlierVersions {
     /// The retained versions, updated with the current credentials and connection settings.
-    pub kept: Vec<BridgedSkill>,
+    pub retained: Vec<BridgedSkill>,
     /// The versions that were imported from a different address or command. Their calls must not reach the old
     /// server, and may have a different meaning on the new one.
     pub dropped: Vec<(SkillKey, SkillVersion)>,
 }
 
-impl Earlier {
+impl EarlierVersions {
     pub fn of(previous: &[BridgedSkill], current: &[BridgedSkill]) -> Self {
         let mut earlier = Self::default();
         for old in previous {
@@ -35,7 +35,7 @@ impl Earlier {
             if let Some(new) = new {
                 adopt_server(&mut old.tools, &new.tools);
             }
-            earlier.kept.push(old);
+            earlier.retained.push(old);
         }
         earlier
     }

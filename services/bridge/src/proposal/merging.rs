@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 /// Fields that a diff shows in full, and whose edits are kept even if the new proposal lacks them.
-const SMALL: [&str; 2] = ["/definition/amount", "/definition/retry"];
+const ATOMIC_FIELDS: [&str; 2] = ["/definition/amount", "/definition/retry"];
 
 /// A list that is derived from the actions, so diffs omit it.
 const ROUTES: &str = "/tools/http/routes";
@@ -57,7 +57,7 @@ pub fn merge(
             let added = new.iter().filter(|it| !edited.contains(it) && !is_old(it));
             Some(kept.chain(added).cloned().collect())
         }
-        (_, None) if !is_one_of(&SMALL) => None,
+        (_, None) if !is_one_of(&ATOMIC_FIELDS) => None,
         _ => edited.cloned(),
     }
 }
@@ -75,7 +75,7 @@ pub fn compare(path: &str, from: Option<&Value>, to: Option<&Value>, changes: &m
             let is_secret = path.contains("/server")
                 && CONFIDENTIAL.iter().any(|it| path.contains(it))
                 && !is_file_name(path);
-            let is_small = SMALL.iter().any(|it| path.ends_with(it));
+            let is_small = ATOMIC_FIELDS.iter().any(|it| path.ends_with(it));
             let shown = |value: &Value| {
                 if is_secret {
                     Value::from("(not shown)")

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use contracts::ids::ActionName;
 
-use super::{Found, Note, Previous};
+use super::{DiscoveredActions, Note, PreviousImport};
 use crate::file::Tools;
 
 /// Gives each operation the name that its method and path had in the previous import.
-pub fn keep_names(found: &mut Found, previous: &Previous) -> Vec<Note> {
+pub fn keep_names(found: &mut DiscoveredActions, previous: &PreviousImport) -> Vec<Note> {
     let Tools::Http(api) = &mut found.tools else {
         return Vec::new();
     };
@@ -32,7 +32,7 @@ pub fn keep_names(found: &mut Found, previous: &Previous) -> Vec<Note> {
         found.actions.extend(definition.map(|it| (old.clone(), it)));
         let message =
             "has a new `operationId` but keeps its name, so that policies and edits still apply";
-        notes.push(Note::about(&old, message.to_owned()));
+        notes.push(Note::for_action(&old, message.to_owned()));
     }
     notes
 }

@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Proposal, artifact_digest,
-    earlier::{Earlier, is_same_server},
+    earlier::{EarlierVersions, is_same_server},
     entry_point,
     merging::{Change, compare, merge},
     splitting,
@@ -22,7 +22,7 @@ use super::{
 use crate::file::{BridgeFile, BridgedSkill, Tools};
 
 /// The fields of an action that a reviewer is expected to edit.
-const REVIEWED: [&str; 10] = [
+const EDITABLE_FIELDS: [&str; 10] = [
     "effect",
     "risk",
     "labels",
@@ -58,14 +58,14 @@ struct Edit {
 
 /// The files of the previous import. All are absent in a first import.
 #[derive(Debug, Default)]
-pub struct Previous {
+pub struct PreviousImport {
     /// The manifests by part number.
     pub manifests: BTreeMap<usize, SkillManifest>,
     pub bridge: Option<BridgeFile>,
     pub proposed: Option<Snapshot>,
 }
 
-impl Previous {
+impl PreviousImport {
     /// Returns the name, method and path of each HTTP operation, newest first, including deleted ones.
     pub(super) fn routes(&self) -> impl Iterator<Item = (ActionName, String, String)> {
         let proposed = self.proposed.iter().flat_map(|it| &it.actions);
@@ -94,7 +94,7 @@ pub struct Revision {
     /// The differences from the previous files.
     pub changes: Vec<Change>,
     /// The edits that were preserved, as differences from the proposal.
-    pub kept: Vec<Change>,
+    pub preserved_edits: Vec<Change>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -113,16 +113,16 @@ pub enum RevisionError {
 /// version, because an installed version is immutable.
 pub fn revise(
     proposal: &Proposal,
-    previous: &Previous,
+    previous: &PreviousImport,
     is_version_fixed: bool,
 ) -> Result<Revision, RevisionError> {
     let key: SkillKey = proposal.manifest.skill.key.parse()?;
     let mut new = Snapshot::of(&proposal.manifest, proposal.bridge.skills.first())?;
-    let Edited {
+    let EditedSnapshot {
         actions: edited,
         settings,
         parts,
-    } = Edited::of(&key, previous, &new)?;
+    } = EditedSnapshot::of(&key, previous, &new)?;
     let base = match (&previous.proposed, settings.values().next()) {
         (_, None) => Snapshot::default(),
         (Some(proposed), Some(_)) => proposed.clone(),
@@ -174,29 +174,33 @@ pub fn revise(
         .bridge
         .as_ref()
         .map_or(&[][..], |file| &file.skills);
-    let earlier = Earlier::of(served, &entries);
-    entries.extend(earlier.kept);
+    let earlier = EarlierVersions::of(served, &entries);
+    entries.extend(earlier.retained);
     Ok(Revision {
         manifests,
         bridge: BridgeFile { skills: entries },
         dropped: earlier.dropped,
         proposed: new,
         changes,
-        kept,
+        preserved_edits: kept,
     })
 }
 
 /// The previous files in the form of a snapshot.
 #[derive(Default)]
-struct Edited {
+struct EditedSnapshot {
     actions: Map<String, Value>,
     /// The settings of each part, and the part of each action.
     settings: BTreeMap<usize, Value>,
     parts: BTreeMap<String, usize>,
 }
 
-impl Edited {
-    fn of(key: &SkillKey, previous: &Previous, new: &Snapshot) -> Result<Self, RevisionError> {
+impl EditedSnapshot {
+    fn of(
+        key: &SkillKey,
+        previous: &PreviousImport,
+        new: &Snapshot,
+    ) -> Result<Self, RevisionError> {
         let mut edited = Self::default();
         let entries = previous.bridge.iter().flat_map(|file| &file.skills);
         for (number, manifest) in &previous.manifests {
@@ -218,7 +222,7 @@ impl Edited {
                     put(action, "", "call", call);
                 }
             }
-            if kind(&part.settings) != kind(&new.settings) {
+            if server_section_pointer(&part.settings) != server_section_pointer(&new.settings) {
                 return Err(RevisionError::OtherKind);
             }
             let names = part.actions.keys();
@@ -257,7 +261,7 @@ impl Snapshot {
             take(&mut settings, parent, field);
         }
         let definitions = take(&mut settings, "/manifest/metadata", "actions");
-        let tools = kind(&settings);
+        let tools = server_section_pointer(&settings);
         let calls = take(&mut settings, &tools, "actions");
         let definitions = definitions.as_object().into_iter().flatten();
         let actions = definitions.map(|(name, definition)| {
@@ -276,11 +280,11 @@ impl Snapshot {
     /// are then treated as edits.
     fn unreviewed(settings: &Value, actions: &Map<String, Value>) -> Self {
         let (mut settings, mut actions) = (settings.clone(), actions.clone());
-        let tools = kind(&settings);
+        let tools = server_section_pointer(&settings);
         take(&mut settings, &tools, "server");
         take(&mut settings, "/manifest/metadata", "playbooks");
         for action in actions.values_mut() {
-            for field in REVIEWED {
+            for field in EDITABLE_FIELDS {
                 take(action, "/definition", field);
                 take(action, "/call", field);
             }
@@ -330,7 +334,12 @@ fn assemble(
         entries.collect::<Value>()
     };
     let mut skill = settings.clone();
-    put(&mut skill, &kind(settings), "actions", Some(&side("call")));
+    put(
+        &mut skill,
+        &server_section_pointer(settings),
+        "actions",
+        Some(&side("call")),
+    );
     let tools: Tools = serde_json::from_value(take(&mut skill, "", "tools"))?;
     let entry = BridgedSkill {
         key: key.clone(),
@@ -354,7 +363,7 @@ fn assemble(
 
 fn version(
     skills: &[(usize, Skill)],
-    previous: &Previous,
+    previous: &PreviousImport,
     proposal: &Proposal,
     is_fixed: bool,
 ) -> Result<SkillVersion, InvalidId> {
@@ -391,7 +400,7 @@ fn has_same_content(one: &SkillManifest, other: &SkillManifest) -> bool {
 /// Sets the version in the manifests and in the entries of the bridge file.
 fn finish(
     skills: Vec<(usize, Skill)>,
-    previous: &Previous,
+    previous: &PreviousImport,
     version: &SkillVersion,
 ) -> (Vec<SkillManifest>, Vec<BridgedSkill>) {
     let (mut manifests, mut entries) = (Vec::new(), Vec::new());
@@ -408,7 +417,7 @@ fn finish(
 }
 
 /// Returns the JSON pointer to the section for the server kind: `/tools/http` or `/tools/mcp`.
-fn kind(settings: &Value) -> String {
+fn server_section_pointer(settings: &Value) -> String {
     let tools = settings.get("tools").and_then(Value::as_object);
     let kind = tools.and_then(|tools| tools.keys().next());
     format!("/tools/{}", kind.map_or("", String::as_str))

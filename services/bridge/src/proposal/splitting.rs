@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Add};
 
 use compiler::schema::{self, manifest_patterns_bytes_max};
-use contracts::{canonical::reading::Reader, events::RULES, size::INPUT_BYTES_MAX};
+use contracts::{canonical::reading::Reader, events::RULES_VERSION, size::INPUT_BYTES_MAX};
 use serde_json::Value;
 
 /// The limits on the actions of one manifest. They reserve 5% of an installation request for the rest of the
@@ -11,7 +11,7 @@ use serde_json::Value;
 const LIMIT: Size = Size {
     bytes: INPUT_BYTES_MAX / 20 * 19,
     values: Reader::DOCUMENT.values_max / 20 * 19,
-    pattern_bytes: manifest_patterns_bytes_max(RULES),
+    pattern_bytes: manifest_patterns_bytes_max(RULES_VERSION),
 };
 
 /// How much of each limit a JSON value uses.

@@ -1,7 +1,7 @@
 //! The credentials of a request, from files, variables and OAuth servers.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use outbound::{Options, Secrets, oauth::Tokens, secret::Setting};
+use outbound::{Options, Secrets, oauth::TokenProvider, secret::Setting};
 use reqwest::{
     Request, Url,
     header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName, HeaderValue},
@@ -9,7 +9,7 @@ use reqwest::{
 use worker::Failure;
 
 use super::Server;
-use crate::file::{Auth, Basic, Remote, Unusable};
+use crate::file::{Auth, Basic, BridgeFileError, Remote};
 
 /// The headers and query parameters that authenticate a request. It does not implement `Debug`, to keep it out of
 /// logs.
@@ -27,9 +27,9 @@ pub struct CredentialsError {
     is_transient: bool,
 }
 
-pub(super) struct Source {
+pub(super) struct CredentialSource {
     remote: Remote,
-    oauth: Option<(Server, Tokens)>,
+    oauth: Option<(Server, TokenProvider)>,
     pub secrets: Secrets,
 }
 
@@ -83,8 +83,8 @@ impl CredentialsError {
     }
 }
 
-impl From<Unusable> for CredentialsError {
-    fn from(error: Unusable) -> Self {
+impl From<BridgeFileError> for CredentialsError {
+    fn from(error: BridgeFileError) -> Self {
         // A file can be missing or incomplete during rotation.
         Self {
             message: error.to_string(),
@@ -93,17 +93,18 @@ impl From<Unusable> for CredentialsError {
     }
 }
 
-impl Source {
-    pub fn new(remote: &Remote, options: &Options) -> Result<Self, Unusable> {
+impl CredentialSource {
+    pub fn new(remote: &Remote, options: &Options) -> Result<Self, BridgeFileError> {
         let is_authorization = |name: &String| AUTHORIZATION == name.as_str();
         if remote.auth.is_some() && remote.headers.keys().any(is_authorization) {
-            return Err(Unusable::AuthConflict);
+            return Err(BridgeFileError::AuthConflict);
         }
         let secrets = Secrets::default();
         let oauth = match &remote.auth {
             Some(Auth::OAuth(oauth)) => {
                 let server = Server::new(&oauth.token_url, options)?;
-                let tokens = Tokens::new(oauth.clone(), server.url.clone(), secrets.clone())?;
+                let tokens =
+                    TokenProvider::new(oauth.clone(), server.url.clone(), secrets.clone())?;
                 Some((server, tokens))
             }
             Some(Auth::Basic(_)) | None => None,
@@ -132,16 +133,16 @@ impl Source {
     }
 
     /// Invalidates a rejected OAuth token. Nothing else is cached, because files are read for every request.
-    pub fn rejected(&self, credentials: &Credentials) {
+    pub fn invalidate(&self, credentials: &Credentials) {
         let header = credentials.headers.get(AUTHORIZATION);
         let token = header.and_then(|it| it.to_str().ok()?.strip_prefix("Bearer "));
         if let (Some((_, tokens)), Some(token)) = (&self.oauth, token) {
-            tokens.rejected(token);
+            tokens.invalidate(token);
         }
     }
 
     /// Reads the credentials that need no token request.
-    fn read(&self) -> Result<Credentials, Unusable> {
+    fn read(&self) -> Result<Credentials, BridgeFileError> {
         let mut credentials = Credentials::default();
         for (name, setting) in &self.remote.headers {
             self.insert(&mut credentials, name, &self.secrets.resolve(setting)?)?;
@@ -159,9 +160,13 @@ impl Source {
 
     /// Returns `user:password` and registers the secrets for masking. A user name with a secret password is not
     /// masked, because it is often an account ID that appears in every response.
-    fn user_and_password(&self, basic: &Basic) -> Result<String, Unusable> {
-        let username = basic.username.resolved()?;
-        let password = basic.password.as_ref().map(Setting::resolved).transpose()?;
+    fn user_and_password(&self, basic: &Basic) -> Result<String, BridgeFileError> {
+        let username = basic.username.read_value()?;
+        let password = basic
+            .password
+            .as_ref()
+            .map(Setting::read_value)
+            .transpose()?;
         let (user, password) = match &password {
             Some(password) => (username.as_str(), password.as_str()),
             None => username.split_once(':').unwrap_or((&username, "")),
@@ -183,8 +188,8 @@ impl Source {
         credentials: &mut Credentials,
         name: &str,
         value: &str,
-    ) -> Result<(), Unusable> {
-        let invalid = || Unusable::Header(name.to_owned());
+    ) -> Result<(), BridgeFileError> {
+        let invalid = || BridgeFileError::Header(name.to_owned());
         let name = name.parse::<HeaderName>().map_err(|_| invalid())?;
         if name == AUTHORIZATION {
             // The token is secret even if it is written in the bridge file.

@@ -3,12 +3,12 @@
 use std::{fs, path::Path};
 
 use bridge::{
-    file::{Remote, Unusable},
+    file::{BridgeFileError, Remote},
     remote::Connection,
 };
 use serde_json::{Value, json};
 
-fn connect(directory: &Path, mut settings: Value) -> Result<Connection, Unusable> {
+fn connect(directory: &Path, mut settings: Value) -> Result<Connection, BridgeFileError> {
     settings["url"] = json!("https://api.invalid/v1");
     let mut remote: Remote = serde_json::from_value(settings).unwrap();
     remote.resolve_paths(directory);
@@ -118,7 +118,7 @@ fn invalid_settings_are_rejected_before_any_request() {
     }
     let connection = connect(directory.path(), json!({})).unwrap();
     assert!(matches!(
-        connection.at("http://[::1]/"),
-        Err(Unusable::Private(_))
+        connection.with_url("http://[::1]/"),
+        Err(BridgeFileError::Private(_))
     ));
 }

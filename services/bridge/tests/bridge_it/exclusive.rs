@@ -45,8 +45,8 @@ async fn an_exclusive_call_is_not_sent_while_another_one_runs() {
     tokio::spawn(async { axum::serve(listener, routes).await });
     let remote =
         serde_json::from_value(json!({ "http": { "url": url, "private": true } })).unwrap();
-    let offered = import::ask(remote, import::Timeouts::default()).await;
-    let Tools::Mcp(mut tools) = offered.unwrap().found.tools else {
+    let offered = import::discover(remote, import::Timeouts::default()).await;
+    let Tools::Mcp(mut tools) = offered.unwrap().discovered.tools else {
         panic!("not an MCP server");
     };
     for action in tools.actions.values_mut() {

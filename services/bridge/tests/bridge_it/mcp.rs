@@ -30,11 +30,11 @@ impl Faulty {
             directory: None,
             environment: std::collections::BTreeMap::new(),
         });
-        let offered = import::ask(server, import::Timeouts::default())
+        let offered = import::discover(server, import::Timeouts::default())
             .await
             .unwrap();
-        assert!(offered.found.left_out.is_empty(), "{offered:?}");
-        let Tools::Mcp(mut tools) = offered.found.tools else {
+        assert!(offered.discovered.skipped.is_empty(), "{offered:?}");
+        let Tools::Mcp(mut tools) = offered.discovered.tools else {
             panic!("not an MCP server");
         };
         // These tests make concurrent calls.

@@ -33,8 +33,8 @@ done"#;
 async fn echoes(server: Value) {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let server = serde_json::from_value(server).unwrap();
-    let offered = import::ask(server, import::Timeouts::default()).await;
-    let bridge = Served::with(offered.unwrap().found.tools).await;
+    let offered = import::discover(server, import::Timeouts::default()).await;
+    let bridge = Served::with(offered.unwrap().discovered.tools).await;
     let inputs = Reader::LARGE_INPUT.value(NUMBERS.as_bytes()).unwrap();
     for inputs in [inputs, json!({ "short": 1 })] {
         match bridge

@@ -25,7 +25,7 @@ use bridge::{
     file::{HttpApi, Tools},
     http::{
         Api,
-        import::{self, Described, Options},
+        import::{self, ImportedApi, Options},
     },
 };
 use contracts::{ids::ActionName, manifest::ActionDefinition};
@@ -43,7 +43,7 @@ struct Recorded {
 /// An imported API on loopback.
 struct Attached {
     api: Api,
-    described: Described,
+    described: ImportedApi,
     recorded: Arc<Mutex<Vec<Recorded>>>,
 }
 
@@ -70,7 +70,7 @@ impl Attached {
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         options.url = Some(format!("http://{}", listener.local_addr().unwrap()));
-        options.access.private = true;
+        options.access.allow_private = true;
         tokio::spawn(axum::serve(listener, Router::new().fallback(record)).into_future());
         let described = imported(&document.to_string(), &options).unwrap();
         Self {
@@ -116,29 +116,29 @@ fn with_body(media_type: &str, content: &Value) -> Value {
     document("post", "/things", body)
 }
 
-fn imported(text: &str, options: &Options) -> Result<Described, String> {
+fn imported(text: &str, options: &Options) -> Result<ImportedApi, String> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("api");
     fs::write(&file, text).unwrap();
     import::read(&file, options).map_err(|error| error.to_string())
 }
 
-fn described(document: &Value) -> Described {
+fn described(document: &Value) -> ImportedApi {
     imported(&document.to_string(), &Options::default()).unwrap()
 }
 
-fn action<'a>(described: &'a Described, name: &str) -> &'a ActionDefinition {
-    &described.found.actions[&name.parse::<ActionName>().unwrap()]
+fn action<'a>(described: &'a ImportedApi, name: &str) -> &'a ActionDefinition {
+    &described.discovered.actions[&name.parse::<ActionName>().unwrap()]
 }
 
-fn http(described: &Described) -> &HttpApi {
-    match &described.found.tools {
+fn http(described: &ImportedApi) -> &HttpApi {
+    match &described.discovered.tools {
         Tools::Http(api) => api,
         Tools::Mcp(_) => panic!("a document describes an HTTP API"),
     }
 }
 
 fn accepts(action: &ActionDefinition, inputs: &Value) -> bool {
-    let faults = compiler::schema::faults(&action.input, inputs);
+    let faults = compiler::schema::validate_instance(&action.input, inputs);
     faults.unwrap().is_empty()
 }

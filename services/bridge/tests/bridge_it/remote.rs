@@ -95,10 +95,10 @@ async fn oversized_responses_input_requests_and_outages_of_a_remote_server_are_h
         private: true,
         ..Remote::default()
     });
-    let offered = import::ask(reached.clone(), import::Timeouts::default())
+    let offered = import::discover(reached.clone(), import::Timeouts::default())
         .await
         .unwrap();
-    let Tools::Mcp(mut tools) = offered.found.tools else {
+    let Tools::Mcp(mut tools) = offered.discovered.tools else {
         panic!("the import found no MCP server");
     };
     // A call waits this long for an unavailable server.
@@ -143,7 +143,7 @@ async fn oversized_responses_input_requests_and_outages_of_a_remote_server_are_h
         ("TOOL_UNREACHABLE", false)
     );
     // The URLs of such servers often contain a secret.
-    let unreached = import::ask(reached, import::Timeouts::default())
+    let unreached = import::discover(reached, import::Timeouts::default())
         .await
         .unwrap_err()
         .to_string();

@@ -12,7 +12,7 @@ use bridge::{
 use contracts::time::Timestamp;
 use serde_json::json;
 use testkit::{
-    guest::{Guest, Heard},
+    guest::{ReceivedMessage, UserClient},
     nats::{NatsServer, ServerOptions},
 };
 use tokio::task::JoinHandle;
@@ -26,7 +26,7 @@ const ENTRY_POINT: &str = "faulty";
 const PATIENCE: Duration = Duration::from_mins(1);
 
 pub struct Served {
-    caller: Guest,
+    caller: UserClient,
     calls: AtomicU32,
     stop: CancellationToken,
     serving: JoinHandle<Result<(), ServeError>>,
@@ -49,7 +49,7 @@ impl Served {
         let stopped = stop.clone();
         let serving = tokio::spawn(async move { bridge.serve(&worker, WORKSPACE, &stopped).await });
         let bridge = Self {
-            caller: Guest::connect(&server.url(), "executor", "", "_INBOX_executor").await,
+            caller: UserClient::connect(&server.url(), "executor", "", "_INBOX_executor").await,
             calls: AtomicU32::new(0),
             stop,
             serving,
@@ -62,7 +62,7 @@ impl Served {
         bridge
     }
 
-    async fn ask(&self, body: Vec<u8>) -> Option<Heard> {
+    async fn ask(&self, body: Vec<u8>) -> Option<ReceivedMessage> {
         let subject = format!("cp.skill.{WORKSPACE}.{ENTRY_POINT}");
         let headers = [("Cp-Token", "token")];
         self.caller.request(&subject, &headers, body).await

@@ -100,10 +100,10 @@ async fn attached() -> (Shared, Served, TempDir) {
     let routes = routes.with_state(Arc::clone(&server));
     tokio::spawn(async { axum::serve(listener, routes).await });
     let remote = serde_json::from_value(remote).unwrap();
-    let offered = import::ask(remote, import::Timeouts::default()).await;
+    let offered = import::discover(remote, import::Timeouts::default()).await;
     (
         server,
-        Served::with(offered.unwrap().found.tools).await,
+        Served::with(offered.unwrap().discovered.tools).await,
         directory,
     )
 }

@@ -10,11 +10,11 @@ use contracts::{
 };
 use host::clock::{Ambient as _, System};
 use terminal::{
-    screen::{Screen, plain, spaced},
-    session::{Global, Session},
+    screen::{Screen, sanitize_text, single_line_json},
+    session::{GlobalArgs, Session},
 };
 
-use crate::output::approval::{PAGE, weighed};
+use crate::output::approval::{PAGE_SIZE, render_context};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -30,19 +30,21 @@ pub struct Args {
 }
 
 /// Prints all approvals, page by page. With `--json`, each page is one line.
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("approver")?;
     let mut input = ListInput {
         all: Some(args.all),
         execution_id: args.execution,
-        limit: Some(PAGE),
+        limit: Some(PAGE_SIZE),
         cursor: None,
         at_least: args.at_least,
     };
     loop {
-        let asked = session.api.ask(OperationName::ApprovalList, &input);
+        let asked = session.api.call(OperationName::ApprovalList, &input);
         let output: ListOutput = asked.await?;
-        session.screen.answer(&output, || told(&session, &output));
+        session
+            .screen
+            .print_result(&output, || render_approvals(&session, &output));
         let Some(next) = output.next_cursor else {
             return Ok(());
         };
@@ -51,23 +53,29 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     }
 }
 
-fn told(session: &Session, output: &ListOutput) -> String {
+fn render_approvals(session: &Session, output: &ListOutput) -> String {
     let screen = session.screen;
     if output.items.is_empty() {
         return screen.faint("no pending approvals");
     }
     let now = System.now();
-    let items = output.items.iter().map(|item| shown(screen, item, now));
-    let vote = format!("{} execution approve <execution> <step>", session.typed);
+    let items = output
+        .items
+        .iter()
+        .map(|item| render_approval(screen, item, now));
+    let vote = format!(
+        "{} execution approve <execution> <step>",
+        session.command_prefix
+    );
     let all: Vec<String> = items.chain([screen.faint(&vote)]).collect();
     all.join("\n\n")
 }
 
 /// Formats a pending approval with all of its details.
-pub fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
+pub fn render_approval(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
     let id = screen.bold(&item.execution_id.to_string());
-    let mut lines = vec![format!("{id} {}", plain(item.step_id.as_str()))];
-    let mut say = |topic: &str, text: String| lines.push(screen.told(topic, &text));
+    let mut lines = vec![format!("{id} {}", sanitize_text(item.step_id.as_str()))];
+    let mut say = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
     if let Some(text) = &item.text {
         say("request", text.clone());
     }
@@ -87,7 +95,7 @@ pub fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
         } else {
             ""
         };
-        say("inputs", format!("{}{cut}", spaced(inputs)));
+        say("inputs", format!("{}{cut}", single_line_json(inputs)));
     }
     say("reason", item.approval.reason.clone());
     let (votes, quorum) = (item.approval.votes.len(), item.approval.quorum);
@@ -101,6 +109,6 @@ pub fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
         "votes",
         format!("{votes} of {quorum}{whose}, expires at {until}"),
     );
-    lines.extend(weighed(screen, item, now));
+    lines.extend(render_context(screen, item, now));
     lines.join("\n")
 }

@@ -7,15 +7,15 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use client::failure::Failure;
 use contracts::registry::{OperationName, Role, routing};
 use serde_json::Value;
-use terminal::{input::InputText, session::Global};
+use terminal::{input::InputText, session::GlobalArgs};
 
 /// The identities in a context created by `up`. The default is the first one that is allowed to call the operation.
-const PEOPLE: [Role; 3] = [Role::Admin, Role::Submitter, Role::Approver];
+const DEFAULT_ROLES: [Role; 3] = [Role::Admin, Role::Submitter, Role::Approver];
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Operation name, such as `plan.verify`; `contracts openapi` lists all operations
-    #[arg(value_parser = operations(), hide_possible_values = true)]
+    #[arg(value_parser = operation_parser(), hide_possible_values = true)]
     operation: OperationName,
     /// Operation input: a file, `-` for standard input, or inline JSON
     #[arg(value_name = "FILE|JSON", default_value = "{}")]
@@ -25,28 +25,30 @@ pub struct Args {
     key: Option<String>,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
-    let session = global.session(usually(args.operation).as_str())?;
-    let input = InputText::argument(&args.input, "input")?.object()?;
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let session = global.session(default_role(args.operation).as_str())?;
+    let input = InputText::read_argument(&args.input, "input")?.object()?;
     let asked = session
         .api
-        .ask_once(args.operation, &input, args.key.as_deref());
+        .call_with_key(args.operation, &input, args.key.as_deref());
     let output: Value = asked.await?;
-    session.screen.answer(&output, || format!("{output:#}"));
+    session
+        .screen
+        .print_result(&output, || format!("{output:#}"));
     Ok(())
 }
 
-fn usually(operation: OperationName) -> Role {
+fn default_role(operation: OperationName) -> Role {
     let may = |role: &Role| role.grants().contains(&operation.entry().grant);
-    PEOPLE.into_iter().find(may).unwrap_or(Role::Admin)
+    DEFAULT_ROLES.into_iter().find(may).unwrap_or(Role::Admin)
 }
 
 /// Parses an operation name. All names are declared as possible values, which enables shell completion and
 /// suggestions for typos.
-fn operations() -> impl TypedValueParser<Value = OperationName> {
+fn operation_parser() -> impl TypedValueParser<Value = OperationName> {
     let names = OperationName::ALL
         .into_iter()
-        .map(|operation| PossibleValue::new(operation.short()).alias(operation.entry().key));
+        .map(|operation| PossibleValue::new(operation.short_name()).alias(operation.entry().key));
     PossibleValuesParser::new(names)
         .try_map(|name| routing::operation(&name).ok_or("unknown operation"))
 }

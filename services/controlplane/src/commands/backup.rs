@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use client::failure::Failure;
-use ops::{backup::Backup, broker::Named, users::BACKUP};
+use ops::{backup::Backup, broker::BrokerArgs, users::BACKUP};
 use serde_json::json;
-use terminal::{screen::count, session::Global};
+use terminal::{screen::count, session::GlobalArgs};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -13,17 +13,20 @@ pub struct Args {
     #[arg(value_name = "DIR")]
     directory: PathBuf,
     #[command(flatten)]
-    broker: Named,
+    broker: BrokerArgs,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     let context = match global.context() {
         Ok(context) => Some(context),
-        Err(_) if args.broker.is_given() => None,
+        Err(_) if args.broker.is_specified() => None,
         Err(failure) => return Err(failure),
     };
-    let options = args.broker.known(context.as_ref()).needed(BACKUP)?;
+    let options = args
+        .broker
+        .resolve(context.as_ref())
+        .required_options(BACKUP)?;
     let directory = args.directory;
     let workspace = context.map(|context| context.workspace);
     let backup = Backup::create(&options, &directory, workspace).await?;
@@ -32,7 +35,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     let report = json!({
         "directory": directory, "takenAt": taken_at, "streams": backup.files.len(), "bytes": size,
     });
-    screen.answer(&report, || {
+    screen.print_result(&report, || {
         format!(
             "backed up {} ({} MiB) to {}, including everything stored before {taken_at}\npasswords, tokens, \
              keys and principals are not included: back them up separately",

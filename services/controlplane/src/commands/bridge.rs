@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use bridge::{
-    file::{BridgeFile, Tools, Unusable},
+    file::{BridgeFile, BridgeFileError, Tools},
     serving::Bridge,
 };
 use client::{context::NatsTls, failure::Failure};
@@ -11,11 +11,11 @@ use contracts::ids::WorkspaceId;
 use local::up::bridges::{READY, read};
 use ops::users::WORKER;
 use telemetry::logging::{self, LogFormat};
-use terminal::{session::Global, stop::Stop};
+use terminal::{session::GlobalArgs, stop::Stop};
 use worker::{Limits, Tls, Worker};
 
 /// The bridge's log filter. At `info`, the MCP client would log each server's entire self-description.
-const LOGGED: &str = "info,rmcp=warn,async_nats=warn";
+const LOG_FILTER: &str = "info,rmcp=warn,async_nats=warn";
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -47,7 +47,7 @@ pub struct Args {
 }
 
 /// The broker connection settings and workspace of a bridge.
-struct Place {
+struct ConnectionSettings {
     url: String,
     user: String,
     password: String,
@@ -55,7 +55,7 @@ struct Place {
     workspace: WorkspaceId,
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let (args, is_wanted): (_, fn(&Tools) -> bool) = match command {
         Command::Mcp(args) => (args, |tools| matches!(tools, Tools::Mcp(_))),
         Command::Http(args) => (args, |tools| matches!(tools, Tools::Http(_))),
@@ -73,15 +73,16 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         }
         files.push(file);
     }
-    let place = args.place(global)?;
+    let place = args.connection_settings(global)?;
     serve(files, &place).await
 }
 
-async fn serve(files: Vec<BridgeFile>, place: &Place) -> Result<(), Failure> {
-    let bridge = Bridge::new(files).map_err(|error: Unusable| Failure::Usage(error.to_string()))?;
-    logging::start(LOGGED, LogFormat::Text);
+async fn serve(files: Vec<BridgeFile>, place: &ConnectionSettings) -> Result<(), Failure> {
+    let bridge =
+        Bridge::new(files).map_err(|error: BridgeFileError| Failure::Usage(error.to_string()))?;
+    logging::start(LOG_FILTER, LogFormat::Text);
     let stop = Stop::on_signals()?;
-    let Place {
+    let ConnectionSettings {
         url,
         user,
         password,
@@ -92,16 +93,16 @@ async fn serve(files: Vec<BridgeFile>, place: &Place) -> Result<(), Failure> {
     let worker = worker.map_err(|error| {
         Failure::unreachable("cannot reach the broker", anyhow::Error::new(error))
     })?;
-    let skills: Vec<String> = bridge.serves().collect();
+    let skills: Vec<String> = bridge.served_skills().collect();
     tracing::info!(skills = skills.join(", "), "{READY}");
     let served = bridge
-        .serve(&worker, workspace.as_str(), &stop.asked())
+        .serve(&worker, workspace.as_str(), &stop.graceful_token())
         .await;
     served.map_err(|error| Failure::Other(anyhow::Error::new(error)))
 }
 
 impl Args {
-    fn place(&self, global: &Global) -> Result<Place, Failure> {
+    fn connection_settings(&self, global: &GlobalArgs) -> Result<ConnectionSettings, Failure> {
         let context = match global.context() {
             Ok(context) => Some(context),
             Err(_) if self.nats_url.is_some() && self.workspace.is_some() => None,
@@ -137,7 +138,7 @@ impl Args {
             .workspace
             .clone()
             .or_else(|| Some(known?.workspace.clone()));
-        Ok(Place {
+        Ok(ConnectionSettings {
             url,
             user: user.unwrap_or_else(|| WORKER.to_owned()),
             password: password.trim_end().to_owned(),

@@ -12,8 +12,8 @@ use ops::doctor::{
 };
 use serde::Serialize;
 use terminal::{
-    screen::{Screen, plain},
-    session::Global,
+    screen::{Screen, sanitize_text},
+    session::GlobalArgs,
 };
 
 /// The findings of one group of checks.
@@ -30,47 +30,47 @@ pub struct Report {
 }
 
 /// Runs all checks. Exits with 0 if there are no problems, 1 if there are any, and 3 if nothing is reachable.
-pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
-    let setup = Setup::of(args, global)?;
-    let answers = addresses::ask(&setup).await;
-    let broker = broker::visit(&setup).await?;
-    let is_reached = broker.is_reached() || answers.iter().any(addresses::Probe::is_reached);
-    let clocks = clocks::read(&answers, &broker);
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
+    let setup = Setup::resolve(args, global)?;
+    let answers = addresses::probe_all(&setup).await;
+    let broker = broker::inspect(&setup).await?;
+    let is_reached = broker.is_reachable() || answers.iter().any(addresses::Probe::is_reachable);
+    let clocks = clocks::collect_readings(&answers, &broker);
     let mut groups = vec![
         Group {
             about: "addresses",
-            findings: addresses::judge(&answers),
+            findings: addresses::evaluate(&answers),
         },
         Group {
             about: "certificates",
-            findings: certificates::look(&setup).await,
+            findings: certificates::check(&setup).await,
         },
         Group {
             about: "broker",
-            findings: broker::judge(&broker),
+            findings: broker::evaluate(&broker),
         },
     ];
     if is_reached {
         groups.extend([
             Group {
                 about: "permissions",
-                findings: permissions::look(&setup, &broker).await?,
+                findings: permissions::check(&setup, &broker).await?,
             },
             Group {
                 about: "clocks",
-                findings: clocks::judge(&clocks),
+                findings: clocks::evaluate(&clocks),
             },
             Group {
                 about: "disk",
-                findings: disk::look(&setup, &broker),
+                findings: disk::check(&setup, &broker),
             },
             Group {
                 about: "people",
-                findings: people::look(&setup, &broker, &global.typed()).await?,
+                findings: people::check(&setup, &broker, &global.command_prefix()).await?,
             },
             Group {
                 about: "workers",
-                findings: workers::look(&setup).await,
+                findings: workers::check(&setup).await,
             },
             Group {
                 about: "incidents",
@@ -83,7 +83,7 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
     let wrong = findings.filter(|it| it.state == State::Wrong).count();
     let report = Report { wrong, groups };
     let screen = global.screen();
-    screen.answer(&report, || told(screen, &report));
+    screen.print_result(&report, || render_report(screen, &report));
     Ok(ExitCode::from(match (is_reached, wrong) {
         (false, _) => 3,
         (true, 0) => 0,
@@ -91,26 +91,26 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
     }))
 }
 
-pub fn told(screen: Screen, report: &Report) -> String {
+pub fn render_report(screen: Screen, report: &Report) -> String {
     let mut lines = Vec::new();
     for Group { about, findings } in &report.groups {
         let mut about = *about;
         for finding in findings {
             let mark = match finding.state {
-                State::Well => screen.good("ok     "),
+                State::Well => screen.success("ok     "),
                 State::Wrong => screen.alert("FAIL   "),
                 State::Unknown => screen.faint("unknown"),
             };
             let topic = screen.bold(&format!("{about:<12}"));
-            lines.push(format!("{topic} {mark} {}", plain(&finding.text)));
+            lines.push(format!("{topic} {mark} {}", sanitize_text(&finding.text)));
             if let Some(advice) = &finding.advice {
-                lines.push(format!("{:21}fix: {}", "", plain(advice)));
+                lines.push(format!("{:21}fix: {}", "", sanitize_text(advice)));
             }
             about = "";
         }
     }
     lines.push(match report.wrong {
-        0 => screen.good("no problems found"),
+        0 => screen.success("no problems found"),
         wrong => screen.alert(&match wrong {
             1 => "1 problem found".to_owned(),
             wrong => format!("{wrong} problems found"),

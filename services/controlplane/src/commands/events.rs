@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use client::failure::Failure;
 use ops::log::open;
 use replay::export;
-use terminal::{screen::count, session::Global};
+use terminal::{screen::count, session::GlobalArgs};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Events {
@@ -30,7 +30,7 @@ pub enum Events {
     Tail(tail::Args),
 }
 
-pub async fn events(command: Events, global: &Global) -> Result<(), Failure> {
+pub async fn events(command: Events, global: &GlobalArgs) -> Result<(), Failure> {
     let output = match command {
         Events::Export { output } => output,
         Events::Show(args) => return show::run(*args, global).await,
@@ -55,7 +55,7 @@ pub async fn events(command: Events, global: &Global) -> Result<(), Failure> {
     journal.close().await;
     let exported = exported.map_err(anyhow::Error::new)?;
     if let Some(path) = output {
-        global.screen().answer(&exported, || {
+        global.screen().print_result(&exported, || {
             let messages = count(exported.messages, "message");
             format!(
                 "wrote {messages} to {}\nsha256 {}",

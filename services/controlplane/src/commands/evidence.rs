@@ -11,7 +11,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use audit::checkpoint::{Keys, opened};
+use audit::checkpoint::{Keys, verify_note};
 use client::{failure::Failure, secrets::write_private};
 use contracts::{
     ids::ExecutionId,
@@ -20,11 +20,11 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::Checkpoint,
-    growth::{self, Break},
+    growth::{self, Inconsistency},
 };
 use terminal::{
-    screen::{count, plain, put},
-    session::Global,
+    screen::{count, print_line, sanitize_text},
+    session::GlobalArgs,
 };
 
 #[derive(Debug, clap::Subcommand)]
@@ -54,10 +54,10 @@ pub enum Command {
     Verify(verify::Args),
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<ExitCode, Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
         Command::Checkpoint { keep, keys } => match keep {
-            Some(file) => keep_up(global, &file, &keys).await?,
+            Some(file) => update_checkpoint(global, &file, &keys).await?,
             None => show(global, &keys).await?,
         },
         Command::Get {
@@ -76,8 +76,8 @@ pub async fn run(command: Command, global: &Global) -> Result<ExitCode, Failure>
     Ok(ExitCode::SUCCESS)
 }
 
-async fn ask(
-    global: &Global,
+async fn fetch_checkpoint(
+    global: &GlobalArgs,
     keys: &Keys,
     since: Option<&Checkpoint>,
 ) -> Result<(Checkpoint, CheckpointOutput), Failure> {
@@ -87,42 +87,42 @@ async fn ask(
         at_least: None,
     };
     let operation = OperationName::EvidenceCheckpoint;
-    let output: CheckpointOutput = session.api.ask(operation, &input).await?;
-    let mut known = keys.known(global);
+    let output: CheckpointOutput = session.api.call(operation, &input).await?;
+    let mut known = keys.trusted(global);
     if known.is_empty() {
-        let named = plain(&output.verifier);
+        let named = sanitize_text(&output.verifier);
         let own = output.verifier.parse();
         known.push(own.map_err(|error| Failure::Unsuccessful(format!("`{named}`: {error}")))?);
         let told = format!(
             "{named}: reported by the control plane itself and not verified; pass it with `--key` from now on"
         );
-        session.screen.aside().note("key", &told);
+        session.screen.with_notes_to_stderr().note("key", &told);
     }
-    let checkpoint = opened(&known, &output.checkpoint, "the checkpoint")?;
+    let checkpoint = verify_note(&known, &output.checkpoint, "the checkpoint")?;
     Ok((checkpoint, output))
 }
 
-async fn show(global: &Global, keys: &Keys) -> Result<(), Failure> {
-    let (_, output) = ask(global, keys, None).await?;
-    global.screen().answer(&output, || {
-        let lines: Vec<_> = output.checkpoint.lines().map(plain).collect();
+async fn show(global: &GlobalArgs, keys: &Keys) -> Result<(), Failure> {
+    let (_, output) = fetch_checkpoint(global, keys, None).await?;
+    global.screen().print_result(&output, || {
+        let lines: Vec<_> = output.checkpoint.lines().map(sanitize_text).collect();
         lines.join("\n")
     });
     Ok(())
 }
 
-async fn keep_up(global: &Global, file: &Path, keys: &Keys) -> Result<(), Failure> {
+async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Result<(), Failure> {
     let before = file.exists().then(|| keys.open(global, file)).transpose()?;
-    let (now, output) = ask(global, keys, before.as_ref()).await?;
+    let (now, output) = fetch_checkpoint(global, keys, before.as_ref()).await?;
     if let Some(before) = &before {
         let proofs = output.consistency.clone().unwrap_or_default();
-        let breaks = growth::breaks(before, &now, &proofs);
+        let breaks = growth::find_inconsistencies(before, &now, &proofs);
         if !breaks.is_empty() {
-            return Err(broken(file, &output, &breaks));
+            return Err(inconsistency_error(file, &output, &breaks));
         }
     }
     write(file, &output.checkpoint)?;
-    global.screen().answer(&output, || {
+    global.screen().print_result(&output, || {
         let size = |checkpoint: &Checkpoint| checkpoint.trees.values().map(|tree| tree.size).sum();
         let (events, file) = (count(size(&now), "event"), file.display());
         match &before {
@@ -143,7 +143,11 @@ async fn keep_up(global: &Global, file: &Path, keys: &Keys) -> Result<(), Failur
 
 /// Reports a checkpoint that does not extend the saved one. Keeps the saved checkpoint and writes the new one next
 /// to it.
-fn broken(file: &Path, output: &CheckpointOutput, breaks: &[Break]) -> Failure {
+fn inconsistency_error(
+    file: &Path,
+    output: &CheckpointOutput,
+    breaks: &[Inconsistency],
+) -> Failure {
     let mut beside = file.as_os_str().to_owned();
     beside.push(".refused");
     let beside = PathBuf::from(beside);
@@ -151,7 +155,9 @@ fn broken(file: &Path, output: &CheckpointOutput, breaks: &[Break]) -> Failure {
         return failure;
     }
     let (file, beside) = (file.display(), beside.display());
-    let contradict = breaks.iter().any(|it| matches!(it, Break::Contradicts(_)));
+    let contradict = breaks
+        .iter()
+        .any(|it| matches!(it, Inconsistency::Contradicts(_)));
     let what = if contradict {
         format!("{file} and {beside} are both signed but contradict each other: keep both files")
     } else {
@@ -171,7 +177,7 @@ fn write(file: &Path, text: &str) -> Result<(), Failure> {
 }
 
 async fn get(
-    global: &Global,
+    global: &GlobalArgs,
     execution_id: ExecutionId,
     file: Option<PathBuf>,
     kept: Option<Checkpoint>,
@@ -182,10 +188,10 @@ async fn get(
         since: kept.as_ref().map(Checkpoint::positions),
         at_least: None,
     };
-    let output: GetOutput = session.api.ask(OperationName::EvidenceGet, &input).await?;
+    let output: GetOutput = session.api.call(OperationName::EvidenceGet, &input).await?;
     let text = serde_json::to_string(&output).map_err(anyhow::Error::new)?;
     let Some(file) = file else {
-        put(&text);
+        print_line(&text);
         return Ok(());
     };
     write(&file, &text)?;
@@ -193,7 +199,7 @@ async fn get(
         "wrote {} to {}: verify the file with `evidence verify` and the key {}",
         count(output.entries.len() as u64, "event"),
         file.display(),
-        plain(&output.verifier)
+        sanitize_text(&output.verifier)
     ));
     Ok(())
 }

@@ -29,12 +29,12 @@ use contracts::{
     position::Positions,
     registry::OperationName,
 };
-use terminal::session::Global;
+use terminal::session::GlobalArgs;
 
 use self::{
-    list::mode,
-    many::{Deed, Which},
-    view::{shown, values},
+    list::parse_mode,
+    many::{BulkOperation, SelectionArgs},
+    view::{render_execution, render_values},
 };
 use crate::output::watch;
 
@@ -67,13 +67,13 @@ pub enum Command {
         /// Execution ID
         execution: ExecutionId,
         /// Mode to run in; it can be stricter than the intent's mode, but not more permissive
-        #[arg(long, value_parser = mode)]
+        #[arg(long, value_parser = parse_mode)]
         mode: Option<Mode>,
     },
     /// Cancel executions; running steps finish, but no new steps start
     Cancel {
         #[command(flatten)]
-        which: Box<Which>,
+        which: Box<SelectionArgs>,
         /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
@@ -81,7 +81,7 @@ pub enum Command {
     /// Pause executions; running steps finish, but no new steps start until they are resumed
     Pause {
         #[command(flatten)]
-        which: Box<Which>,
+        which: Box<SelectionArgs>,
         /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
@@ -89,12 +89,12 @@ pub enum Command {
     /// Resume paused executions
     Resume {
         #[command(flatten)]
-        which: Box<Which>,
+        which: Box<SelectionArgs>,
     },
     /// Retry failed executions, starting from their unfinished steps
     Retry {
         #[command(flatten)]
-        which: Box<Which>,
+        which: Box<SelectionArgs>,
         /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
@@ -125,7 +125,7 @@ pub enum Command {
     },
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
         Command::Get {
             execution,
@@ -138,12 +138,12 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 include_payloads: payloads.then_some(true),
                 at_least,
             };
-            let output: GetOutput = session.api.ask(OperationName::ExecutionGet, &input).await?;
+            let output: GetOutput = session.api.call(OperationName::ExecutionGet, &input).await?;
             let screen = session.screen;
-            screen.answer(&output, || {
-                let shown = shown(screen, &output.execution);
+            screen.print_result(&output, || {
+                let shown = render_execution(screen, &output.execution);
                 let steps = output.values.iter().flatten();
-                let steps = steps.map(|it| values(screen, it));
+                let steps = steps.map(|it| render_values(screen, it));
                 [shown]
                     .into_iter()
                     .chain(steps)
@@ -157,17 +157,17 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         Command::Approve(approve) => vote::approve(approve, global).await,
         Command::Reject(reject) => vote::reject(reject, global).await,
         Command::Start { execution, mode } => start(global, execution, mode).await,
-        Command::Cancel { which, reason } => match which.one() {
+        Command::Cancel { which, reason } => match which.single_execution() {
             Some(execution) => cancel(global, execution, reason).await,
-            None => many::run(Deed::Cancel, *which, reason, global).await,
+            None => many::run(BulkOperation::Cancel, *which, reason, global).await,
         },
-        Command::Pause { which, reason } => match which.one() {
+        Command::Pause { which, reason } => match which.single_execution() {
             Some(execution) => run::pause(global, execution, reason).await,
-            None => many::run(Deed::Pause, *which, reason, global).await,
+            None => many::run(BulkOperation::Pause, *which, reason, global).await,
         },
-        Command::Resume { which } => match which.one() {
+        Command::Resume { which } => match which.single_execution() {
             Some(execution) => run::resume(global, execution).await,
-            None => many::run(Deed::Resume, *which, None, global).await,
+            None => many::run(BulkOperation::Resume, *which, None, global).await,
         },
         Command::Retry {
             which,
@@ -175,7 +175,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             confirm,
             from,
             inputs,
-        } => match which.one() {
+        } => match which.single_execution() {
             Some(execution) => {
                 let changes = run::Changes {
                     confirm,
@@ -185,7 +185,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 run::retry(global, execution, reason, changes).await
             }
             None if confirm.is_empty() && from.is_none() && inputs.is_none() => {
-                many::run(Deed::Retry, *which, reason, global).await
+                many::run(BulkOperation::Retry, *which, reason, global).await
             }
             None => Err(Failure::Usage(
                 "`--confirm`, `--from` and `--inputs` apply to a single execution: specify exactly one"
@@ -204,7 +204,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 }
 
 async fn start(
-    global: &Global,
+    global: &GlobalArgs,
     execution_id: ExecutionId,
     mode: Option<Mode>,
 ) -> Result<(), Failure> {
@@ -225,10 +225,10 @@ async fn start(
     };
     let output: StartOutput = session
         .api
-        .ask(OperationName::ExecutionStart, &input)
+        .call(OperationName::ExecutionStart, &input)
         .await?;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let status = screen.state(output.status.as_str());
         format!("started  run {}  {status}", output.run_id)
     });
@@ -236,7 +236,7 @@ async fn start(
 }
 
 async fn cancel(
-    global: &Global,
+    global: &GlobalArgs,
     execution_id: ExecutionId,
     reason: Option<String>,
 ) -> Result<(), Failure> {
@@ -248,10 +248,10 @@ async fn cancel(
     };
     let output: CancelOutput = session
         .api
-        .ask(OperationName::ExecutionCancel, &input)
+        .call(OperationName::ExecutionCancel, &input)
         .await?;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         format!(
             "cancellation requested  {execution_id}  {}",
             screen.state(output.status.as_str())

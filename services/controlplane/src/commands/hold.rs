@@ -2,7 +2,7 @@
 
 use client::{api::Api, failure::Failure};
 use contracts::{
-    hold::{EFFECTIVE_WITHIN, Hold, HoldScope},
+    hold::{Hold, HoldScope, PROPAGATION_DELAY_MAX},
     ids::{PrincipalId, SkillKey},
     operations::{
         execution::{ListOutput as ExecutionsFound, WaitingFor},
@@ -12,8 +12,8 @@ use contracts::{
 };
 use serde_json::json;
 use terminal::{
-    screen::{Screen, count, plain},
-    session::Global,
+    screen::{Screen, count, sanitize_text},
+    session::GlobalArgs,
 };
 
 #[derive(Debug, clap::Subcommand)]
@@ -69,7 +69,10 @@ impl Scope {
         if let Some(publisher) = publisher {
             let scope = format!("publisher:{publisher}").parse();
             return scope.map_err(|_| {
-                Failure::Usage(format!("invalid publisher ID `{}`", plain(&publisher)))
+                Failure::Usage(format!(
+                    "invalid publisher ID `{}`",
+                    sanitize_text(&publisher)
+                ))
             });
         }
         Ok(skill
@@ -79,18 +82,18 @@ impl Scope {
     }
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let (api, screen) = (&session.api, session.screen);
     match command {
         Command::Place { scope, reason } => {
             let scope = scope.read()?;
             let input = PlaceInput { scope, reason };
-            let output: PlaceOutput = api.ask(OperationName::HoldPlace, &input).await?;
-            tokio::time::sleep(EFFECTIVE_WITHIN).await;
-            screen.answer(&output, || placed(screen, &output));
-            if let Some(warning) = unknown_actor(api, &output.hold).await {
-                screen.aside().note("warning", &warning);
+            let output: PlaceOutput = api.call(OperationName::HoldPlace, &input).await?;
+            tokio::time::sleep(PROPAGATION_DELAY_MAX).await;
+            screen.print_result(&output, || render_placed(screen, &output));
+            if let Some(warning) = unknown_actor_warning(api, &output.hold).await {
+                screen.with_notes_to_stderr().note("warning", &warning);
             }
         }
         Command::Lift {
@@ -103,26 +106,26 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 reason,
                 per_second: rate,
             };
-            let output: LiftOutput = api.ask(OperationName::HoldLift, &input).await?;
-            screen.answer(&output, || {
-                let (lifted, scope) = (screen.good("lifted"), &output.scope);
+            let output: LiftOutput = api.call(OperationName::HoldLift, &input).await?;
+            screen.print_result(&output, || {
+                let (lifted, scope) = (screen.success("lifted"), &output.scope);
                 format!("{lifted}  {scope}  held executions will resume")
             });
         }
         Command::List => {
-            let output: ListOutput = api.ask(OperationName::HoldList, &ListInput {}).await?;
+            let output: ListOutput = api.call(OperationName::HoldList, &ListInput {}).await?;
             let waiting = if output.holds.is_empty() || screen.is_json() {
                 None
             } else {
-                Some(waiting(api).await?)
+                Some(count_waiting(api).await?)
             };
-            screen.answer(&output, || listed(screen, &output.holds, waiting));
+            screen.print_result(&output, || render_holds(screen, &output.holds, waiting));
         }
     }
     Ok(())
 }
 
-fn covered(hold: &Hold) -> String {
+fn describe_scope(hold: &Hold) -> String {
     let reach = if hold.everywhere {
         " in every workspace"
     } else {
@@ -131,19 +134,19 @@ fn covered(hold: &Hold) -> String {
     format!("{}{reach}", hold.scope)
 }
 
-fn placed(screen: Screen, output: &PlaceOutput) -> String {
+fn render_placed(screen: Screen, output: &PlaceOutput) -> String {
     let Hold {
         placed_by,
         placed_at,
         reason,
         ..
     } = &output.hold;
-    let scope = covered(&output.hold);
+    let scope = describe_scope(&output.hold);
     if output.placed {
         let held = screen.waiting("held");
         return format!("{held}  {scope}  no new steps start, and running steps finish");
     }
-    let why = reason.as_deref().map(plain);
+    let why = reason.as_deref().map(sanitize_text);
     let why = why.map_or_else(String::new, |why| format!(": {why}"));
     let held = screen.waiting("already held");
     format!("{held}  {scope}  since {placed_at} by {placed_by}{why}")
@@ -151,36 +154,39 @@ fn placed(screen: Screen, output: &PlaceOutput) -> String {
 
 /// Returns a warning if the hold covers an actor that has no executions. Identity providers can issue any ID, so a
 /// typo cannot be rejected outright.
-async fn unknown_actor(api: &Api, hold: &Hold) -> Option<String> {
+async fn unknown_actor_warning(api: &Api, hold: &Hold) -> Option<String> {
     let HoldScope::Actor(actor) = &hold.scope else {
         return None;
     };
     let input = json!({ "actorId": actor, "limit": 1 });
-    let found: ExecutionsFound = api.ask(OperationName::ExecutionList, &input).await.ok()?;
+    let found: ExecutionsFound = api.call(OperationName::ExecutionList, &input).await.ok()?;
     (found.total == 0 && !hold.everywhere).then(|| {
         format!("`{actor}` has never submitted an intent in this workspace: check the spelling")
     })
 }
 
 /// Returns the number of executions that are waiting on a hold.
-async fn waiting(api: &Api) -> Result<u64, Failure> {
+async fn count_waiting(api: &Api) -> Result<u64, Failure> {
     let input = json!({ "waitingFor": WaitingFor::Hold, "limit": 1 });
-    let found: ExecutionsFound = api.ask(OperationName::ExecutionList, &input).await?;
+    let found: ExecutionsFound = api.call(OperationName::ExecutionList, &input).await?;
     Ok(found.total)
 }
 
-fn listed(screen: Screen, holds: &[Hold], waiting: Option<u64>) -> String {
+fn render_holds(screen: Screen, holds: &[Hold], waiting: Option<u64>) -> String {
     if holds.is_empty() {
-        return screen.good("no holds");
+        return screen.success("no holds");
     }
     let rows: Vec<_> = holds
         .iter()
         .map(|hold| {
             vec![
-                covered(hold),
+                describe_scope(hold),
                 hold.placed_at.to_string(),
                 hold.placed_by.to_string(),
-                hold.reason.as_deref().map(plain).unwrap_or_default(),
+                hold.reason
+                    .as_deref()
+                    .map(sanitize_text)
+                    .unwrap_or_default(),
             ]
         })
         .collect();

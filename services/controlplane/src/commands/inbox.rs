@@ -4,14 +4,14 @@
 use client::failure::Failure;
 use contracts::ids::WorkspaceId;
 use journal::{
-    inbox::{Refusal, sender},
-    jetstream::Refusals,
+    inbox::{InboxRejection, sender},
+    jetstream::RejectionReader,
 };
-use ops::log::{reader, refused};
+use ops::log::{connection_error, reader_options};
 use serde_json::{Value, json};
 use terminal::{
-    screen::{Screen, plain, shortened},
-    session::Global,
+    screen::{Screen, sanitize_text, truncate_text},
+    session::GlobalArgs,
 };
 
 /// The maximum length of a reason in the table. `--json` does not truncate it.
@@ -33,7 +33,7 @@ pub enum Command {
     },
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let Command::Refused {
         after,
         limit,
@@ -41,20 +41,22 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     } = command;
     let context = global.context()?;
     let workspace = workspace.unwrap_or_else(|| context.workspace.clone());
-    let refusals = Refusals::open(&reader(&context)?).await.map_err(refused)?;
-    let found = refusals.of(&workspace, after, usize::from(limit)).await;
+    let refusals = RejectionReader::open(&reader_options(&context)?)
+        .await
+        .map_err(connection_error)?;
+    let found = refusals.list(&workspace, after, usize::from(limit)).await;
     let found = found.map_err(|error| Failure::unreachable("cannot read the inbox", error))?;
     refusals.close().await;
-    tell(global.screen(), &found);
+    print_rejections(global.screen(), &found);
     Ok(())
 }
 
-fn tell(screen: Screen, found: &[(u64, Refusal)]) {
+fn print_rejections(screen: Screen, found: &[(u64, InboxRejection)]) {
     let items: Vec<Value> = found
         .iter()
         .map(|(number, refusal)| json!({ "number": number, "refusal": refusal }))
         .collect();
-    screen.answer(&json!({ "items": items }), || {
+    screen.print_result(&json!({ "items": items }), || {
         if found.is_empty() {
             return "no rejected messages".to_owned();
         }
@@ -72,7 +74,7 @@ fn tell(screen: Screen, found: &[(u64, Refusal)]) {
                     refusal.refused_at.to_string(),
                     by.map_or_else(String::new, |(_, principal)| principal.to_string()),
                     problem.code.to_string(),
-                    shortened(&plain(&reason), REASON_CHARS),
+                    truncate_text(&sanitize_text(&reason), REASON_CHARS),
                 ]
             })
             .collect();

@@ -14,11 +14,11 @@ use contracts::{
 };
 use terminal::{
     screen::{Screen, count},
-    session::Global,
+    session::GlobalArgs,
 };
 
 /// The page size for `--all`: the server's maximum.
-const PAGE: u32 = 500;
+const PAGE_SIZE: u32 = 500;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -53,7 +53,7 @@ pub enum Command {
     },
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let (api, screen) = (&session.api, session.screen);
     match command {
@@ -69,16 +69,16 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 status: (!resolved).then_some(IncidentStatus::Open),
                 execution_id: execution,
                 code: Several::of(code),
-                limit: Some(if all { PAGE } else { limit }),
+                limit: Some(if all { PAGE_SIZE } else { limit }),
                 cursor: None,
                 at_least,
             };
             let mut shown = 0;
             loop {
-                let output: ListOutput = api.ask(OperationName::IncidentList, &input).await?;
+                let output: ListOutput = api.call(OperationName::IncidentList, &input).await?;
                 shown += output.items.len();
                 let next = output.next_cursor.clone().filter(|_| all);
-                screen.answer(&output, || listed(screen, &output.items));
+                screen.print_result(&output, || render_incidents(screen, &output.items));
                 let Some(next) = next else {
                     let told = format!("{shown} of {}, {} open", output.total, output.open);
                     screen.line(&screen.faint(&told));
@@ -94,8 +94,8 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 reason,
                 resolved_by: None,
             };
-            let output: ResolveOutput = api.ask(OperationName::IncidentResolve, &input).await?;
-            screen.answer(&output, || {
+            let output: ResolveOutput = api.call(OperationName::IncidentResolve, &input).await?;
+            screen.print_result(&output, || {
                 format!(
                     "resolved  {}  at {}",
                     output.incident_id, output.resolved_at
@@ -106,15 +106,15 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     }
 }
 
-fn listed(screen: Screen, items: &[IncidentSummary]) -> String {
+fn render_incidents(screen: Screen, items: &[IncidentSummary]) -> String {
     if items.is_empty() {
-        return screen.good(&format!("{} found", count(0, "incident")));
+        return screen.success(&format!("{} found", count(0, "incident")));
     }
-    let items = items.iter().map(|item| shown(screen, item));
+    let items = items.iter().map(|item| render_incident(screen, item));
     items.collect::<Vec<_>>().join("\n\n")
 }
 
-fn shown(screen: Screen, item: &IncidentSummary) -> String {
+fn render_incident(screen: Screen, item: &IncidentSummary) -> String {
     let is_open = item.status == IncidentStatus::Open;
     let code = if is_open {
         screen.alert(&item.code)
@@ -125,7 +125,7 @@ fn shown(screen: Screen, item: &IncidentSummary) -> String {
         "{code}  {}",
         screen.bold(&item.incident_id.to_string())
     )];
-    let mut say = |topic: &str, text: &str| lines.push(screen.told(topic, text));
+    let mut say = |topic: &str, text: &str| lines.push(screen.labeled(topic, text));
     say("about", &item.about);
     say("cause", &item.cause);
     say(

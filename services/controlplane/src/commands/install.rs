@@ -12,17 +12,17 @@ use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
 use journal::{
     broker::{ServerConfig, ServerTls},
-    jetstream::{ConnectOptions, InstallOptions, Installed},
+    jetstream::{ConnectOptions, InstallOptions, InstallReport},
     layout::StreamCount,
 };
 use ops::{
-    install::{Survives, Switch, done, install, stream_count},
-    users::{Heard, INSTALLER, Known, Passwords, callers, users},
+    install::{DurabilityLevel, Switch, describe_changes, install, parse_stream_count},
+    users::{EventScope, INSTALLER, Passwords, UserInputs, principal_users, users},
 };
 use serde_json::json;
 use terminal::{
-    screen::{Screen, put},
-    session::Global,
+    screen::{Screen, print_line},
+    session::GlobalArgs,
 };
 
 #[derive(Debug, clap::Args)]
@@ -39,15 +39,15 @@ pub struct Args {
     #[command(flatten)]
     nats_tls: NatsTls,
     /// Number of streams to partition executions across: 1, 2, 4, 8, 16, 32 or 64. It cannot be changed later
-    #[arg(long, default_value = "1", value_parser = stream_count)]
+    #[arg(long, default_value = "1", value_parser = parse_stream_count)]
     streams: StreamCount,
     /// Number of replicas of each stream: 1, or 3 on a cluster; defaults to the current setting, or 1 for a new log
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u8).range(1..=5))]
     replicas: Option<u8>,
     /// Durability that every server must be configured for. The broker does not report it, so this only prints a
     /// reminder; `controlplane broker-config` generates the configuration
-    #[arg(long, value_enum, default_value_t = Survives::Disk)]
-    durability: Survives,
+    #[arg(long, value_enum, default_value_t = DurabilityLevel::Disk)]
+    durability: DurabilityLevel,
     /// Republish stored events under `events.` for read-only subscribers; defaults to the current setting, or off
     /// for a new log
     #[arg(long, value_enum, value_name = "on|off", num_args = 0..=1, default_missing_value = "on", hide_possible_values = true)]
@@ -57,7 +57,7 @@ pub struct Args {
     principals: Option<PathBuf>,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let mut options = ConnectOptions::new(&args.nats_url, &args.nats_user)
         .streams(args.streams)
         .tls(args.nats_tls.options()?);
@@ -70,28 +70,28 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     let asked = InstallOptions {
         replicas: args.replicas,
         republish: args.republish.map(Switch::is_on),
-        inboxes: document(args.principals.as_deref())?.workspaces(),
+        inboxes: read_principals(args.principals.as_deref())?.workspaces(),
         ..InstallOptions::new(args.streams)
     };
     let installed = install(&options, asked).await?;
-    tell(global.screen(), &args, &installed);
+    print_summary(global.screen(), &args, &installed);
     Ok(())
 }
 
-fn tell(screen: Screen, args: &Args, installed: &Installed) {
+fn print_summary(screen: Screen, args: &Args, installed: &InstallReport) {
     let report = json!({
-        "made": installed.made,
+        "made": installed.created,
         "changed": installed.changed,
         "removed": installed.removed,
         "streams": args.streams.get(),
         "replicas": installed.replicas,
         "durability": args.durability,
     });
-    screen.answer(&report, || {
-        let made = done(installed);
+    screen.print_result(&report, || {
+        let made = describe_changes(installed);
         let durability = match args.durability {
-            Survives::Process => "durability process: the broker's default settings are sufficient",
-            Survives::Disk => {
+            DurabilityLevel::Process => "durability process: the broker's default settings are sufficient",
+            DurabilityLevel::Disk => {
                 "durability disk: every server needs nats-server 2.15 or newer and `sync_interval: always` \
                  in its `jetstream` block, and every service needs `CONTROL_PLANE_DURABILITY=disk` in its \
                  environment"
@@ -111,10 +111,10 @@ pub struct BrokerConfigArgs {
     /// Directory where the broker stores streams
     #[arg(long, value_name = "DIR")]
     store: String,
-    #[arg(long, default_value = "1", value_parser = stream_count)]
+    #[arg(long, default_value = "1", value_parser = parse_stream_count)]
     streams: StreamCount,
-    #[arg(long, value_enum, default_value_t = Survives::Disk)]
-    durability: Survives,
+    #[arg(long, value_enum, default_value_t = DurabilityLevel::Disk)]
+    durability: DurabilityLevel,
     /// Workspace whose skills the worker serves
     #[arg(long, default_value = "demo")]
     workspace: WorkspaceId,
@@ -139,11 +139,11 @@ pub struct BrokerConfigArgs {
         long,
         value_name = "WORKSPACE",
         num_args = 0..=1,
-        default_missing_value = Heard::EVERYWHERE,
+        default_missing_value = EventScope::WILDCARD,
         hide_default_value = true,
-        value_parser = Heard::parse
+        value_parser = EventScope::parse
     )]
-    events_reader: Option<Heard>,
+    events_reader: Option<EventScope>,
 }
 
 /// Prints a broker configuration with a least-privilege user for each service and an account for each principal.
@@ -151,12 +151,12 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
     fs::create_dir_all(&args.passwords)
         .with_context(|| format!("cannot create `{}`", args.passwords.display()))?;
     let passwords = Passwords(args.passwords.clone());
-    let principals = document(args.principals.as_deref())?;
-    let known = Known {
+    let principals = read_principals(args.principals.as_deref())?;
+    let known = UserInputs {
         principals: &principals,
         streams: args.streams,
         workspace: &args.workspace,
-        serves: &args.serves,
+        entry_points: &args.serves,
         events_reader: args.events_reader.clone(),
     };
     let config = ServerConfig {
@@ -173,13 +173,13 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
                 client_ca_file: args.tls_client_ca.clone(),
             }),
         users: users(&passwords, &known)?,
-        callers: callers(&passwords, &principals)?,
+        callers: principal_users(&passwords, &principals)?,
     };
-    put(config.render().trim_end());
+    print_line(config.render().trim_end());
     Ok(())
 }
 
-fn document(file: Option<&Path>) -> Result<Document, Failure> {
+fn read_principals(file: Option<&Path>) -> Result<Document, Failure> {
     let document = file.map(Document::read).transpose();
     Ok(document.map_err(anyhow::Error::new)?.unwrap_or_default())
 }

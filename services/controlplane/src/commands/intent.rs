@@ -2,17 +2,17 @@
 
 use std::path::PathBuf;
 
-use client::{failure::Failure, secrets::random_text};
+use client::{failure::Failure, secrets::random_secret};
 use contracts::{operations::intent::SubmitOutput, registry::OperationName, time::Timestamp};
 use serde_json::{Map, Value, json};
 use terminal::{
     input::InputText,
-    screen::{Screen, quoted},
-    session::Global,
+    screen::{Screen, shell_quote},
+    session::GlobalArgs,
 };
 
 use crate::{
-    arguments::{Planned, words},
+    arguments::{PlanArgs, parse_intent_text},
     output::watch,
 };
 
@@ -25,13 +25,13 @@ pub enum Command {
 #[derive(Debug, clap::Args)]
 pub struct Submit {
     /// What you want done
-    #[arg(required_unless_present = "file", value_parser = words)]
+    #[arg(required_unless_present = "file", value_parser = parse_intent_text)]
     text: Option<String>,
     /// JSON file with a complete `controlPlane.intent.submit` request; other options override its fields
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
     #[command(flatten)]
-    planned: Planned,
+    planned: PlanArgs,
     /// Channel that the intent comes from, such as `support-desk`
     #[arg(long, value_name = "NAME")]
     channel: Option<String>,
@@ -52,36 +52,36 @@ pub struct Submit {
     watch: bool,
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let Command::Submit(submit) = command;
     let session = global.session("submitter")?;
     let body = submit.body(session.api.workspace.as_str())?;
-    let key = submit.key.clone().unwrap_or_else(random_text);
+    let key = submit.key.clone().unwrap_or_else(random_secret);
     let api = &session.api;
-    let asked = api.ask_once(OperationName::IntentSubmit, &body, Some(&key));
+    let asked = api.call_with_key(OperationName::IntentSubmit, &body, Some(&key));
     let output: SubmitOutput = asked.await.inspect_err(|failure| {
-        if failure.may_be_done() && !session.screen.is_json() {
+        if failure.is_outcome_unknown() && !session.screen.is_json() {
             eprintln!(
                 "the intent may still have been accepted: retry with `--key {}` to avoid a duplicate",
-                quoted(&key)
+                shell_quote(&key)
             );
         }
     })?;
-    tell(session.screen, &output);
+    print_submission(session.screen, &output);
     if submit.watch {
         watch::follow(&session, output.execution_id).await
     } else {
         session.screen.line(&session.screen.faint(&format!(
             "follow it with: {} execution watch {}",
-            global.typed(),
+            global.command_prefix(),
             output.execution_id
         )));
         Ok(())
     }
 }
 
-fn tell(screen: Screen, output: &SubmitOutput) {
-    screen.answer(output, || {
+fn print_submission(screen: Screen, output: &SubmitOutput) {
+    screen.print_result(output, || {
         format!(
             "execution {}  {}",
             output.execution_id,
@@ -93,7 +93,7 @@ fn tell(screen: Screen, output: &SubmitOutput) {
 impl Submit {
     fn body(&self, workspace: &str) -> Result<Map<String, Value>, Failure> {
         let mut body = match &self.file {
-            Some(path) => InputText::file(path)?.object()?,
+            Some(path) => InputText::read_file(path)?.object()?,
             None => Map::new(),
         };
         body.entry("workspaceId")
@@ -113,7 +113,7 @@ impl Submit {
                 body.insert(member.to_owned(), value);
             }
         }
-        self.planned.put_into(&mut body)?;
+        self.planned.add_to_body(&mut body)?;
         Ok(body)
     }
 }

@@ -13,16 +13,16 @@ use client::{
     api::Api,
     context::{
         Context, Identity, absolute,
-        kept::{Kept, is_name},
+        kept::{ContextStore, is_valid_name},
     },
     failure::Failure,
 };
 use contracts::ids::WorkspaceId;
 use serde_json::json;
-use terminal::{screen::Screen, session::Global};
+use terminal::{screen::Screen, session::GlobalArgs};
 
 /// The name of the only identity in a context created by `login`.
-const ME: &str = "me";
+const IDENTITY_NAME: &str = "me";
 
 #[derive(Debug, clap::Args)]
 pub struct Login {
@@ -61,8 +61,8 @@ pub enum Command {
     },
 }
 
-pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
-    if !is_name(&args.name) {
+pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
+    if !is_valid_name(&args.name) {
         let what = "a context name must be 1 to 64 letters, digits, `-` or `_`";
         return Err(Failure::Usage(format!("`{}`: {what}", args.name)));
     }
@@ -70,7 +70,7 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
         let what = "the URL must start with `https://`, or `http://` for a local control plane";
         return Err(Failure::Usage(format!("`{}`: {what}", args.url)));
     }
-    let token = token(args.token_file.as_deref())?;
+    let token = read_token(args.token_file.as_deref())?;
     let mut context = Context {
         url: args.url.trim_end_matches('/').to_owned(),
         queries_url: None,
@@ -88,15 +88,19 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
         checkpoint_key: None,
         keys: None,
     };
-    let me = Api::bare(&context, &token)?.me().await?;
+    let me = Api::token_client(&context, &token)?
+        .current_principal()
+        .await?;
     context.workspace = me.workspace.clone();
     let identity = Identity {
         id: me.id.clone(),
         token,
         broker: None,
     };
-    context.identities.insert(ME.to_owned(), identity);
-    let kept = global.kept()?;
+    context
+        .identities
+        .insert(IDENTITY_NAME.to_owned(), identity);
+    let kept = global.context_store()?;
     let file = kept.file(&args.name);
     if let Some(directory) = file.parent() {
         fs::create_dir_all(directory)
@@ -105,8 +109,8 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
     context
         .write(&file)
         .with_context(|| format!("cannot write `{}`", file.display()))?;
-    kept.choose(&args.name)?;
-    global.screen().answer(&me, || {
+    kept.select(&args.name)?;
+    global.screen().print_result(&me, || {
         format!(
             "logged in as {} in workspace {}, with grants: {}\ncontext {} is now the default",
             me.id,
@@ -124,7 +128,7 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
 
 /// Reads the token from a file or standard input. A command-line argument would be visible to every user on the
 /// machine.
-fn token(file: Option<&Path>) -> Result<String, Failure> {
+fn read_token(file: Option<&Path>) -> Result<String, Failure> {
     let text = if let Some(file) = file {
         fs::read_to_string(file)
             .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))?
@@ -146,27 +150,27 @@ fn token(file: Option<&Path>) -> Result<String, Failure> {
     Ok(token)
 }
 
-pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
-    let kept = global.kept()?;
+pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
+    let kept = global.context_store()?;
     match command {
         Command::List => list(&kept, global.screen()),
         Command::Use { name } => {
-            kept.existing(&name)?;
-            kept.choose(&name)?;
+            kept.existing_file(&name)?;
+            kept.select(&name)?;
             let screen = global.screen();
-            screen.answer(&json!({ "chosen": name }), || {
+            screen.print_result(&json!({ "chosen": name }), || {
                 format!("context {name} is now the default")
             });
         }
         Command::Remove { name } => {
-            let file = kept.existing(&name)?;
+            let file = kept.existing_file(&name)?;
             fs::remove_file(&file)
                 .with_context(|| format!("cannot remove `{}`", file.display()))?;
-            if kept.chosen().as_deref() == Some(name.as_str()) {
-                kept.choose_none()?;
+            if kept.selected().as_deref() == Some(name.as_str()) {
+                kept.clear_selection()?;
             }
             let screen = global.screen();
-            screen.answer(&json!({ "removed": name }), || {
+            screen.print_result(&json!({ "removed": name }), || {
                 format!("removed context {name}")
             });
         }
@@ -174,8 +178,8 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
-fn list(kept: &Kept, screen: Screen) {
-    let chosen = kept.chosen();
+fn list(kept: &ContextStore, screen: Screen) {
+    let chosen = kept.selected();
     let all = kept.all();
     let is_chosen = |name: &str| chosen.as_deref() == Some(name);
     let who = |context: &Context| {
@@ -194,7 +198,7 @@ fn list(kept: &Kept, screen: Screen) {
             })
         })
         .collect();
-    screen.answer(&json!({ "items": items }), || {
+    screen.print_result(&json!({ "items": items }), || {
         if all.is_empty() {
             return "no saved contexts: create one with `controlplane login`".to_owned();
         }

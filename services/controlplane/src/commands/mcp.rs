@@ -3,27 +3,27 @@
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use client::{
-    api::{Api, Bare, client_at},
+    api::{Api, TokenClient, client_at},
     failure::Failure,
 };
 use edge::config::names;
 use mcp::{
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
-    http::{self, Place},
+    http::{self, ListenSettings},
 };
 use terminal::{
-    listener::{Encryption, listen},
-    session::Global,
+    listener::{TlsArgs, parse_listen_address},
+    session::GlobalArgs,
     stop::Stop,
 };
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Serve agents over HTTP at this address, each with its own token; defaults to standard input and output
-    #[arg(long, value_name = "ADDRESS", value_parser = listen)]
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_listen_address)]
     listen: Option<SocketAddr>,
     #[command(flatten)]
-    encryption: Encryption,
+    encryption: TlsArgs,
     /// Write the listen address to this file once the server is ready
     #[arg(long, value_name = "FILE", env = names::ADDRESS_FILE, hide_env_values = true)]
     address_file: Option<PathBuf>,
@@ -49,7 +49,7 @@ pub struct Args {
     wait: u64,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let wait = Duration::from_secs(args.wait);
     if let Some(listen) = args.listen {
         let tls = args.encryption.load(Some(listen))?;
@@ -60,20 +60,20 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
                 ..outbound::Tls::default()
             };
             let http = client_at(&url, tls)?;
-            (Bare::new(http, url.clone(), url.clone()), url)
+            (TokenClient::new(http, url.clone(), url.clone()), url)
         } else {
             let context = global.context()?;
-            (Api::bare(&context, "")?, context.url)
+            (Api::token_client(&context, "")?, context.url)
         };
         let stop = Stop::on_signals()?;
         let public = args.public_url.unwrap_or(url);
-        let door = http::Door::new(bare, &public, args.identity_provider)?.with_wait(wait);
-        let place = Place {
+        let door = http::McpEndpoint::new(bare, &public, args.identity_provider)?.with_wait(wait);
+        let place = ListenSettings {
             listen,
             tls,
             address_file: args.address_file,
         };
-        return http::serve(door, place, global.screen(), stop.asked()).await;
+        return http::serve(door, place, global.screen(), stop.graceful_token()).await;
     }
     let session = global.session("submitter")?;
     mcp::stdio::serve(session.api, wait).await

@@ -12,8 +12,8 @@ use contracts::{
 };
 use serde_json::Value;
 use terminal::{
-    screen::{Screen, plain},
-    session::Global,
+    screen::{Screen, sanitize_text},
+    session::GlobalArgs,
 };
 
 const NO_NOTIFIER: &str = "no notifier responded: notifications are not sent until you start one, for example with `up --notices FILE`";
@@ -34,36 +34,36 @@ pub enum Command {
     },
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let (api, screen) = (&session.api, session.screen);
     match command {
         Command::Set { file } => {
-            let output: SetOutput = api.ask(OperationName::NoticeSet, &read(&file)?).await?;
-            screen.answer(&output, || {
+            let output: SetOutput = api.call(OperationName::NoticeSet, &read(&file)?).await?;
+            screen.print_result(&output, || {
                 let standing = output.destinations.as_ref().map_or_else(
                     || screen.waiting(&format!("the rules were saved, but {NO_NOTIFIER}")),
-                    |destinations| standing(screen, destinations),
+                    |destinations| render_destinations(screen, destinations),
                 );
-                format!("{}\n\n{standing}", told(screen, &output.rules))
+                format!("{}\n\n{standing}", render_rules(screen, &output.rules))
             });
             Ok(())
         }
         Command::List => {
-            let output: ListOutput = api.ask(OperationName::NoticeList, &ListInput {}).await?;
-            screen.answer(&output, || {
+            let output: ListOutput = api.call(OperationName::NoticeList, &ListInput {}).await?;
+            screen.print_result(&output, || {
                 if output.rules.is_empty() {
                     return "no notification rules: add some with `notice set`".to_owned();
                 }
-                let standing = standing(screen, &output.destinations);
-                format!("{}\n\n{standing}", told(screen, &output.rules))
+                let standing = render_destinations(screen, &output.destinations);
+                format!("{}\n\n{standing}", render_rules(screen, &output.rules))
             });
             Ok(())
         }
         Command::Test { destination } => {
             let input = TestInput { destination };
-            let sent: Result<TestOutput, _> = api.ask(OperationName::NoticeTest, &input).await;
-            if let Err(Failure::Refused(refusal)) = &sent
+            let sent: Result<TestOutput, _> = api.call(OperationName::NoticeTest, &input).await;
+            if let Err(Failure::Rejected(refusal)) = &sent
                 && refusal.code == Code::OutcomePending.as_str()
             {
                 return Err(Failure::Unsuccessful(NO_NOTIFIER.to_owned()));
@@ -72,13 +72,16 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let Destination {
                 name, state, error, ..
             } = &output.destination;
-            screen.answer(&output, || match state {
+            screen.print_result(&output, || match state {
                 DestinationState::Ready => {
-                    format!("{}  {name} accepted the notification", screen.good("sent"))
+                    format!(
+                        "{}  {name} accepted the notification",
+                        screen.success("sent")
+                    )
                 }
                 DestinationState::Failing | DestinationState::Unknown => {
                     let why = error.as_deref().unwrap_or_default();
-                    format!("{}  {name}: {}", screen.alert("failed"), plain(why))
+                    format!("{}  {name}: {}", screen.alert("failed"), sanitize_text(why))
                 }
             });
             match state {
@@ -95,10 +98,10 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 
 /// Reads the rules without validating them. The server reports all validation errors.
 fn read(file: &Path) -> Result<Value, Failure> {
-    terminal::input::InputText::file(file)?.value()
+    terminal::input::InputText::read_file(file)?.value()
 }
 
-fn told(screen: Screen, rules: &[NoticeRule]) -> String {
+fn render_rules(screen: Screen, rules: &[NoticeRule]) -> String {
     let rows: Vec<_> = rules
         .iter()
         .map(|rule| {
@@ -110,7 +113,7 @@ fn told(screen: Screen, rules: &[NoticeRule]) -> String {
     screen.table(&["ON", "TO"], &rows)
 }
 
-fn standing(screen: Screen, destinations: &[Destination]) -> String {
+fn render_destinations(screen: Screen, destinations: &[Destination]) -> String {
     let rows: Vec<_> = destinations
         .iter()
         .map(|it| {
@@ -119,7 +122,7 @@ fn standing(screen: Screen, destinations: &[Destination]) -> String {
                 it.kind.map_or("", |kind| kind.as_str()).to_owned(),
                 it.state.as_str().to_owned(),
                 it.since.to_string(),
-                it.error.as_deref().map(plain).unwrap_or_default(),
+                it.error.as_deref().map(sanitize_text).unwrap_or_default(),
             ]
         })
         .collect();

@@ -27,8 +27,8 @@ use contracts::{
 use ops::approvers;
 use serde_json::{Value, json};
 use terminal::{
-    screen::{Screen, count, plain, pretty},
-    session::Global,
+    screen::{Screen, count, pretty_json, sanitize_text},
+    session::GlobalArgs,
 };
 
 use crate::output::policy_references;
@@ -86,19 +86,19 @@ pub enum Command {
     },
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
         Command::Activate { bundle } => {
             let session = global.session("admin")?;
-            let bundle = named(&session.api, &bundle).await?;
+            let bundle = load_bundle(&session.api, &bundle).await?;
             let screen = session.screen;
             let unknown = policy_references::warnings(&session.api, &bundle).await;
             for warning in warnings(&bundle, global).into_iter().chain(unknown) {
                 screen.line(&screen.waiting(&format!("warning: {warning}")));
             }
             let output = activate_policy(&session.api, bundle).await?;
-            screen.answer(&output, || {
-                format!("{}  {}", screen.good("activated"), output.hash)
+            screen.print_result(&output, || {
+                format!("{}  {}", screen.success("activated"), output.hash)
             });
             Ok(())
         }
@@ -112,7 +112,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let session = global.session("admin")?;
             let output = explain(&session.api, execution, step).await?;
             let screen = session.screen;
-            screen.answer(&output, || explained(screen, &output, facts));
+            screen.print_result(&output, || render_explanation(screen, &output, facts));
             Ok(())
         }
         Command::List { limit, at_least } => list(global, limit, at_least).await,
@@ -127,11 +127,15 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 return files::write(global, &directory, &output.bundle);
             }
             let screen = session.screen;
-            screen.answer(&output, || {
-                let summary = shown(screen, &output.summary);
-                let found = output.findings.iter().map(|it| finding(screen, it));
+            screen.print_result(&output, || {
+                let summary = render_bundle(screen, &output.summary);
+                let found = output.findings.iter().map(|it| render_finding(screen, it));
                 let lines: Vec<_> = [summary].into_iter().chain(found).collect();
-                format!("{}\n\n{}", lines.join("\n"), texts(&output.bundle))
+                format!(
+                    "{}\n\n{}",
+                    lines.join("\n"),
+                    render_policies(&output.bundle)
+                )
             });
             Ok(())
         }
@@ -140,7 +144,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 }
 
 /// Fetches a bundle by hash, or reads it from files.
-async fn named(api: &Api, name: &str) -> Result<Bundle, Failure> {
+async fn load_bundle(api: &Api, name: &str) -> Result<Bundle, Failure> {
     let path = Path::new(name);
     match name.parse() {
         Ok(hash) if !path.exists() => Ok(policy(api, Some(hash), None).await?.bundle),
@@ -148,16 +152,16 @@ async fn named(api: &Api, name: &str) -> Result<Bundle, Failure> {
     }
 }
 
-async fn list(global: &Global, limit: u32, at_least: Option<Positions>) -> Result<(), Failure> {
+async fn list(global: &GlobalArgs, limit: u32, at_least: Option<Positions>) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let input = ListInput {
         limit: Some(limit),
         cursor: None,
         at_least,
     };
-    let output: ListOutput = session.api.ask(OperationName::PolicyList, &input).await?;
+    let output: ListOutput = session.api.call(OperationName::PolicyList, &input).await?;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let row = |item: &BundleSummary| {
             let instant = |at: Option<Timestamp>| at.map_or(String::new(), |at| at.to_string());
             vec![
@@ -177,8 +181,8 @@ async fn list(global: &Global, limit: u32, at_least: Option<Positions>) -> Resul
     Ok(())
 }
 
-fn shown(screen: Screen, bundle: &BundleSummary) -> String {
-    let by = plain(bundle.requested_by.as_str());
+fn render_bundle(screen: Screen, bundle: &BundleSummary) -> String {
+    let by = sanitize_text(bundle.requested_by.as_str());
     let (status, at) = (bundle.status.as_str(), bundle.requested_at);
     format!(
         "{}  {}\nrequested by {by} at {at}",
@@ -188,23 +192,23 @@ fn shown(screen: Screen, bundle: &BundleSummary) -> String {
 }
 
 /// Formats the policies, each headed by its file name.
-fn texts(bundle: &Bundle) -> String {
+fn render_policies(bundle: &Bundle) -> String {
     let policies = bundle.policies.iter();
     let texts: Vec<_> = policies
         .map(|(name, text)| {
-            let lines: Vec<_> = text.lines().map(plain).collect();
-            format!("// {}\n{}\n", plain(name), lines.join("\n"))
+            let lines: Vec<_> = text.lines().map(sanitize_text).collect();
+            format!("// {}\n{}\n", sanitize_text(name), lines.join("\n"))
         })
         .collect();
     texts.join("\n")
 }
 
-fn finding(screen: Screen, found: &BundleFinding) -> String {
-    let (path, code) = (plain(&found.path), screen.alert(&found.code));
-    format!("{path}  {code}  {}", plain(&found.message))
+fn render_finding(screen: Screen, found: &BundleFinding) -> String {
+    let (path, code) = (sanitize_text(&found.path), screen.alert(&found.code));
+    format!("{path}  {code}  {}", sanitize_text(&found.message))
 }
 
-async fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
+async fn check(global: &GlobalArgs, bundle: &Bundle) -> Result<(), Failure> {
     let screen = global.screen();
     let mut findings = ::policy::bounds::findings(bundle);
     if findings.is_empty() {
@@ -214,19 +218,19 @@ async fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
     let hash = bundle.hash().ok();
     let mut warnings = warnings(bundle, global);
     if findings.is_empty() {
-        warnings.extend(policy_references::if_reachable(global, bundle).await);
+        warnings.extend(policy_references::warnings_if_reachable(global, bundle).await);
     }
-    let limits = ::policy::limits::told::of_bundle(bundle);
+    let limits = ::policy::limits::told::bundle_budgets(bundle);
     let report =
         json!({ "hash": hash, "findings": findings, "warnings": warnings, "limits": limits });
-    screen.answer(&report, || {
+    screen.print_result(&report, || {
         let mut lines: Vec<_> = warnings.iter().map(|it| screen.waiting(it)).collect();
         for found in &findings {
-            lines.push(finding(screen, found));
+            lines.push(render_finding(screen, found));
         }
         if let (Some(hash), true) = (hash, findings.is_empty()) {
             let policies = count(bundle.policies.len() as u64, "file");
-            lines.push(format!("{}  {hash}, {policies}", screen.good("valid")));
+            lines.push(format!("{}  {hash}, {policies}", screen.success("valid")));
             lines.extend(
                 limits
                     .iter()
@@ -244,28 +248,32 @@ async fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
 }
 
 /// Prints or writes the default bundle, set to trust the keys of this control plane's publishers.
-fn default(global: &Global, write: Option<&Path>) -> Result<(), Failure> {
+fn default(global: &GlobalArgs, write: Option<&Path>) -> Result<(), Failure> {
     let mut bundle = ::policy::shipped::default_bundle();
     let keys = global.context().ok().and_then(|context| context.keys);
     if let Some(keys) = keys {
-        bundle.trust = ops::keys::trust_of(&keys)?;
+        bundle.trust = ops::keys::load_trust(&keys)?;
     }
     if let Some(directory) = write {
         return files::write(global, directory, &bundle);
     }
-    global.screen().answer(&bundle, || texts(&bundle));
+    global
+        .screen()
+        .print_result(&bundle, || render_policies(&bundle));
     Ok(())
 }
 
 /// Returns warnings about omissions that are valid but may be unintentional.
-fn warnings(bundle: &Bundle, global: &Global) -> Vec<String> {
+fn warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
     let policies = bundle.policies.is_empty();
     let policies = policies.then_some("this bundle has no policies, so it denies everything");
     let trust = bundle.trust.publishers.is_empty();
     let trust =
         trust.then_some("this bundle trusts no publishers, so no skills can be installed and installed skills are denied");
     let lacks = policies.into_iter().chain(trust).map(str::to_owned);
-    lacks.chain(approvers::approvers(bundle, global)).collect()
+    lacks
+        .chain(approvers::approver_warnings(bundle, global))
+        .collect()
 }
 
 pub async fn explain(
@@ -278,10 +286,10 @@ pub async fn explain(
         step_id,
         at_least: None,
     };
-    api.ask(OperationName::PolicyExplain, &input).await
+    api.call(OperationName::PolicyExplain, &input).await
 }
 
-fn explained(screen: Screen, output: &ExplainOutput, facts: bool) -> String {
+fn render_explanation(screen: Screen, output: &ExplainOutput, facts: bool) -> String {
     let mut lines = vec![format!(
         "{} {}, risk {}",
         screen.bold("verdict    "),
@@ -289,41 +297,49 @@ fn explained(screen: Screen, output: &ExplainOutput, facts: bool) -> String {
         screen.state(output.risk_tier.as_str())
     )];
     for reason in output.reasons.iter().flatten() {
-        lines.push(format!("{} {}", screen.bold("reason     "), plain(reason)));
+        lines.push(format!(
+            "{} {}",
+            screen.bold("reason     "),
+            sanitize_text(reason)
+        ));
     }
     lines.push(format!(
         "{} {}",
         screen.bold("bundle     "),
-        plain(&output.policy_version)
+        sanitize_text(&output.policy_version)
     ));
     if let Some(again) = &output.reevaluation {
         lines.push(format!(
             "{} {}",
             screen.bold("reevaluated"),
-            judged_again(screen, again)
+            render_reevaluation(screen, again)
         ));
     }
     for policy in output.policies.iter().flatten() {
         lines.push(String::new());
-        lines.push(screen.bold(&plain(&policy.id)));
+        lines.push(screen.bold(&sanitize_text(&policy.id)));
         for (name, said) in policy.annotations.iter().flatten() {
-            lines.push(screen.faint(&format!("  @{}: {}", plain(name), plain(said))));
+            lines.push(screen.faint(&format!(
+                "  @{}: {}",
+                sanitize_text(name),
+                sanitize_text(said)
+            )));
         }
         for line in policy.text.as_deref().unwrap_or_default().lines() {
-            lines.push(format!("  {}", plain(line)));
+            lines.push(format!("  {}", sanitize_text(line)));
         }
     }
     if let Some(seen) = output.facts.as_ref().filter(|_| facts) {
         lines.push(String::new());
         lines.push(screen.bold("facts"));
-        lines.push(pretty(&Value::Object(seen.clone()), "  "));
+        lines.push(pretty_json(&Value::Object(seen.clone()), "  "));
     }
     lines.join("\n")
 }
 
-fn judged_again(screen: Screen, again: &Reevaluation) -> String {
+fn render_reevaluation(screen: Screen, again: &Reevaluation) -> String {
     match (again.same, &again.reason) {
-        (Some(true), _) => screen.good("the recorded facts produce the same verdict"),
+        (Some(true), _) => screen.success("the recorded facts produce the same verdict"),
         (Some(false), _) => {
             let verdict = again.verdict.map_or("", |verdict| verdict.as_str());
             let steps = again.steps.iter().flatten();
@@ -333,7 +349,7 @@ fn judged_again(screen: Screen, again: &Reevaluation) -> String {
                 steps.join(", ")
             ))
         }
-        (None, reason) => plain(
+        (None, reason) => sanitize_text(
             reason
                 .as_deref()
                 .unwrap_or("the result cannot be determined"),

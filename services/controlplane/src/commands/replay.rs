@@ -2,11 +2,11 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
-use audit::{checkpoint::Keys, verification::shown};
+use audit::{checkpoint::Keys, verification::replay_with_progress};
 use client::failure::Failure;
 use contracts::ids::{ExecutionId, WorkspaceId};
 use replay::{Check, Options, Selection, Source};
-use terminal::session::Global;
+use terminal::session::GlobalArgs;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -37,7 +37,7 @@ pub struct Args {
 
 /// Runs `replay`. Exits with 0 if everything matches the log, 1 if there are differences, and 2 if the result
 /// cannot be determined.
-pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let selection = match args.execution {
         None => Selection::All,
         Some(execution) => Selection::One {
@@ -69,7 +69,7 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
         },
         ..Options::default()
     };
-    let report = shown(source, &selection, &options, global.screen()).await?;
-    global.screen().answer(&report, || report.to_string());
+    let report = replay_with_progress(source, &selection, &options, global.screen()).await?;
+    global.screen().print_result(&report, || report.to_string());
     Ok(ExitCode::from(report.exit_code()))
 }

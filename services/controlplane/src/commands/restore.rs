@@ -11,19 +11,19 @@ use std::{
 
 use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
-use local::up::{self, broker, child::Children, directory::Directory, ground::Ground};
+use local::up::{self, broker, child::Children, directory::Directory, ground::LocalSetup};
 use ops::{
     backup::{
         Backup,
-        restore::{Restored, UnderWay},
+        restore::{RestoreSummary, UnfinishedAction},
     },
-    broker::Known,
+    broker::BrokerSettings,
     users::Passwords,
 };
 use terminal::{
-    listener::Encryption,
-    screen::{Screen, count, quoted},
-    session::Global,
+    listener::TlsArgs,
+    screen::{Screen, count, shell_quote},
+    session::GlobalArgs,
     stop::Stop,
 };
 
@@ -70,23 +70,23 @@ pub struct Args {
     /// How to handle unfinished executions. Choose `cancel` if they kept running after the backup and their workers
     /// do not deduplicate calls
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
-    unfinished: UnderWay,
+    unfinished: UnfinishedAction,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     let backup = Backup::read(&args.directory).await?;
     let text = format!("taken at {}, all files verified", backup.taken_at);
     screen.note("backup", &text);
     let (restored, next) = if let Some(url) = &args.nats_url {
-        let broker = Known {
+        let broker = BrokerSettings {
             url: url.clone(),
             tls: args.nats_tls.clone(),
             passwords: args.nats_passwords.clone().map(Passwords),
             streams: backup.stream_count()?,
         };
         let restored = backup
-            .put(
+            .restore(
                 &args.directory,
                 args.unfinished,
                 &broker,
@@ -97,24 +97,24 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         let next = "run `controlplane install` on that broker, and start the services";
         (restored, next.to_owned())
     } else {
-        let restored = put_in_directory(&backup, &args, screen).await?;
-        let data = quoted(&args.data.to_string_lossy());
+        let restored = restore_to_directory(&backup, &args, screen).await?;
+        let data = shell_quote(&args.data.to_string_lossy());
         let next = format!(
             "run `controlplane up --data {data}` to start the control plane with new tokens"
         );
         (restored, next)
     };
-    tell(&restored, &next, screen)
+    print_summary(&restored, &next, screen)
 }
 
-fn tell(restored: &Restored, next: &str, screen: Screen) -> Result<(), Failure> {
-    let Restored {
+fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Result<(), Failure> {
+    let RestoreSummary {
         cancelled,
         left_out,
         replay,
     } = restored;
     let is_clean = replay.exit_code() == 0;
-    screen.answer(restored, || {
+    screen.print_result(restored, || {
         if !is_clean {
             return replay.to_string();
         }
@@ -154,11 +154,11 @@ fn tell(restored: &Restored, next: &str, screen: Screen) -> Result<(), Failure> 
 }
 
 /// Restores into a data directory for `up`. Removes the partial data on failure.
-async fn put_in_directory(
+async fn restore_to_directory(
     backup: &Backup,
     args: &Args,
     screen: Screen,
-) -> Result<Restored, Failure> {
+) -> Result<RestoreSummary, Failure> {
     let data = &args.data;
     if fs::read_dir(data).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(Failure::Usage(format!(
@@ -168,9 +168,9 @@ async fn put_in_directory(
     }
     let was_there = data.exists();
     let unverified = data.join(UNVERIFIED);
-    let restored = put_unverified(backup, args, &unverified, screen).await;
+    let restored = restore_unverified(backup, args, &unverified, screen).await;
     let restored = restored.and_then(|restored| {
-        move_up(&unverified, data).map_err(|error| {
+        move_to_parent(&unverified, data).map_err(|error| {
             Failure::Unsuccessful(format!("cannot write `{}`: {error}", data.display()))
         })?;
         Ok(restored)
@@ -181,12 +181,12 @@ async fn put_in_directory(
     restored
 }
 
-async fn put_unverified(
+async fn restore_unverified(
     backup: &Backup,
     args: &Args,
     place: &Path,
     screen: Screen,
-) -> Result<Restored, Failure> {
+) -> Result<RestoreSummary, Failure> {
     let up_args = up::Args {
         data: place.to_owned(),
         nats_server: args.nats_server.clone(),
@@ -197,7 +197,7 @@ async fn put_unverified(
         nats_tls: NatsTls::default(),
         nats_passwords: None,
         durability: None,
-        encryption: Encryption::default(),
+        encryption: TlsArgs::default(),
         tls_ca: None,
         bridges: Vec::new(),
         serves: Vec::new(),
@@ -208,19 +208,19 @@ async fn put_unverified(
     };
     let directory = Directory::open(place)?;
     let stop = Stop::on_signals()?;
-    let mut children = Children::new(screen, stop.hurry());
+    let mut children = Children::new(screen, stop.force_token());
     let restored = stop
-        .unless(Box::pin(async {
-            let ground = Ground::settle(&directory, &up_args, screen).await?;
+        .run_until_stopped(Box::pin(async {
+            let ground = LocalSetup::resolve(&directory, &up_args, screen).await?;
             let running = broker::start(&ground, &mut children).await?;
-            let known = Known {
+            let known = BrokerSettings {
                 url: running.url,
                 tls: NatsTls::default(),
                 passwords: running.passwords,
                 streams: backup.stream_count()?,
             };
             backup
-                .put(
+                .restore(
                     &args.directory,
                     args.unfinished,
                     &known,
@@ -230,13 +230,13 @@ async fn put_unverified(
                 .await
         }))
         .await;
-    up::finish(&directory, screen, children).await;
+    up::shut_down(&directory, screen, children).await;
     restored
 }
 
 /// Moves the contents of a directory into its parent. `up` does not use the parent until the inner directory is
 /// removed.
-fn move_up(inner: &Path, outer: &Path) -> std::io::Result<()> {
+fn move_to_parent(inner: &Path, outer: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(inner)? {
         let entry = entry?;
         fs::rename(entry.path(), outer.join(entry.file_name()))?;

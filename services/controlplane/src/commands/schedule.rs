@@ -14,17 +14,17 @@ use domain::schedule::timing::{self, Timing, UTC};
 use host::clock::{Ambient as _, System};
 use serde_json::{Map, Value, json};
 use terminal::{
-    screen::{Screen, count, plain, quoted},
-    session::Global,
+    screen::{Screen, count, sanitize_text, shell_quote},
+    session::GlobalArgs,
 };
 
-use crate::arguments::{Planned, milliseconds, words};
+use crate::arguments::{PlanArgs, parse_duration_ms, parse_intent_text};
 
 /// The page size: the server's maximum.
-const PAGE: u32 = 500;
+const PAGE_SIZE: u32 = 500;
 
 /// The number of run times that a dry run shows: one week for a daily schedule.
-const SHOWN: usize = 7;
+const PREVIEW_COUNT: usize = 7;
 
 const EXAMPLES: &str = "Examples:
   controlplane schedule create nightly-report 'Send the daily report' \\
@@ -63,7 +63,7 @@ pub struct Create {
     /// Schedule name, such as `nightly-report`
     schedule: ScheduleId,
     /// Text of the intent to submit on each run
-    #[arg(value_parser = words)]
+    #[arg(value_parser = parse_intent_text)]
     text: String,
     /// Five-field cron expression, such as `30 2 * * *` for every day at 02:30, or an alias such as `@hourly` or
     /// `@daily`
@@ -73,7 +73,7 @@ pub struct Create {
     #[arg(long, value_name = "PLACE", default_value = UTC)]
     time_zone: String,
     #[command(flatten)]
-    planned: Planned,
+    planned: PlanArgs,
     /// Whether each run advances automatically or waits for a command after each stage
     #[arg(long, value_name = "WHEN", value_parser = ["auto", "manual"])]
     start: Option<String>,
@@ -81,13 +81,13 @@ pub struct Create {
     #[arg(long, value_name = "MODE", value_parser = ["autonomous", "assist", "observe"])]
     mode: Option<String>,
     /// Maximum duration of a run, such as 90m or 4h
-    #[arg(long, value_name = "TIME", value_parser = milliseconds)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration_ms)]
     deadline: Option<u64>,
     /// What to do if the previous run has not finished: skip the new run, or allow both
     #[arg(long, value_name = "WHAT", value_parser = ["skip", "allow"])]
     overlap: Option<String>,
     /// How late a run that was missed during an outage may still start, such as 10m or 7d [default: 1d]
-    #[arg(long, value_name = "TIME", value_parser = milliseconds)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration_ms)]
     catch_up: Option<u64>,
     /// Replace an existing schedule with the same name
     #[arg(long)]
@@ -97,9 +97,9 @@ pub struct Create {
     dry_run: bool,
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
-        Command::Create(create) if create.dry_run => create.rehearse(global.screen()),
+        Command::Create(create) if create.dry_run => create.preview(global.screen()),
         Command::Create(create) => create.run(global).await,
         Command::List { schedule, disabled } => list(schedule, disabled, global).await,
         Command::Disable { schedule, reason } => {
@@ -109,9 +109,9 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 schedule_id: schedule,
                 reason,
             };
-            let asked = session.api.ask(OperationName::ScheduleDisable, &input);
+            let asked = session.api.call(OperationName::ScheduleDisable, &input);
             let output: DisableOutput = asked.await?;
-            screen.answer(&output, || {
+            screen.print_result(&output, || {
                 let (disabled, schedule) = (screen.waiting("disabled"), &output.schedule_id);
                 format!(
                     "{disabled}  {schedule}  no new runs start, and running executions continue"
@@ -124,13 +124,13 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 
 impl Create {
     /// Prints the next run times without contacting the server.
-    fn rehearse(&self, screen: Screen) -> Result<(), Failure> {
+    fn preview(&self, screen: Screen) -> Result<(), Failure> {
         let usage = |error: String| Failure::Usage(error);
         let zone = timing::zone(&self.time_zone).map_err(|error| usage(error.to_string()))?;
         let timing = Timing::new(&self.cron, zone).map_err(|error| usage(error.to_string()))?;
-        let next: Vec<Timestamp> = timing.times(System.now()).take(SHOWN).collect();
-        screen.answer(&json!({ "next": next }), || {
-            let told = told(screen, "would run", &timing, &next);
+        let next: Vec<Timestamp> = timing.times(System.now()).take(PREVIEW_COUNT).collect();
+        screen.print_result(&json!({ "next": next }), || {
+            let told = describe_schedule(screen, "would run", &timing, &next);
             format!(
                 "{told}\n{}",
                 screen.faint("dry run: omit `--dry-run` to create the schedule")
@@ -139,30 +139,33 @@ impl Create {
         Ok(())
     }
 
-    async fn run(&self, global: &Global) -> Result<(), Failure> {
+    async fn run(&self, global: &GlobalArgs) -> Result<(), Failure> {
         let session = global.session("submitter")?;
         let screen = session.screen;
         let (api, body) = (&session.api, self.body()?);
-        let output: CreateOutput = api.ask(OperationName::ScheduleCreate, &body).await?;
-        screen.answer(&output, || {
+        let output: CreateOutput = api.call(OperationName::ScheduleCreate, &body).await?;
+        screen.print_result(&output, || {
             let schedule = &output.schedule;
             let stands = if output.created {
                 "created"
             } else {
                 "unchanged"
             };
-            let named = screen.told(stands, schedule.schedule_id.as_str());
+            let named = screen.labeled(stands, schedule.schedule_id.as_str());
             match timing_of(schedule) {
                 Some(timing) => {
-                    format!("{named}\n{}", told(screen, "runs", &timing, &schedule.next))
+                    format!(
+                        "{named}\n{}",
+                        describe_schedule(screen, "runs", &timing, &schedule.next)
+                    )
                 }
                 None => named,
             }
         });
-        let id = quoted(self.schedule.as_str());
+        let id = shell_quote(self.schedule.as_str());
         screen.line(&screen.faint(&format!(
             "list its runs with: {} execution list --schedule {id}",
-            global.typed()
+            global.command_prefix()
         )));
         Ok(())
     }
@@ -186,7 +189,7 @@ impl Create {
         ];
         let given = given.into_iter();
         body.extend(given.filter_map(|(member, value)| Some((member.to_owned(), value?))));
-        self.planned.put_into(&mut body)?;
+        self.planned.add_to_body(&mut body)?;
         Ok(body)
     }
 }
@@ -194,7 +197,7 @@ impl Create {
 async fn list(
     schedule: Option<ScheduleId>,
     disabled: bool,
-    global: &Global,
+    global: &GlobalArgs,
 ) -> Result<(), Failure> {
     let session = global.session("submitter")?;
     let screen = session.screen;
@@ -202,14 +205,14 @@ async fn list(
         schedule_id: schedule,
         include_disabled: disabled.then_some(true),
         include_payloads: None,
-        limit: Some(PAGE),
+        limit: Some(PAGE_SIZE),
         cursor: None,
         at_least: None,
     };
     loop {
-        let asked = session.api.ask(OperationName::ScheduleList, &input);
+        let asked = session.api.call(OperationName::ScheduleList, &input);
         let output: ListOutput = asked.await?;
-        screen.answer(&output, || listed(screen, &output.items));
+        screen.print_result(&output, || render_schedules(screen, &output.items));
         let Some(next) = output.next_cursor else {
             if output.total > 0 {
                 screen.line(&screen.faint(&count(output.total, "schedule")));
@@ -227,27 +230,27 @@ fn timing_of(schedule: &ScheduleSummary) -> Option<Timing> {
 }
 
 /// Describes the schedule in words and lists its next run times in its time zone.
-fn told(screen: Screen, does: &str, timing: &Timing, next: &[Timestamp]) -> String {
-    let described = timing.described().replacen("At every", "Every", 1);
+fn describe_schedule(screen: Screen, does: &str, timing: &Timing, next: &[Timestamp]) -> String {
+    let described = timing.describe().replacen("At every", "Every", 1);
     let described = described.trim_end_matches('.');
     let (first, rest) = described.split_at(described.chars().next().map_or(0, char::len_utf8));
-    let mut lines = vec![screen.told(does, &format!("{}{rest}", first.to_lowercase()))];
+    let mut lines = vec![screen.labeled(does, &format!("{}{rest}", first.to_lowercase()))];
     let mut topic = "next";
     for at in next {
-        lines.push(screen.told(topic, &timing.by_its_clock(*at)));
+        lines.push(screen.labeled(topic, &timing.format_local(*at)));
         topic = "";
     }
     lines.join("\n")
 }
 
-fn listed(screen: Screen, items: &[ScheduleSummary]) -> String {
+fn render_schedules(screen: Screen, items: &[ScheduleSummary]) -> String {
     if items.is_empty() {
-        return screen.good("no schedules");
+        return screen.success("no schedules");
     }
     let row = |item: &ScheduleSummary| {
         let timing = timing_of(item);
         let local = |at: Timestamp| match &timing {
-            Some(timing) => timing.by_its_clock(at),
+            Some(timing) => timing.format_local(at),
             None => at.to_string(),
         };
         let next = item.next.first().map(|at| local(*at));
@@ -263,7 +266,7 @@ fn listed(screen: Screen, items: &[ScheduleSummary]) -> String {
             last.map(|run| local(run.at)).unwrap_or_default(),
             last.map_or("", |run| Status::as_str(run.status)).to_owned(),
             item.owner.to_string(),
-            plain(&item.text),
+            sanitize_text(&item.text),
         ]
     };
     let rows: Vec<_> = items.iter().map(row).collect();

@@ -8,40 +8,40 @@ use std::{env, fs, os::unix::process::CommandExt as _, path::Path, process::Exit
 use client::failure::Failure;
 use contracts::event::Service;
 use edge::serve::{self, usage};
-use local::up::child::program;
+use local::up::child::current_executable;
 
 /// A service. It reads its settings from the environment and runs until SIGTERM or Ctrl-C.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// Accept and store intents, votes and execution commands
     #[command(disable_help_flag = true)]
-    Intake(Words),
+    Intake(ServiceArgs),
     /// Compile intents into plans
     #[command(disable_help_flag = true)]
-    Planner(Words),
+    Planner(ServiceArgs),
     /// Evaluate plans against policy and verify skills
     #[command(disable_help_flag = true)]
-    Verifier(Words),
+    Verifier(ServiceArgs),
     /// Run plan steps on workers
     #[command(disable_help_flag = true)]
-    Executor(Words),
+    Executor(ServiceArgs),
     /// Serve queries and feeds, and archive the log
     #[command(disable_help_flag = true)]
-    Projector(Words),
+    Projector(ServiceArgs),
     /// Send notifications about pending work and failures
     #[command(disable_help_flag = true)]
-    Notifier(Words),
+    Notifier(ServiceArgs),
 }
 
 /// The arguments after the service name. The service handles them as if it had been invoked directly.
 #[derive(Debug, clap::Args)]
-pub struct Words {
+pub struct ServiceArgs {
     #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
     words: Vec<String>,
 }
 
 /// Returns the service whose name this process was invoked as, if any.
-pub fn called() -> Option<Service> {
+pub fn invoked_service() -> Option<Service> {
     let name = env::args_os().next()?;
     let name = Path::new(&name).file_name()?.to_str()?;
     Service::ALL
@@ -65,8 +65,8 @@ pub async fn run(service: Service) -> ExitCode {
 }
 
 /// Replaces this process with a service, or handles the arguments after the service name.
-pub fn become_one(command: Command) -> Result<ExitCode, Failure> {
-    let (service, Words { words }) = match command {
+pub fn exec_service(command: Command) -> Result<ExitCode, Failure> {
+    let (service, ServiceArgs { words }) = match command {
         Command::Intake(words) => (Service::Intake, words),
         Command::Planner(words) => (Service::Planner, words),
         Command::Verifier(words) => (Service::Verifier, words),
@@ -74,11 +74,11 @@ pub fn become_one(command: Command) -> Result<ExitCode, Failure> {
         Command::Projector(words) => (Service::Projector, words),
         Command::Notifier(words) => (Service::Notifier, words),
     };
-    if let Some(answered) = usage::answer(service, words) {
+    if let Some(answered) = usage::handle_arguments(service, words) {
         return Ok(answered);
     }
     // `exec` returns only if the process could not be replaced.
-    let error = std::process::Command::new(program()?)
+    let error = std::process::Command::new(current_executable()?)
         .arg0(service.as_str())
         .exec();
     Err(anyhow::Error::new(error)

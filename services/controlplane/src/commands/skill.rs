@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use client::{
     api::Api,
     calls::{request_install, skill_identity},
-    failure::{Failure, found},
+    failure::{Failure, format_findings},
 };
 use contracts::{
     ids::{SkillKey, SkillVersion},
@@ -28,8 +28,8 @@ use domain::skill::part_number;
 use ops::manifest::{digest_of, read_manifest};
 use skills::review::{self, Review};
 use terminal::{
-    screen::{Screen, plain},
-    session::{Global, Session},
+    screen::{Screen, sanitize_text},
+    session::{GlobalArgs, Session},
 };
 
 #[derive(Debug, clap::Subcommand)]
@@ -59,11 +59,11 @@ pub enum Command {
     #[command(subcommand)]
     Import(import::Command),
     /// Run all installation checks on a manifest without installing or recording anything
-    Verify(Signed),
+    Verify(SignedManifestArgs),
     /// Install a skill from its signed manifest
     Install {
         #[command(flatten)]
-        signed: Signed,
+        signed: SignedManifestArgs,
         /// Allow a lower effect or risk than an installed version has, and record this reason; outside
         /// development, a second administrator must run the same command
         #[arg(long, value_name = "REASON")]
@@ -91,7 +91,7 @@ pub enum Command {
         /// Skill key, as shown by `skill list`
         skill: SkillKey,
         /// Disable only this version; defaults to all versions
-        #[arg(long, value_name = "VERSION", value_parser = version)]
+        #[arg(long, value_name = "VERSION", value_parser = parse_version)]
         only: Option<SkillVersion>,
         /// Reason to record in the audit trail
         #[arg(long)]
@@ -100,7 +100,7 @@ pub enum Command {
 }
 
 #[derive(Debug, clap::Args)]
-pub struct Signed {
+pub struct SignedManifestArgs {
     /// Signed manifest file
     manifest: PathBuf,
     /// Artifact whose digest is checked against the manifest; if omitted, the digest stated in the manifest is sent
@@ -108,7 +108,7 @@ pub struct Signed {
     artifact: Option<PathBuf>,
 }
 
-impl Signed {
+impl SignedManifestArgs {
     /// Returns the manifest and the digest of its artifact.
     fn read(&self) -> Result<(SkillManifest, String), Failure> {
         let manifest = read_manifest(&self.manifest)?;
@@ -120,7 +120,7 @@ impl Signed {
     }
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
         Command::Keygen { out } => signing::keygen(global, &out),
         Command::Sign {
@@ -135,10 +135,10 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let session = global.session("admin")?;
             let (manifest, digest) = signed.read()?;
             let Review { warnings, .. } = review::review(&manifest);
-            remark(session.screen, "warning", &warnings);
+            print_findings(session.screen, "warning", &warnings);
             let screen = session.screen;
             let output = install_and_warn(&session, manifest, digest, lower).await?;
-            screen.answer(&output, || {
+            screen.print_result(&output, || {
                 format!(
                     "{}  {}@{}",
                     screen.state(output.status.as_str()),
@@ -172,7 +172,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     }
 }
 
-async fn verify(global: &Global, signed: &Signed) -> Result<(), Failure> {
+async fn verify(global: &GlobalArgs, signed: &SignedManifestArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let (manifest, artifact_digest) = signed.read()?;
     let (skill_key, version) = skill_identity(&manifest)?;
@@ -182,18 +182,18 @@ async fn verify(global: &Global, signed: &Signed) -> Result<(), Failure> {
         artifact_digest,
         manifest,
     };
-    let output: VerifyOutput = session.api.ask(OperationName::SkillVerify, &input).await?;
+    let output: VerifyOutput = session.api.call(OperationName::SkillVerify, &input).await?;
     let screen = session.screen;
     let Review {
-        mut faults,
+        errors: mut faults,
         warnings,
     } = review::review(&input.manifest);
     let issues: Vec<_> = output.issues.iter().flatten().collect();
     let is_told = |fault: &Finding| issues.iter().any(|it| it.message.ends_with(&fault.message));
     faults.retain(|fault| !is_told(fault));
-    remark(screen, "fault", &faults);
-    remark(screen, "warning", &warnings);
-    screen.answer(&output, || told(screen, &input, &output));
+    print_findings(screen, "fault", &faults);
+    print_findings(screen, "warning", &warnings);
+    screen.print_result(&output, || render_verification(screen, &input, &output));
     if output.verified {
         return Ok(());
     }
@@ -202,13 +202,13 @@ async fn verify(global: &Global, signed: &Signed) -> Result<(), Failure> {
 }
 
 /// Prints review findings about a manifest to standard error.
-fn remark(screen: Screen, topic: &str, findings: &[Finding]) {
-    for line in found(findings.iter()) {
-        screen.aside().note(topic, &line);
+fn print_findings(screen: Screen, topic: &str, findings: &[Finding]) {
+    for line in format_findings(findings.iter()) {
+        screen.with_notes_to_stderr().note(topic, &line);
     }
 }
 
-fn told(screen: Screen, input: &VerifyInput, output: &VerifyOutput) -> String {
+fn render_verification(screen: Screen, input: &VerifyInput, output: &VerifyOutput) -> String {
     let mut lines = vec![format!("{}@{}", input.skill_key, input.version)];
     for (name, holds) in [
         ("signature", output.signature_verified),
@@ -216,7 +216,7 @@ fn told(screen: Screen, input: &VerifyInput, output: &VerifyOutput) -> String {
         ("compatibility", output.compatibility_verified),
     ] {
         let holds = match holds {
-            Some(true) => screen.good("passed"),
+            Some(true) => screen.success("passed"),
             Some(false) | None => screen.alert("failed"),
         };
         lines.push(format!("{name:<14} {holds}"));
@@ -228,7 +228,7 @@ fn told(screen: Screen, input: &VerifyInput, output: &VerifyOutput) -> String {
         lines.push(format!(
             "{}  {}",
             screen.alert(&issue.code),
-            plain(&issue.message)
+            sanitize_text(&issue.message)
         ));
     }
     lines.join("\n")
@@ -243,16 +243,19 @@ async fn install_and_warn(
     let warning = removed::warning(&session.api, &manifest).await;
     let output = request_install(&session.api, manifest, artifact_digest, lowering_reason).await?;
     if let Some(warning) = warning {
-        session.screen.aside().note("warning", &warning);
+        session
+            .screen
+            .with_notes_to_stderr()
+            .note("warning", &warning);
     }
     Ok(output)
 }
 
-async fn list(global: &Global, input: &ListInput) -> Result<(), Failure> {
+async fn list(global: &GlobalArgs, input: &ListInput) -> Result<(), Failure> {
     let session = global.session("admin")?;
-    let output: ListOutput = session.api.ask(OperationName::SkillList, input).await?;
+    let output: ListOutput = session.api.call(OperationName::SkillList, input).await?;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let rows: Vec<_> = output
             .items
             .iter()
@@ -297,7 +300,7 @@ async fn all_versions(api: &Api) -> Result<Vec<SkillSummary>, Failure> {
         at_least: None,
     };
     loop {
-        let page: ListOutput = api.ask(OperationName::SkillList, &input).await?;
+        let page: ListOutput = api.call(OperationName::SkillList, &input).await?;
         versions.extend(page.items);
         input.cursor = page.next_cursor;
         if input.cursor.is_none() {
@@ -307,7 +310,7 @@ async fn all_versions(api: &Api) -> Result<Vec<SkillSummary>, Failure> {
 }
 
 async fn disable(
-    global: &Global,
+    global: &GlobalArgs,
     skill_key: SkillKey,
     version: Option<SkillVersion>,
     reason: Option<String>,
@@ -319,10 +322,13 @@ async fn disable(
         version,
         reason,
     };
-    let output: DisableOutput = session.api.ask(OperationName::SkillDisable, &input).await?;
-    tokio::time::sleep(contracts::hold::EFFECTIVE_WITHIN).await;
+    let output: DisableOutput = session
+        .api
+        .call(OperationName::SkillDisable, &input)
+        .await?;
+    tokio::time::sleep(contracts::hold::PROPAGATION_DELAY_MAX).await;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let version = output.version.as_ref().map(|version| format!("@{version}"));
         format!(
             "{}  {}{}",
@@ -348,12 +354,12 @@ async fn disable(
         let warning = format!(
             "`{skill_key}@{version}` is part of the same import and is still enabled: disable it too"
         );
-        screen.aside().note("warning", &warning);
+        screen.with_notes_to_stderr().note("warning", &warning);
     }
     Ok(())
 }
 
-fn version(text: &str) -> Result<SkillVersion, String> {
+fn parse_version(text: &str) -> Result<SkillVersion, String> {
     text.parse()
         .map_err(|error: contracts::ids::InvalidId| error.to_string())
 }

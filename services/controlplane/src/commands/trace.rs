@@ -15,8 +15,8 @@ use contracts::{
 use domain::trace::Payloads;
 use serde_json::Value;
 use terminal::{
-    screen::{Screen, pretty},
-    session::Global,
+    screen::{Screen, pretty_json},
+    session::GlobalArgs,
 };
 
 #[derive(Debug, clap::Subcommand)]
@@ -40,7 +40,7 @@ pub enum Command {
     },
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let Command::Get {
         execution,
         payloads,
@@ -49,20 +49,20 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         workspace,
     } = command;
     let output = if let Some(file) = from {
-        recorded(&file, execution, payloads, workspace.as_ref()).await?
+        trace_from_file(&file, execution, payloads, workspace.as_ref()).await?
     } else {
         let session = global.session("admin")?;
         trace(&session.api, execution, payloads, at_least).await?
     };
     let screen = global.screen();
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let mut text = table(screen, &output.entries);
         if payloads {
             for entry in &output.entries {
                 let payload = entry.payload.clone().unwrap_or_default();
                 let version = entry.version.unwrap_or_default();
                 let event = screen.bold(entry.event.as_deref().unwrap_or_default());
-                let shown = pretty(&Value::Object(payload), "  ");
+                let shown = pretty_json(&Value::Object(payload), "  ");
                 // Writing to a String cannot fail.
                 let _ = write!(text, "\n\n{version} {event}\n{shown}");
             }
@@ -73,7 +73,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 }
 
 /// Builds the same response as the projector, from a file.
-async fn recorded(
+async fn trace_from_file(
     file: &Path,
     execution_id: ExecutionId,
     payloads: bool,
@@ -82,7 +82,7 @@ async fn recorded(
     let recording = Recording::open(file).await?;
     let Execution { events, last, .. } = recording.execution(execution_id, workspace).await?;
     let payloads = if payloads {
-        Payloads::Whole
+        Payloads::Full
     } else {
         Payloads::Masked
     };

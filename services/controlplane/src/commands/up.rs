@@ -1,33 +1,40 @@
 //! `up`: runs a complete control plane on this machine.
 
 use client::failure::Failure;
-use local::up::{Plane, args::Args, child::Children, directory::Directory, finish, start};
+use local::up::{
+    LocalControlPlane, args::Args, child::Children, directory::Directory, shut_down, start,
+};
 use serde_json::{Map, json};
 use terminal::{
-    screen::{Screen, quoted},
-    session::Global,
+    screen::{Screen, shell_quote},
+    session::GlobalArgs,
     stop::Stop,
 };
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     let directory = Directory::open(&args.data)?;
     let stop = Stop::on_signals()?;
-    let mut children = Children::new(screen, stop.hurry());
+    let mut children = Children::new(screen, stop.force_token());
     let ended = async {
         let plane = stop
-            .unless(Box::pin(start(&directory, &args, screen, &mut children)))
+            .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
             .await?;
-        tell(screen, &directory, &plane, global);
+        print_summary(screen, &directory, &plane, global);
         stop.wait().await;
         Ok(())
     }
     .await;
-    finish(&directory, screen, children).await;
+    shut_down(&directory, screen, children).await;
     ended
 }
 
-pub fn tell(screen: Screen, directory: &Directory, plane: &Plane, global: &Global) {
+pub fn print_summary(
+    screen: Screen,
+    directory: &Directory,
+    plane: &LocalControlPlane,
+    global: &GlobalArgs,
+) {
     let context = &plane.context;
     let metrics = plane.metrics.iter();
     let report = json!({
@@ -42,11 +49,11 @@ pub fn tell(screen: Screen, directory: &Directory, plane: &Plane, global: &Globa
         "workspace": context.workspace,
         "identities": context.identities.values().map(|identity| &identity.id).collect::<Vec<_>>(),
     });
-    let typed = global.typed_for(&directory.context());
-    screen.answer(&report, || {
+    let typed = global.command_prefix_for(&directory.context());
+    screen.print_result(&report, || {
         let submit = format!(
             "{typed} intent submit \"Say hello\" --draft {} --watch",
-            quoted(&directory.example().to_string_lossy())
+            shell_quote(&directory.example().to_string_lossy())
         );
         format!(
             "\n{up}\n  {url}\n  {link}  (one-time link that signs your browser in as the approver)\n  \
@@ -55,7 +62,7 @@ pub fn tell(screen: Screen, directory: &Directory, plane: &Plane, global: &Globa
              submitter  submits intents\n  approver   approves or rejects the submitter's requests\n  \
              admin      installs skills and activates policies\n\nNext, in another terminal:\n  {submit}\n  \
              {typed} execution list\n\nPress Ctrl-C to stop.",
-            up = screen.good("The control plane is up."),
+            up = screen.success("The control plane is up."),
             url = context.url,
             link = plane.sign_in.as_deref().unwrap_or_default(),
             targets = directory.targets().display(),

@@ -11,11 +11,11 @@ use std::{
 };
 
 use anyhow::Context as _;
-use auth::principals::{Credential, Document, given::GivenGrant, token_hash};
+use auth::principals::{Credential, Document, given::AssignableGrant, token_hash};
 use client::{
     context::Identity,
     failure::Failure,
-    secrets::{random_text, write_private},
+    secrets::{random_secret, write_private},
 };
 use contracts::{
     facts::ActorType,
@@ -28,7 +28,7 @@ use journal::permissions::caller_name;
 use local::up::directory::CREDENTIALS;
 use ops::users;
 use serde_json::json;
-use terminal::{screen::Screen, session::Global};
+use terminal::{screen::Screen, session::GlobalArgs};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -36,7 +36,7 @@ pub enum Command {
     Add {
         id: PrincipalId,
         #[command(flatten)]
-        place: Place,
+        place: PrincipalsFileArgs,
         /// Type of principal; an agent can never vote, regardless of its roles
         #[arg(long = "type", value_enum, default_value_t, value_name = "TYPE")]
         kind: Kind,
@@ -46,7 +46,7 @@ pub enum Command {
         /// Individual grant, such as `act-as`, or a custom one used only by policies, such as `team.finance`; may
         /// be repeated
         #[arg(long = "grant", value_name = "GRANT")]
-        grants: Vec<GivenGrant>,
+        grants: Vec<AssignableGrant>,
         /// Time after which the token is rejected
         #[arg(long, value_name = "INSTANT")]
         expires: Option<Timestamp>,
@@ -54,13 +54,13 @@ pub enum Command {
     /// List users and their permissions
     List {
         #[command(flatten)]
-        place: Place,
+        place: PrincipalsFileArgs,
     },
     /// Issue a new token; earlier tokens expire after an overlap period
     Rotate {
         id: PrincipalId,
         #[command(flatten)]
-        place: Place,
+        place: PrincipalsFileArgs,
         /// Number of minutes during which both the old and new tokens are valid
         #[arg(long, default_value_t = 60, value_name = "MINUTES")]
         overlap: u32,
@@ -69,13 +69,13 @@ pub enum Command {
     Revoke {
         id: PrincipalId,
         #[command(flatten)]
-        place: Place,
+        place: PrincipalsFileArgs,
     },
 }
 
 /// Options that select the principals file and a workspace in it.
 #[derive(Debug, clap::Args)]
-pub struct Place {
+pub struct PrincipalsFileArgs {
     /// Principals file; defaults to the one next to the context file
     #[arg(long, value_name = "FILE")]
     principals: Option<PathBuf>,
@@ -84,8 +84,8 @@ pub struct Place {
     workspace: Option<WorkspaceId>,
 }
 
-impl Place {
-    fn file(&self, global: &Global) -> Result<PathBuf, Failure> {
+impl PrincipalsFileArgs {
+    fn file(&self, global: &GlobalArgs) -> Result<PathBuf, Failure> {
         if let Some(file) = &self.principals {
             return Ok(file.clone());
         }
@@ -96,7 +96,7 @@ impl Place {
                     .to_owned(),
             ));
         }
-        Ok(global.beside_context("principals.json"))
+        Ok(global.context_sibling("principals.json"))
     }
 }
 
@@ -118,7 +118,7 @@ impl From<Kind> for ActorType {
     }
 }
 
-pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     match command {
         Command::Add {
@@ -129,13 +129,13 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             grants,
             expires,
         } => {
-            let mut book = Book::open(&place, global)?;
-            if book.own(&id).next().is_some() {
+            let mut book = PrincipalsFile::open(&place, global)?;
+            if book.credentials_for(&id).next().is_some() {
                 return Err(Failure::Usage(format!(
                     "`{id}` already exists: issue a new token with `user rotate`, or revoke it first"
                 )));
             }
-            let token = random_text();
+            let token = random_secret();
             book.document.principals.push(Credential {
                 id: id.clone(),
                 kind: kind.into(),
@@ -146,22 +146,22 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 not_after: expires,
             });
             book.write()?;
-            tell(screen, &id, &token);
+            print_token(screen, &id, &token);
         }
-        Command::List { place } => list(&Book::read(&place, global)?, screen),
+        Command::List { place } => list(&PrincipalsFile::read(&place, global)?, screen),
         Command::Rotate { id, place, overlap } => {
-            let mut book = Book::open(&place, global)?;
+            let mut book = PrincipalsFile::open(&place, global)?;
             let now = System.now();
             let end = now.plus_ms(u64::from(overlap) * 60_000);
-            let Some(mut held) = book.own(&id).next_back().cloned() else {
-                return Err(book.unknown(&id));
+            let Some(mut held) = book.credentials_for(&id).next_back().cloned() else {
+                return Err(book.unknown_principal_error(&id));
             };
-            if !is_good(&held, now) {
+            if !is_unexpired(&held, now) {
                 return Err(Failure::Unsuccessful(format!(
                     "`{id}` has expired: revoke it and add it again"
                 )));
             }
-            let token = random_text();
+            let token = random_secret();
             held.token_hash = token_hash(&token);
             let workspace = book.workspace.clone();
             let held_before = book.document.principals.iter_mut();
@@ -171,11 +171,11 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             // Drop the principal's expired credentials.
             book.document
                 .principals
-                .retain(|it| it.id != id || it.workspace != workspace || is_good(it, now));
+                .retain(|it| it.id != id || it.workspace != workspace || is_unexpired(it, now));
             book.document.principals.push(held);
             book.write()?;
-            tell(screen, &id, &token);
-            let renewed = renewed(&book, global, &id, &token)?;
+            print_token(screen, &id, &token);
+            let renewed = update_stored_token(&book, global, &id, &token)?;
             if !screen.is_json() {
                 if renewed {
                     screen.line("the current context now uses the new token");
@@ -188,16 +188,16 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             }
         }
         Command::Revoke { id, place } => {
-            let mut book = Book::open(&place, global)?;
-            if book.own(&id).next().is_none() {
-                return Err(book.unknown(&id));
+            let mut book = PrincipalsFile::open(&place, global)?;
+            if book.credentials_for(&id).next().is_none() {
+                return Err(book.unknown_principal_error(&id));
             }
             let workspace = book.workspace.clone();
             book.document
                 .principals
                 .retain(|it| it.id != id || it.workspace != workspace);
             book.write()?;
-            screen.answer(&json!({ "id": id, "revoked": true }), || {
+            screen.print_result(&json!({ "id": id, "revoked": true }), || {
                 format!(
                     "revoked the tokens of `{id}` and its API access over NATS; its broker user and the \
                      password file `{}` remain until you remove the user from the broker configuration",
@@ -215,8 +215,13 @@ fn password_file(workspace: &WorkspaceId, id: &PrincipalId) -> String {
 
 /// Replaces the principal's token in the context and in the credentials file from which `up` regenerates the
 /// context. Returns true if there was a token to replace.
-fn renewed(book: &Book, global: &Global, id: &PrincipalId, token: &str) -> Result<bool, Failure> {
-    if book.file != global.beside_context("principals.json") {
+fn update_stored_token(
+    book: &PrincipalsFile,
+    global: &GlobalArgs,
+    id: &PrincipalId,
+    token: &str,
+) -> Result<bool, Failure> {
+    if book.file != global.context_sibling("principals.json") {
         return Ok(false);
     }
     let renew = |identities: &mut BTreeMap<String, Identity>| {
@@ -230,7 +235,7 @@ fn renewed(book: &Book, global: &Global, id: &PrincipalId, token: &str) -> Resul
         }
         renewed
     };
-    let kept = global.beside_context(CREDENTIALS);
+    let kept = global.context_sibling(CREDENTIALS);
     let mut any = false;
     if let Ok(bytes) = fs::read(&kept) {
         let unreadable = || format!("cannot parse `{}`", kept.display());
@@ -253,12 +258,12 @@ fn renewed(book: &Book, global: &Global, id: &PrincipalId, token: &str) -> Resul
     Ok(any)
 }
 
-fn is_good(held: &Credential, now: Timestamp) -> bool {
+fn is_unexpired(held: &Credential, now: Timestamp) -> bool {
     held.not_after.is_none_or(|at| at > now)
 }
 
 /// The principals file, scoped to one workspace.
-struct Book {
+struct PrincipalsFile {
     file: PathBuf,
     workspace: WorkspaceId,
     document: Document,
@@ -266,9 +271,9 @@ struct Book {
     _lock: Option<File>,
 }
 
-impl Book {
+impl PrincipalsFile {
     /// Locks the file for editing and reads it.
-    fn open(place: &Place, global: &Global) -> Result<Self, Failure> {
+    fn open(place: &PrincipalsFileArgs, global: &GlobalArgs) -> Result<Self, Failure> {
         let lock = lock(&place.file(global)?.with_extension("lock"))?;
         Ok(Self {
             _lock: Some(lock),
@@ -276,21 +281,21 @@ impl Book {
         })
     }
 
-    fn read(place: &Place, global: &Global) -> Result<Self, Failure> {
+    fn read(place: &PrincipalsFileArgs, global: &GlobalArgs) -> Result<Self, Failure> {
         let workspace = match &place.workspace {
             Some(workspace) => workspace.clone(),
             None => global.context()?.workspace,
         };
         let file = place.file(global)?;
         Ok(Self {
-            document: Document::read_as_written(&file).map_err(anyhow::Error::new)?,
+            document: Document::read_unexpanded(&file).map_err(anyhow::Error::new)?,
             file,
             workspace,
             _lock: None,
         })
     }
 
-    fn own(&self, id: &PrincipalId) -> impl DoubleEndedIterator<Item = &Credential> {
+    fn credentials_for(&self, id: &PrincipalId) -> impl DoubleEndedIterator<Item = &Credential> {
         let all = self.document.principals.iter();
         all.filter(move |held| held.id == *id && held.workspace == self.workspace)
     }
@@ -314,7 +319,7 @@ impl Book {
         Ok(())
     }
 
-    fn unknown(&self, id: &PrincipalId) -> Failure {
+    fn unknown_principal_error(&self, id: &PrincipalId) -> Failure {
         let known: BTreeSet<_> = self
             .document
             .principals
@@ -354,8 +359,8 @@ fn lock(path: &Path) -> Result<File, Failure> {
     }
 }
 
-fn tell(screen: Screen, id: &PrincipalId, token: &str) {
-    screen.answer(&json!({ "id": id, "token": token }), || {
+fn print_token(screen: Screen, id: &PrincipalId, token: &str) {
+    screen.print_result(&json!({ "id": id, "token": token }), || {
         format!(
             "token for `{id}`, shown only once:\n{token}\nto allow access over NATS, update the broker \
              configuration with `controlplane broker-config --principals`, or restart `up`"
@@ -363,7 +368,7 @@ fn tell(screen: Screen, id: &PrincipalId, token: &str) {
     });
 }
 
-fn list(book: &Book, screen: Screen) {
+fn list(book: &PrincipalsFile, screen: Screen) {
     let own = || {
         let all = book.document.principals.iter();
         all.filter(|held| held.workspace == book.workspace)
@@ -376,7 +381,7 @@ fn list(book: &Book, screen: Screen) {
             })
         })
         .collect();
-    screen.answer(
+    screen.print_result(
         &json!({ "workspace": book.workspace, "items": items }),
         || {
             let rows: Vec<Vec<String>> = own()

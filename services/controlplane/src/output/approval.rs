@@ -3,23 +3,23 @@
 use contracts::{
     operations::approval::{AlikeStatus, ApprovalSummary},
     time::Timestamp,
-    wording::money,
+    wording::format_money,
 };
-use terminal::screen::{Screen, spaced};
+use terminal::screen::{Screen, single_line_json};
 
 /// Items per page: the server's maximum.
-pub const PAGE: u32 = 500;
+pub const PAGE_SIZE: u32 = 500;
 
 /// Formats the context of an approval: the amount, input changes, earlier effects, comments, whether the caller has
 /// disconnected, and possible duplicates.
-pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<String> {
+pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<String> {
     // Older servers do not send `amount_text`.
     let amount = item
         .amount_text
         .clone()
-        .or_else(|| item.amount.as_ref().map(money));
+        .or_else(|| item.amount.as_ref().map(format_money));
     let mut lines: Vec<String> = amount
-        .map(|amount| screen.told("amount", &amount))
+        .map(|amount| screen.labeled("amount", &amount))
         .into_iter()
         .collect();
     for change in item.changes.iter().flatten() {
@@ -28,11 +28,16 @@ pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<St
             .as_ref()
             .map(|it| format!(": {it}"))
             .unwrap_or_default();
-        let text = format!("{} {} ago{reason}", change.headline(), ago(change.at, now));
-        lines.push(screen.told("changed", &text));
+        let text = format!(
+            "{} {} ago{reason}",
+            change.headline(),
+            format_age(change.at, now)
+        );
+        lines.push(screen.labeled("changed", &text));
         lines.extend(change.fields.iter().flatten().map(|field| {
-            let shown = |value: &Option<_>| value.as_ref().map_or("(none)".to_owned(), spaced);
-            screen.told(
+            let shown =
+                |value: &Option<_>| value.as_ref().map_or("(none)".to_owned(), single_line_json);
+            screen.labeled(
                 "",
                 &format!(
                     "{}: {} -> {}",
@@ -45,49 +50,49 @@ pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<St
         lines.extend(
             change
                 .has_more_fields
-                .map(|_| screen.told("", "and more fields")),
+                .map(|_| screen.labeled("", "and more fields")),
         );
     }
     for id in item.approval.excluded.iter().flatten() {
-        lines.push(screen.told(
+        lines.push(screen.labeled(
             "excluded",
             &format!("`{id}` influenced the inputs and cannot approve"),
         ));
     }
     let earlier = item.earlier_effects.iter().flatten();
-    lines.extend(earlier.map(|it| screen.told("earlier", &it.headline())));
+    lines.extend(earlier.map(|it| screen.labeled("earlier", &it.headline())));
     let comments = item.comments.as_deref().unwrap_or_default();
     let older = (item.comment_count.unwrap_or(0) as usize).saturating_sub(comments.len());
     if older > 0 {
-        lines.push(screen.told(
+        lines.push(screen.labeled(
             "comments",
             &format!("{older} older: run `execution get` to list them"),
         ));
     }
     lines.extend(comments.iter().map(|it| {
-        screen.told(
+        screen.labeled(
             "comment",
-            &format!("`{}`, {} ago: {}", it.by, ago(it.at, now), it.text),
+            &format!("`{}`, {} ago: {}", it.by, format_age(it.at, now), it.text),
         )
     }));
     if let Some(at) = item.caller_disconnected_at {
-        let ago = ago(at, now);
+        let ago = format_age(at, now);
         let text = format!("disconnected {ago} ago and may never see the result");
-        lines.push(screen.told("caller", &text));
+        lines.push(screen.labeled("caller", &text));
     }
     let Some(alike) = &item.alike else {
         return lines;
     };
-    lines.push(screen.told("duplicates", "same action, same inputs:"));
+    lines.push(screen.labeled("duplicates", "same action, same inputs:"));
     lines.extend(alike.iter().map(|step| {
-        let ago = ago(step.since, now);
+        let ago = format_age(step.since, now);
         let stands = match step.status {
             AlikeStatus::Waiting => format!("requested {ago} ago, not started"),
             AlikeStatus::Started => format!("started {ago} ago"),
             AlikeStatus::Completed => format!("completed {ago} ago"),
             AlikeStatus::MayHaveBeenDone => format!("outcome unknown, {ago} ago"),
         };
-        screen.told(
+        screen.labeled(
             "",
             &format!("{} {}: {stands}", step.execution_id, step.step_id),
         )
@@ -96,7 +101,7 @@ pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<St
 }
 
 /// Formats the time from `since` to `now` in the largest whole unit.
-pub fn ago(since: Timestamp, now: Timestamp) -> String {
+pub fn format_age(since: Timestamp, now: Timestamp) -> String {
     let seconds = now.since_ms(since) / 1000;
     let units = [("d", 86_400), ("h", 3600), ("min", 60)];
     let (unit, length) = units

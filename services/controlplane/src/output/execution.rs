@@ -5,14 +5,14 @@ use contracts::{
     manifest::Effect,
     operations::execution::{ExecutionRecord, OpenApproval},
 };
-use terminal::screen::{count, plain};
+use terminal::screen::{count, sanitize_text};
 
 /// Returns warnings about steps with an unknown outcome. They must be shown before anything else.
-pub fn in_doubt(record: &ExecutionRecord) -> impl Iterator<Item = String> {
+pub fn unknown_outcome_warnings(record: &ExecutionRecord) -> impl Iterator<Item = String> {
     let steps = record.steps.iter().flatten();
     steps.filter_map(|step| {
         let doubt = step.may_have_been_done.as_ref()?;
-        let message = plain(&doubt.message);
+        let message = sanitize_text(&doubt.message);
         Some(format!(
             "step `{}` {message}, since {}",
             step.id, doubt.since
@@ -21,7 +21,7 @@ pub fn in_doubt(record: &ExecutionRecord) -> impl Iterator<Item = String> {
 }
 
 /// Formats the terms of an approval: eligible approvers, quorum and expiry.
-pub fn terms(approval: &OpenApproval) -> String {
+pub fn describe_terms(approval: &OpenApproval) -> String {
     let name = |eligible: &Eligible| match eligible {
         Eligible::Grant(grant) => format!("anyone with `{grant}`"),
         Eligible::Principal(id) => id.to_string(),
@@ -40,14 +40,14 @@ pub fn terms(approval: &OpenApproval) -> String {
 }
 
 /// Formats an actor: the principal acted for and, if different, the principal that acted on its behalf.
-pub fn named(actor: &Actor) -> String {
+pub fn describe_actor(actor: &Actor) -> String {
     match &actor.via {
         Some(via) => format!("{} (via {via})", actor.id),
         None => actor.id.to_string(),
     }
 }
 
-pub fn effect(effect: Effect) -> &'static str {
+pub fn effect_label(effect: Effect) -> &'static str {
     match effect {
         Effect::Read => "read",
         Effect::Write => "write",

@@ -12,28 +12,30 @@ use policy::{
     engine::Engine,
     limits::{BUILT_IN_KEYS, restarts},
 };
-use terminal::session::Global;
+use terminal::session::GlobalArgs;
 
 /// How long `policy check`, which also works offline, waits for a control plane.
-const REACHABLE_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the [`warnings`] if a control plane is reachable. Otherwise, warns that the names were not checked.
-pub async fn if_reachable(global: &Global, bundle: &Bundle) -> Vec<String> {
+pub async fn warnings_if_reachable(global: &GlobalArgs, bundle: &Bundle) -> Vec<String> {
     let Ok(session) = global.session("admin") else {
-        return unchecked(bundle);
+        return unchecked_warnings(bundle);
     };
-    let warnings = tokio::time::timeout(REACHABLE_WITHIN, warnings(&session.api, bundle));
-    warnings.await.unwrap_or_else(|_| unchecked(bundle))
+    let warnings = tokio::time::timeout(CONNECT_TIMEOUT, warnings(&session.api, bundle));
+    warnings
+        .await
+        .unwrap_or_else(|_| unchecked_warnings(bundle))
 }
 
-fn unchecked(bundle: &Bundle) -> Vec<String> {
-    let names_any = Engine::load(bundle).is_ok_and(|it| it.named_resources().next().is_some());
+fn unchecked_warnings(bundle: &Bundle) -> Vec<String> {
+    let names_any = Engine::load(bundle).is_ok_and(|it| it.referenced_resources().next().is_some());
     let has_names = names_any || !bundle.limits.is_empty() || !bundle.inputs.is_empty();
     let warning = "skill, action and input names were not checked, because the installed skills could not be listed";
     has_names.then(|| warning.to_owned()).into_iter().collect()
 }
 
-async fn installed(api: &Api) -> Option<Vec<ActionSummary>> {
+async fn fetch_installed_actions(api: &Api) -> Option<Vec<ActionSummary>> {
     let (mut installed, mut cursor) = (Vec::new(), None);
     loop {
         let page = catalogue::page(api, None, cursor).await.ok()?;
@@ -54,17 +56,17 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     {
         warnings = restarts::warnings(&active.bundle, bundle, System.now());
     }
-    warnings.extend(unmatched(api, bundle).await);
+    warnings.extend(unmatched_rule_warnings(api, bundle).await);
     warnings
 }
 
 /// Returns a warning for each rule that can never match.
-async fn unmatched(api: &Api, bundle: &Bundle) -> Vec<String> {
+async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     let Ok(engine) = Engine::load(bundle) else {
         return Vec::new();
     };
     let by_policies = engine
-        .named_resources()
+        .referenced_resources()
         .map(|(id, name)| (format!("policy `{id}`"), name));
     let by_limits = bundle.limits.iter().flat_map(|(id, limit)| {
         limit
@@ -76,8 +78,8 @@ async fn unmatched(api: &Api, bundle: &Bundle) -> Vec<String> {
     if named.is_empty() && bundle.inputs.is_empty() {
         return Vec::new();
     }
-    let Some(installed) = installed(api).await else {
-        return unchecked(bundle);
+    let Some(installed) = fetch_installed_actions(api).await else {
+        return unchecked_warnings(bundle);
     };
     let is_installed = |name: &str| {
         installed
@@ -110,9 +112,13 @@ fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) 
         |action: &ActionSummary, input: &str| action.visible.iter().flatten().any(|it| it == input);
     let remedy = "add it to `visible` in the action's manifest";
     let mut warnings = Vec::new();
-    for (id, input) in engine.read_inputs() {
+    for (id, input) in engine.referenced_inputs() {
         let mut exposing = installed.iter().filter(|it| exposes(it, input));
-        if !exposing.any(|it| engine.considered(&it.skill_key, &it.action).contains(id)) {
+        if !exposing.any(|it| {
+            engine
+                .applicable_policies(&it.skill_key, &it.action)
+                .contains(id)
+        }) {
             warnings.push(format!(
                 "policy `{id}` reads the input `{input}`, but none of the actions it covers exposes that \
                  input: {remedy}"
@@ -158,9 +164,9 @@ fn omitted_parts(named: &BTreeSet<(String, String)>, skills: &BTreeSet<&str>) ->
 }
 
 /// Returns warnings for the rules of the active policy that can never match.
-pub async fn of_active(api: &Api) -> Vec<String> {
+pub async fn active_policy_warnings(api: &Api) -> Vec<String> {
     match client::calls::policy(api, None, None).await {
-        Ok(active) => unmatched(api, &active.bundle).await,
+        Ok(active) => unmatched_rule_warnings(api, &active.bundle).await,
         Err(_) => Vec::new(),
     }
 }

@@ -4,18 +4,18 @@ use std::{pin::pin, time::Duration};
 
 use client::{
     calls,
-    failure::{Failure, found},
+    failure::{Failure, format_findings},
     feed::{CloudEvent, Feed},
 };
 use contracts::{event::EventName, ids::ExecutionId, position::Positions, time::Timestamp};
 use serde_json::Value;
 use terminal::{
-    screen::{Screen, is_closed, plain, shortened},
+    screen::{Screen, is_closed, sanitize_text, truncate_text},
     session::Session,
 };
 use tokio::time::sleep;
 
-use crate::output::execution::in_doubt;
+use crate::output::execution::unknown_outcome_warnings;
 
 /// The maximum length of an event's summary.
 const SUMMARY_CHARS_MAX: usize = 100;
@@ -25,11 +25,11 @@ const FINDINGS_SHOWN_MAX: usize = 20;
 
 /// The idle time after which hints are printed. All past events have been read by then, so the hints reflect what
 /// the execution is currently waiting for.
-const QUIET_AFTER: Duration = Duration::from_millis(300);
+const HINT_DELAY: Duration = Duration::from_millis(300);
 
 /// What the execution is waiting for, based on the events read so far.
 #[derive(Default)]
-struct Waits {
+struct WaitState {
     draft: bool,
     votes: Vec<String>,
 }
@@ -37,8 +37,8 @@ struct Waits {
 /// Prints events until the execution finishes. Fails unless it completed successfully.
 pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Failure> {
     let screen = session.screen;
-    let mut feed = Feed::of(&session.api, execution);
-    let mut waits = Waits::default();
+    let mut feed = Feed::for_execution(&session.api, execution);
+    let mut waits = WaitState::default();
     let mut begun = None;
     let mut ended = None;
     loop {
@@ -46,7 +46,7 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
         let event = tokio::select! {
             biased;
             event = &mut next => event,
-            () = sleep(QUIET_AFTER), if waits.any() => {
+            () = sleep(HINT_DELAY), if waits.is_waiting() => {
                 for hint in waits.hints(session, execution) {
                     screen.line(&screen.waiting(&format!("        {hint}")));
                 }
@@ -58,47 +58,51 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
         };
         let Some(event) = event? else { break };
         let first = *begun.get_or_insert(event.time);
-        screen.answer(&event, || line(screen, &event, first));
+        screen.print_result(&event, || render_line(screen, &event, first));
         if is_closed() {
             return Ok(());
         }
-        waits.take_in(&event);
-        ended = event.known();
+        waits.apply(&event);
+        ended = event.event_name();
     }
     if ended == Some(EventName::ExecutionCompleted) {
         return Ok(());
     }
-    tell_why(session, execution, feed.position()).await;
+    print_failure_reason(session, execution, feed.position()).await;
     Err(Failure::Unsuccessful(
         "the execution did not complete".to_owned(),
     ))
 }
 
 /// Prints why the execution did not complete, if the identity is allowed to see that.
-async fn tell_why(session: &Session, execution_id: ExecutionId, at_least: Option<Positions>) {
+async fn print_failure_reason(
+    session: &Session,
+    execution_id: ExecutionId,
+    at_least: Option<Positions>,
+) {
     let Ok(output) = calls::execution(&session.api, execution_id, at_least).await else {
         return;
     };
-    for doubt in in_doubt(&output.execution) {
+    for doubt in unknown_outcome_warnings(&output.execution) {
         let line = format!("           {doubt}");
         session.screen.line(&session.screen.alert(&line));
     }
     let findings = output.execution.findings.unwrap_or_default();
-    for line in found(findings.iter().take(FINDINGS_SHOWN_MAX)) {
+    for line in format_findings(findings.iter().take(FINDINGS_SHOWN_MAX)) {
         session.screen.line(&format!("           {line}"));
     }
     if let Some(more @ 1..) = findings.len().checked_sub(FINDINGS_SHOWN_MAX) {
-        let all = format!("{} execution get {execution_id}", session.typed);
+        let all = format!("{} execution get {execution_id}", session.command_prefix);
         session
             .screen
             .line(&format!("           and {more} more: {all}"));
     }
 }
 
-impl Waits {
-    fn take_in(&mut self, event: &CloudEvent) {
-        let step = event.text("stepId").unwrap_or_default();
-        match event.known() {
+impl WaitState {
+    fn apply(&mut self, event: &CloudEvent) {
+        let step = event.string_field("stepId").unwrap_or_default();
+        match event.event_name() {
             Some(EventName::DraftRequested) => self.draft = true,
             Some(EventName::StepBlocked) => self.votes.push(step.to_owned()),
             Some(EventName::ExecutionApproved | EventName::ExecutionRejected) => {
@@ -106,19 +110,19 @@ impl Waits {
             }
             Some(EventName::PlanDrafted) => self.draft = false,
             Some(EventName::ExecutionStopping) => *self = Self::default(),
-            Some(_) if event.is_end() => *self = Self::default(),
+            Some(_) if event.is_terminal() => *self = Self::default(),
             Some(_) | None => {}
         }
     }
 
-    fn any(&self) -> bool {
+    fn is_waiting(&self) -> bool {
         self.draft || !self.votes.is_empty()
     }
 
     /// Returns hints about which command to run next. Each hint is returned only once.
     fn hints(&mut self, session: &Session, execution: ExecutionId) -> Vec<String> {
         let Self { draft, votes } = std::mem::take(self);
-        let typed = &session.typed;
+        let typed = &session.command_prefix;
         let mut hints = Vec::new();
         if draft {
             hints.push(
@@ -130,7 +134,7 @@ impl Waits {
             ));
         }
         hints.extend(votes.iter().map(|step| {
-            let step = plain(step);
+            let step = sanitize_text(step);
             format!("waiting for approval: {typed} execution approve {execution} {step}")
         }));
         hints
@@ -138,17 +142,17 @@ impl Waits {
 }
 
 /// Formats an event on one line.
-pub fn line(screen: Screen, event: &CloudEvent, first: Timestamp) -> String {
+pub fn render_line(screen: Screen, event: &CloudEvent, first: Timestamp) -> String {
     let after = event.time.since_ms(first);
     let after = screen.faint(&format!("{after:>6} ms"));
-    format!("{after}  {}", named(screen, event))
+    format!("{after}  {}", render_event(screen, event))
 }
 
 /// Formats the event's name, colored by its meaning, followed by its summary.
-pub fn named(screen: Screen, event: &CloudEvent) -> String {
-    let name = format!("{:<29}", plain(event.name()));
-    let name = match event.known() {
-        Some(EventName::ExecutionCompleted | EventName::StepCompleted) => screen.good(&name),
+pub fn render_event(screen: Screen, event: &CloudEvent) -> String {
+    let name = format!("{:<29}", sanitize_text(event.name()));
+    let name = match event.event_name() {
+        Some(EventName::ExecutionCompleted | EventName::StepCompleted) => screen.success(&name),
         Some(
             EventName::ExecutionFailed
             | EventName::PlanRejected
@@ -182,7 +186,7 @@ fn summary(event: &CloudEvent) -> String {
         "text",
     ];
     let mut parts = Vec::new();
-    if event.text("outcome") == Some("unknown") {
+    if event.string_field("outcome") == Some("unknown") {
         parts.push("outcome unknown".to_owned());
     }
     if let Some(by) = event
@@ -221,5 +225,5 @@ fn summary(event: &CloudEvent) -> String {
                 .map(str::to_owned),
         );
     }
-    shortened(&plain(&parts.join(", ")), SUMMARY_CHARS_MAX)
+    truncate_text(&sanitize_text(&parts.join(", ")), SUMMARY_CHARS_MAX)
 }

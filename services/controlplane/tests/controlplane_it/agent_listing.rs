@@ -1,7 +1,7 @@
 //! Names and schemas of tools, as agents see them.
 
 use mcp::{
-    catalogue::{qualified, skill_of},
+    catalogue::{extract_skill, qualify_name},
     schema,
 };
 use serde_json::{Value, json};
@@ -21,10 +21,10 @@ fn each_action_has_a_unique_tool_name_that_maps_back_to_its_skill() {
         (long.as_str(), "refund"),
         ("büro", "refund"),
     ] {
-        let tool = qualified(&skill.parse().unwrap(), name);
+        let tool = qualify_name(&skill.parse().unwrap(), name);
         let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-');
         assert!(tool.len() <= 64 && tool.bytes().all(allowed), "{tool}");
-        let led = skill_of(&tool);
+        let led = extract_skill(&tool);
         assert!(led.is_none_or(|led| led.as_str() == skill), "{tool}");
         names.push(tool);
     }

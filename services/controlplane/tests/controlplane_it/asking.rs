@@ -1,8 +1,8 @@
 //! Submitting, watching, voting and cancelling: permissions and exit codes.
 
-use client::votes::seen_in;
+use client::votes::find_step_details;
 use contracts::{canonical::Digest, facts::facts_digest, operations::trace::TraceEntry};
-use controlplane::output::execution::named;
+use controlplane::output::execution::describe_actor;
 use serde_json::json;
 use testkit::process::Process;
 use tokio::task::spawn_blocking;
@@ -306,10 +306,13 @@ fn a_vote_on_inputs_missing_from_the_trace_is_rejected() {
     }]);
     let entries: Vec<TraceEntry> = serde_json::from_value(proposed).unwrap();
     let step = "hello".parse().unwrap();
-    let seen = seen_in(&entries, &step, &facts_digest(&inputs)).unwrap();
+    let seen = find_step_details(&entries, &step, &facts_digest(&inputs)).unwrap();
     assert_eq!(seen.inputs, inputs);
     let other = facts_digest(&json!({ "message": "bye" }));
-    let refused = seen_in(&entries, &step, &other).err().unwrap().to_string();
+    let refused = find_step_details(&entries, &step, &other)
+        .err()
+        .unwrap()
+        .to_string();
     assert!(refused.contains("has no inputs"), "{refused}");
 }
 
@@ -317,7 +320,7 @@ fn a_vote_on_inputs_missing_from_the_trace_is_rejected() {
 fn an_actor_is_shown_with_the_proxy_that_acted_for_it() {
     let actor = json!({ "type": "user", "id": "ada", "grants": [], "via": "proxy" });
     let actor = serde_json::from_value(actor).unwrap();
-    assert_eq!(named(&actor), "ada (via proxy)");
+    assert_eq!(describe_actor(&actor), "ada (via proxy)");
 }
 
 #[test]

@@ -66,7 +66,7 @@ async fn the_enforced_bounds_match_the_published_schemas() {
                 let mut errors = validator.iter_errors(&input);
                 let is_allowed = !errors.any(|it| it.instance_path().to_string() == path);
                 let text = input.to_string();
-                let said = world.type_in(&["--json", "ask", operation.short(), &text]);
+                let said = world.type_in(&["--json", "ask", operation.short_name(), &text]);
                 let told: Value = serde_json::from_str(said.err.trim()).unwrap_or_default();
                 // Only clients with their own credential may report steps.
                 if told["problem"]["code"] == "FORBIDDEN" {
@@ -82,7 +82,7 @@ async fn the_enforced_bounds_match_the_published_schemas() {
                     is_allowed,
                     refused.is_none(),
                     "{}: `{member}` set to {shown} (length {length}): {told}",
-                    operation.short()
+                    operation.short_name()
                 );
                 tried += 1;
             }

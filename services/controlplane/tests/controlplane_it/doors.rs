@@ -13,13 +13,13 @@ use contracts::{
 };
 use journal::{
     Journal,
-    history::Read,
+    history::ReadConsistency,
     permissions::{CALLER_INBOX_PREFIX, caller_name, caller_subject},
     tail::Scope,
 };
 use ops::users::password_file;
 use serde_json::{Value, json};
-use testkit::guest::Guest;
+use testkit::guest::UserClient;
 
 use crate::{
     conforming::{check_answer, check_event, check_problem},
@@ -86,7 +86,7 @@ pub struct Person {
     pub workspace: WorkspaceId,
     pub id: PrincipalId,
     pub token: String,
-    pub guest: Guest,
+    pub guest: UserClient,
 }
 
 pub struct Doors {
@@ -138,7 +138,7 @@ impl Doors {
             let password = std::fs::read_to_string(&password_file).unwrap();
             let url = &context.nats_url;
             let password = password.trim_end();
-            let guest = Guest::connect(url, &user, password, CALLER_INBOX_PREFIX).await;
+            let guest = UserClient::connect(url, &user, password, CALLER_INBOX_PREFIX).await;
             let of_workspace = contexts.entry(key.0.clone()).or_insert_with(|| Context {
                 workspace: workspace.clone(),
                 identities: BTreeMap::new(),
@@ -195,10 +195,10 @@ impl Doors {
     }
 
     /// Connects to the broker as the given user.
-    pub async fn guest(&self, user: &str, inbox: &str) -> Guest {
+    pub async fn guest(&self, user: &str, inbox: &str) -> UserClient {
         let file = self.world.path("secrets").join(password_file(user));
         let password = std::fs::read_to_string(file).unwrap();
-        Guest::connect(&self.context.nats_url, user, password.trim_end(), inbox).await
+        UserClient::connect(&self.context.nats_url, user, password.trim_end(), inbox).await
     }
 
     /// Sends a request over HTTP as a principal of the workspace that `up` created.
@@ -231,7 +231,7 @@ impl Doors {
             }
             Door::Command => {
                 let input = input.to_string();
-                let mut words = vec!["ask", operation.short(), &input];
+                let mut words = vec!["ask", operation.short_name(), &input];
                 words.extend(key.iter().flat_map(|key| ["--key", key]));
                 self.typed(workspace, who, operation, &words).await
             }
@@ -247,7 +247,7 @@ impl Doors {
         headers: &[(&str, &str)],
         body: Vec<u8>,
     ) -> Said {
-        let path = format!("/v1/{}", operation.short());
+        let path = format!("/v1/{}", operation.short_name());
         let token = &self.person(workspace, who).token;
         let mut request = self
             .http
@@ -318,7 +318,7 @@ impl Doors {
         body: Vec<u8>,
     ) -> Said {
         let person = self.person(workspace, who);
-        let subject = caller_subject(&person.workspace, &person.id, operation.short());
+        let subject = caller_subject(&person.workspace, &person.id, operation.short_name());
         let reply = person.guest.request(&subject, headers, body).await;
         let reply = reply.unwrap_or_else(|| panic!("no responder on `{subject}`"));
         let headers = reply.headers.iter();
@@ -392,11 +392,7 @@ impl Doors {
         let id: ExecutionId = execution.parse().unwrap();
         let aggregate = AggregateId::execution(workspace.parse().unwrap(), id);
         let scope = Scope::Aggregate(aggregate);
-        let mut tail = self
-            .journal
-            .tail(&Positions::beginning(), scope)
-            .await
-            .unwrap();
+        let mut tail = self.journal.tail(&Positions::start(), scope).await.unwrap();
         let mut seen = Vec::new();
         let waiting = async {
             loop {
@@ -420,7 +416,7 @@ impl Doors {
         let aggregate = AggregateId::execution(workspace.parse().unwrap(), id);
         let loaded = self
             .journal
-            .load(&aggregate, Read::Confirmed)
+            .load(&aggregate, ReadConsistency::Confirmed)
             .await
             .unwrap();
         loaded

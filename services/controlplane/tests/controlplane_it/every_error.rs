@@ -217,7 +217,7 @@ async fn what_does_not_come(stage: &Stage) -> BTreeMap<Code, Vec<(Door, Said)>> 
     let planner = Stopped::the(&stage.doors.world, "planner");
     let ids = stage.submitted(&intent(&echo())).await;
     let compile = request("submitter", OperationName::PlanCompile, ids);
-    let mut ahead = Positions::beginning();
+    let mut ahead = Positions::start();
     for stream in stage.doors.journal.streams() {
         let sequence = stage.doors.journal.last_sequence(stream).await.unwrap() + 1_000_000;
         ahead.advance(Position { stream, sequence });
@@ -235,7 +235,7 @@ async fn what_does_not_come(stage: &Stage) -> BTreeMap<Code, Vec<(Door, Said)>> 
 /// Exhausts a principal's concurrent request limit, so that every transport rejects its next request.
 async fn one_too_many(stage: &Stage) -> Vec<(Door, Said)> {
     let list = request("busy", OperationName::ExecutionList, json!({}));
-    let limit = Limits::default().in_flight_of_one_max;
+    let limit = Limits::default().in_flight_per_principal_max;
     let places = OneTooMany::of(&stage.doors, "busy", limit).await;
     let said = list.through_all(stage).await;
     for (_, said) in &said {

@@ -608,7 +608,7 @@ async fn every_resource_returns_the_same_response_as_its_query() {
         let hash = bundle().hash().unwrap().to_string();
         let (mut path, mut input) = (resource.path.to_owned(), json!({}));
         input["atLeast"] = json!(shown.position);
-        for member in resource.in_path() {
+        for member in resource.path_parameters() {
             let id = if *member == "hash" { &hash } else { execution };
             path = path.replace(&format!("{{{member}}}"), id);
             input[member] = json!(id);

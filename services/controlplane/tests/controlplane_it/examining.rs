@@ -4,19 +4,19 @@ use std::fs;
 
 use contracts::time::Timestamp;
 use journal::{
-    jetstream::{Described, Server},
+    jetstream::{Server, ServerDetails},
     layout::StreamCount,
     permissions::Permissions,
 };
 use ops::doctor::{
-    addresses::{self, Clock, Probe, Reply},
-    broker::{self, Broker, Seen},
-    certificates::{self, Certificate, Shown},
+    addresses::{self, ClockSample, Probe, Reply},
+    broker::{self, Broker, BrokerInfo},
+    certificates::{self, Certificate, ServerCertificate},
     clocks,
-    disk::{self, Room},
+    disk::{self, StorageUsage},
     finding::{Finding, State},
-    people::{self, People, Policy},
-    permissions::{self, KnownRights, User},
+    people::{self, AccessInfo, Policy},
+    permissions::{self, ReportedPermissions, User},
     workers,
 };
 use serde_json::Value;
@@ -42,10 +42,10 @@ fn at(ms: i64) -> Timestamp {
 #[test]
 fn an_address_is_evaluated_by_its_response() {
     let given = |answer| {
-        addresses::judge(&[Probe {
-            who: "`planner`".to_owned(),
+        addresses::evaluate(&[Probe {
+            name: "`planner`".to_owned(),
             url: "http://here".to_owned(),
-            answer,
+            reply: answer,
             clock: None,
         }])
     };
@@ -59,11 +59,11 @@ fn an_address_is_evaluated_by_its_response() {
         &[(State::Wrong, "is not ready: no leader")],
     );
     then(
-        &given(Reply::Strange(404)),
+        &given(Reply::Unrecognized(404)),
         &[(State::Wrong, "a different server responded")],
     );
     then(
-        &given(Reply::Silent("refused".to_owned())),
+        &given(Reply::NoResponse("refused".to_owned())),
         &[(State::Wrong, "start it")],
     );
 }
@@ -71,15 +71,15 @@ fn an_address_is_evaluated_by_its_response() {
 #[test]
 fn the_clock_check_allows_for_the_response_time() {
     let given = |theirs, step_ms| {
-        let clock = Clock {
-            theirs: at(theirs),
-            asked: at(100_000),
-            answered: at(101_000),
+        let clock = ClockSample {
+            server_time: at(theirs),
+            sent_at: at(100_000),
+            received_at: at(101_000),
         };
-        clocks::judge(&[clocks::Read {
-            whose: "the broker".to_owned(),
+        clocks::evaluate(&[clocks::ClockReading {
+            source: "the broker".to_owned(),
             clock,
-            step_ms,
+            resolution_ms: step_ms,
         }])
     };
     for (theirs, step_ms) in [(100_500, 1), (103_000, 1), (98_000, 1), (97_000, 1000)] {
@@ -87,16 +87,16 @@ fn the_clock_check_allows_for_the_response_time() {
     }
     then(&given(107_000, 1), &[(State::Wrong, "is 6 s ahead of")]);
     then(&given(95_000, 1), &[(State::Wrong, "is 4 s behind")]);
-    then(&clocks::judge(&[]), &[(State::Unknown, "")]);
+    then(&clocks::evaluate(&[]), &[(State::Unknown, "")]);
 }
 
 #[test]
 fn a_nearly_full_disk_is_reported() {
     let given = |used| {
-        disk::judge(&[Room {
-            what: "the disk".to_owned(),
+        disk::evaluate(&[StorageUsage {
+            name: "the disk".to_owned(),
             used,
-            all: 100 << 30,
+            capacity: 100 << 30,
         }])
     };
     then(
@@ -112,8 +112,8 @@ fn a_certificate_must_be_renewed_two_weeks_before_it_expires() {
     const DAY: i64 = 24 * 60 * 60 * 1000;
     let given = |certificate| {
         let url = "https://here".to_owned();
-        [certificates::judge(
-            &Shown { url, certificate },
+        [certificates::evaluate(
+            &ServerCertificate { url, certificate },
             at(100 * DAY),
         )]
     };
@@ -125,7 +125,7 @@ fn a_certificate_must_be_renewed_two_weeks_before_it_expires() {
         &given(Certificate::Trusted(at(113 * DAY))),
         &[(State::Wrong, "renew it now")],
     );
-    let refused = Certificate::Refused("expired".to_owned());
+    let refused = Certificate::Rejected("expired".to_owned());
     then(
         &given(refused),
         &[(State::Wrong, "is not trusted: expired")],
@@ -137,64 +137,70 @@ fn a_broker_user_must_have_the_required_permissions_and_no_more() {
     let list = |subjects: &[&str]| subjects.iter().map(|it| (*it).to_owned()).collect();
     let may = |publish: &[&str], never: &[&str]| Permissions {
         publish: list(publish),
-        never_publish: list(never),
+        deny_publish: list(never),
         subscribe: list(&["_INBOX_executor.>"]),
         allow_responses: false,
     };
     let needs = may(&["cp.skill.>", "$JS.ACK.A.b.>"], &["$JS.API.X"]);
     let given = |told| {
-        permissions::judge(&[User {
+        permissions::evaluate(&[User {
             name: "executor".to_owned(),
-            needs: needs.clone(),
-            told,
+            required: needs.clone(),
+            reported: told,
         }])
     };
     then(
-        &given(KnownRights::May(needs.clone())),
+        &given(ReportedPermissions::Granted(needs.clone())),
         &[(State::Well, "1 of the broker's users")],
     );
     let wider = may(&["cp.*.>", "$JS.ACK.>"], &["$JS.API.X"]);
-    then(&given(KnownRights::May(wider)), &[(State::Well, "")]);
+    then(
+        &given(ReportedPermissions::Granted(wider)),
+        &[(State::Well, "")],
+    );
     let older = may(&["cp.skill.*"], &["$JS.API.X"]);
     let said = "lacks permission to publish to `cp.skill.>` and 1 more";
-    then(&given(KnownRights::May(older)), &[(State::Wrong, said)]);
+    then(
+        &given(ReportedPermissions::Granted(older)),
+        &[(State::Wrong, said)],
+    );
     let open = may(&["cp.skill.>", "$JS.ACK.>"], &[]);
     then(
-        &given(KnownRights::May(open)),
+        &given(ReportedPermissions::Granted(open)),
         &[(State::Wrong, "`$JS.API.X`, which belongs")],
     );
     then(
-        &given(KnownRights::May(may(&[">"], &[]))),
+        &given(ReportedPermissions::Granted(may(&[">"], &[]))),
         &[(State::Wrong, "can publish to every subject")],
     );
     then(
-        &given(KnownRights::Nothing),
+        &given(ReportedPermissions::Unavailable),
         &[(State::Wrong, "broker-config")],
     );
     then(
-        &given(KnownRights::Refused("no".to_owned())),
+        &given(ReportedPermissions::Rejected("no".to_owned())),
         &[(State::Wrong, "rejected the user `executor`: no")],
     );
     then(
-        &permissions::judge(&[]),
+        &permissions::evaluate(&[]),
         &[(State::Unknown, "--nats-passwords")],
     );
 }
 
 #[test]
 fn every_server_of_a_broker_is_checked() {
-    let server = |version: &str, fsyncs, stores| Described {
+    let server = |version: &str, fsyncs, stores| ServerDetails {
         server: Server {
-            stores,
+            can_store: stores,
             bytes: 0,
             bytes_max: 0,
         },
         version: version.to_owned(),
         fsyncs,
     };
-    let given = |servers: &[Described]| {
+    let given = |servers: &[ServerDetails]| {
         let names = ["a", "b", "c"].map(str::to_owned).into_iter();
-        broker::judge(&Broker::Seen(Seen {
+        broker::evaluate(&Broker::Connected(BrokerInfo {
             url: "nats://here".to_owned(),
             version: "2.15.1".to_owned(),
             has_users: true,
@@ -232,7 +238,7 @@ fn every_server_of_a_broker_is_checked() {
 #[test]
 fn missing_users_and_workers_are_reported() {
     let given = |policy| {
-        people::judge(&People {
+        people::evaluate(&AccessInfo {
             file: None,
             identities: vec![
                 ("ada".to_owned(), None),
@@ -257,19 +263,19 @@ fn missing_users_and_workers_are_reported() {
         &and((State::Wrong, "nobody votes")),
     );
 
-    let nobody = People {
+    let nobody = AccessInfo {
         file: Some(("principals.json".to_owned(), 0)),
-        ..People::default()
+        ..AccessInfo::default()
     };
     then(
-        &people::judge(&nobody),
+        &people::evaluate(&nobody),
         &[(State::Wrong, "has no principals")],
     );
 
     let skills = [("a", Some(true)), ("b", Some(false)), ("c", None)];
     let skills = skills.map(|(name, served)| (name.to_owned(), served));
     then(
-        &workers::judge(&skills.into()),
+        &workers::evaluate(&skills.into()),
         &[
             (State::Well, "a worker is connected for `a`"),
             (State::Wrong, "no worker is connected for `b`"),

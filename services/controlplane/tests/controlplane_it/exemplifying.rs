@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, fs, time::Duration};
 use contracts::registry::{
     Grant, OperationName,
     examples::{
-        self, BLOCK, EXECUTION, INPUTS_DIGEST, INTENT, PERSON, PLAN, PLAN_HASH, SIGNATURE, TOKEN,
-        WORKSPACE,
+        self, BLOCK, EXECUTION, INPUTS_DIGEST, INTENT, PLAN, PLAN_HASH, PRINCIPAL, SIGNATURE,
+        TOKEN, WORKSPACE,
     },
 };
 use reqwest::{Client, Method, Url};
@@ -154,7 +154,10 @@ impl Desk {
         let url = context["url"].as_str().unwrap().to_owned();
         let grants = Grant::ALL.map(Grant::as_str);
         let granted = grants.iter().flat_map(|grant| ["--grant", grant]);
-        let words: Vec<_> = ["user", "add", PERSON].into_iter().chain(granted).collect();
+        let words: Vec<_> = ["user", "add", PRINCIPAL]
+            .into_iter()
+            .chain(granted)
+            .collect();
         let token = world.ask(&words)["token"].as_str().unwrap().to_owned();
         let called = Mutex::new(worker(&world, &context).await);
         let mut desk = Self {
@@ -302,7 +305,7 @@ impl Desk {
             "execution.resume" => {
                 let real = self.asked_for(WAITS, &[], "running").await;
                 let run = format!("{}:1", real[EXECUTION]);
-                let pause = json!({ "runId": run, "pausedBy": PERSON });
+                let pause = json!({ "runId": run, "pausedBy": PRINCIPAL });
                 let answer = self.send(&Self::post("/v1/execution.pause", &pause)).await;
                 assert_eq!(answer.0, 200, "{}", answer.2);
                 real
@@ -387,7 +390,7 @@ impl Desk {
         );
         let mut whole: Map<String, Value> = schema.as_object().unwrap().clone();
         whole.insert("components".to_owned(), self.document["components"].clone());
-        let faults = compiler::schema::faults(&whole.into(), &body).unwrap();
+        let faults = compiler::schema::validate_instance(&whole.into(), &body).unwrap();
         assert!(faults.is_empty(), "{name}: {faults:#?}\n{body:#}");
     }
 }
@@ -441,7 +444,7 @@ fn put(text: &str, real: &Real) -> String {
 async fn every_example_succeeds_with_a_documented_response() {
     let desk = Desk::open().await;
     let examples = examples(&desk.document);
-    for name in OperationName::ALL.map(OperationName::short) {
+    for name in OperationName::ALL.map(OperationName::short_name) {
         assert!(examples.iter().any(|it| it.operation == name), "{name}");
     }
     for example in examples {
@@ -455,7 +458,7 @@ fn every_placeholder_appears_in_an_example() {
     let document = apidocs::openapi::document().to_string();
     for name in [
         WORKSPACE,
-        PERSON,
+        PRINCIPAL,
         EXECUTION,
         INTENT,
         PLAN,

@@ -6,8 +6,8 @@ use axum::{
     Json, Router, body::Body, extract::Request, http::HeaderMap, response::Response, routing::post,
 };
 use edge::session::codes::Codes;
-use local::up::gateway::{self, Behind};
-use mcp::http::Door;
+use local::up::gateway::{self, Upstreams};
+use mcp::http::McpEndpoint;
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, sync::mpsc};
@@ -46,7 +46,7 @@ async fn listening(routes: Router) -> SocketAddr {
     address
 }
 
-async fn gateway(behind: Behind) -> String {
+async fn gateway(behind: Upstreams) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(gateway::serve(
@@ -65,15 +65,15 @@ async fn nowhere() -> SocketAddr {
     listener.local_addr().unwrap()
 }
 
-fn agents(behind: Behind) -> Door {
+fn agents(behind: Upstreams) -> McpEndpoint {
     // The MCP endpoint has its own HTTP client, which needs the crypto provider that `client` installs.
     let _ = client();
-    behind.door("http://127.0.0.1").unwrap()
+    behind.mcp_endpoint("http://127.0.0.1").unwrap()
 }
 
 #[tokio::test]
 async fn each_request_is_routed_to_the_right_service() {
-    let url = gateway(Behind {
+    let url = gateway(Upstreams {
         intake: service("intake").await,
         projector: service("projector").await,
     })
@@ -143,7 +143,7 @@ async fn a_sign_in_link_works_once_and_for_its_own_user() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let codes = Codes::default();
-    let behind = Behind {
+    let behind = Upstreams {
         intake: nowhere().await,
         projector: listening(routes).await,
     };
@@ -169,7 +169,7 @@ async fn a_sign_in_link_stays_valid_after_a_failed_attempt() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let codes = Codes::default();
-    let behind = Behind {
+    let behind = Upstreams {
         intake: gone,
         projector: gone,
     };
@@ -190,7 +190,7 @@ async fn a_sign_in_link_stays_valid_after_a_failed_attempt() {
 
 #[tokio::test]
 async fn hop_by_hop_headers_are_not_forwarded() {
-    let url = gateway(Behind {
+    let url = gateway(Upstreams {
         intake: nowhere().await,
         projector: service("projector").await,
     })
@@ -217,7 +217,7 @@ async fn hop_by_hop_headers_are_not_forwarded() {
 
 #[tokio::test]
 async fn an_unreachable_service_returns_a_problem_with_retry_after() {
-    let url = gateway(Behind {
+    let url = gateway(Upstreams {
         intake: nowhere().await,
         projector: service("projector").await,
     })
@@ -257,7 +257,7 @@ async fn a_feed_is_streamed_without_buffering() {
     let body = std::sync::Arc::new(body);
     let routes =
         Router::new().fallback(async move || Response::new(body.lock().unwrap().take().unwrap()));
-    let url = gateway(Behind {
+    let url = gateway(Upstreams {
         intake: nowhere().await,
         projector: listening(routes).await,
     })

@@ -75,7 +75,9 @@ fn the_settings_reference_lists_every_variable() {
     );
     text.push_str("\n| Variable | Services | Description |\n| --- | --- | --- |\n");
     for setting in settings::ALL {
-        let readers = Service::ALL.into_iter().filter(|it| setting.is_of(*it));
+        let readers = Service::ALL
+            .into_iter()
+            .filter(|it| setting.applies_to(*it));
         let readers: Vec<&str> = readers.map(Service::as_str).collect();
         let readers = if readers.len() == Service::ALL.len() {
             "all".to_owned()
@@ -86,7 +88,7 @@ fn the_settings_reference_lists_every_variable() {
             text,
             "| `{}` | {readers} | {} |",
             setting.name,
-            cell(setting.text)
+            cell(setting.description)
         )
         .unwrap();
     }

@@ -1,7 +1,7 @@
 //! Lists of executions and pending approvals, and the live event feed.
 
 use contracts::facts::Amount;
-use contracts::wording::money;
+use contracts::wording::format_money;
 use serde_json::Value;
 use testkit::process::Process;
 
@@ -137,7 +137,7 @@ fn money_is_formatted_in_the_units_of_its_currency() {
         (2450, "KWD", "2.450 KWD"),
     ] {
         let currency = currency.to_owned();
-        assert_eq!(money(&Amount { minor, currency }), written);
+        assert_eq!(format_money(&Amount { minor, currency }), written);
     }
 }
 

@@ -3,7 +3,7 @@
 use client::context::Context;
 use contracts::{
     event::Service,
-    events::{RULES, host::IncidentRaised},
+    events::{RULES_VERSION, host::IncidentRaised},
     ids::WorkspaceId,
     record::{Cause, seal},
     subject::AggregateId,
@@ -40,7 +40,7 @@ pub async fn raised(world: &World, execution: &str) -> String {
         event_id: None,
         service: user.to_owned(),
         raised_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     let aggregate = AggregateId::incident(workspace, execution);
     let (writer, cause) = (Service::Executor, Cause::default());

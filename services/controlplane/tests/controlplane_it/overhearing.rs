@@ -2,7 +2,7 @@
 //! the broker must deny its users access to other subjects.
 
 use journal::permissions::{CALLER_INBOX_PREFIX, caller_name};
-use testkit::guest::{Guest, Heard};
+use testkit::guest::{ReceivedMessage, UserClient};
 use tokio::{
     sync::{mpsc, watch},
     time::timeout,
@@ -19,7 +19,7 @@ pub struct Ears {
     feeds: Vec<(&'static str, watch::Receiver<String>)>,
     /// Feeds for executions that belong to the other workspace or do not exist. They must stay empty.
     silent: Vec<watch::Receiver<String>>,
-    inboxes: Vec<mpsc::UnboundedReceiver<Heard>>,
+    inboxes: Vec<mpsc::UnboundedReceiver<ReceivedMessage>>,
 }
 
 /// Opens a live feed and collects everything that it sends from now on.
@@ -147,7 +147,7 @@ pub async fn is_refused_by_the_broker(doors: &Doors, side: &Side, other: &Side) 
     }
 }
 
-pub async fn tries_what_is_anothers(guest: &mut Guest, user: &str, their: &str, them: &str) {
+pub async fn tries_what_is_anothers(guest: &mut UserClient, user: &str, their: &str, them: &str) {
     for subject in [
         format!("cp.api.{their}.>"),
         format!("cp.api.{their}.{them}.>"),

@@ -18,7 +18,7 @@ use skills::{
     signature::{Validity, sign},
 };
 use tempfile::TempDir;
-use testkit::guest::Guest;
+use testkit::guest::UserClient;
 
 use tokio::time::Instant;
 
@@ -59,7 +59,7 @@ pub struct Stage {
     pub doors: Doors,
     /// The tokens of steps that will be completed asynchronously, by execution.
     tokens: Arc<Mutex<BTreeMap<String, String>>>,
-    _worker: Guest,
+    _worker: UserClient,
     _notices: TempDir,
 }
 
@@ -101,7 +101,7 @@ impl Stage {
         let subject = format!("cp.skill.{WORKSPACE}.desk");
         let given = Arc::clone(&tokens);
         worker
-            .answer(&subject, move |headers, call| work(&given, headers, call))
+            .respond(&subject, move |headers, call| work(&given, headers, call))
             .await;
         let bundle = json!({ "bundle": bundle() });
         doors

@@ -11,7 +11,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{
     event::EventName, manifest::SkillManifest, problem::Code, registry::OperationName,
 };
-use domain::execution::intake::{Door as Through, keyed_id};
+use domain::execution::intake::{SubmissionEndpoint as Through, keyed_id};
 use serde_json::{Value, json};
 use skills::{
     key::keygen,

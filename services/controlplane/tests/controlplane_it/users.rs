@@ -281,7 +281,7 @@ async fn a_global_hold_applies_to_all_workspaces_and_only_its_operator_can_lift_
         "global",
     ]);
     let on_call = |words: &[&str]| with_token(&world, &token_of(&added), words);
-    let until = tokio::time::Instant::now() + testkit::process::PATIENCE;
+    let until = tokio::time::Instant::now() + testkit::process::WAIT_TIMEOUT;
     while on_call(&["hold", "list"]).code != 0 {
         assert!(
             tokio::time::Instant::now() < until,

@@ -9,7 +9,7 @@ use std::{
 
 use contracts::size::{INPUT_BYTES_MAX, RESULT_BYTES_MAX};
 use serde_json::{Value, json};
-use testkit::guest::Guest;
+use testkit::guest::UserClient;
 use tokio::{runtime, sync::oneshot};
 use worker::{Call, Failure, Limits, Reply, Response, Worker};
 
@@ -35,12 +35,12 @@ impl Setup {
         let last = Arc::clone(&received);
         let (stop, stopped) = oneshot::channel();
         let workers = async move {
-            let plain = Guest::connect(&url, "worker", &password, "_INBOX_worker").await;
+            let plain = UserClient::connect(&url, "worker", &password, "_INBOX_worker").await;
             let reply = move |_: &_, call: &[u8]| {
                 *last.lock().unwrap() = String::from_utf8_lossy(call).into_owned();
                 br#"{"output":{"id":"seven"}}"#.to_vec()
             };
-            plain.answer("cp.skill.demo.plain", reply).await;
+            plain.respond("cp.skill.demo.plain", reply).await;
             let kit = Worker::connect(&url, "worker", &password, Limits::default());
             let kit = kit.await.unwrap();
             let handler = |it: worker::Request| ready(respond(&it.call));

@@ -339,7 +339,7 @@ async fn counts(world: &World) {
         assert!(began.elapsed() < PATIENCE, "{:#?}\n{all}", missing(&all));
         all = scraped(world).await;
     }
-    let known: BTreeMap<String, Description> = Metrics::of_all()
+    let known: BTreeMap<String, Description> = Metrics::all_descriptions()
         .into_iter()
         .map(|it| (it.name.clone(), it))
         .collect();

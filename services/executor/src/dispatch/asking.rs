@@ -23,33 +23,33 @@ use telemetry::trace::span;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
-    Answered, Call, Done,
+    Call, CallSuccess, ReplyStatus, broker_unavailable,
     chunks::{ExchangeError, exchange},
-    reply::read,
-    unreachable, unreadable,
+    reply::parse_reply,
+    unreadable_reply,
 };
 
 /// The polling interval for a worker that is still working.
-const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The options for sending a request.
 #[derive(Debug, Clone, Copy)]
-struct How {
+struct SendOptions {
     /// True if the request uses a dedicated connection.
-    apart: bool,
-    before: Before,
+    dedicated_connection: bool,
+    prior_requests: PriorRequests,
 }
 
 /// Earlier requests in this attempt, any of which may have caused the worker to start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Before {
-    Never,
+enum PriorRequests {
+    NotSent,
     /// The attempt was taken over, and its previous owner may have sent a request.
-    ByOthers,
+    ByPreviousOwner,
     /// This process has sent a request.
-    Here,
+    ByThisProcess,
     /// This process has sent a request, and the reply may have been lost.
-    Unanswered,
+    ReplyLost,
 }
 
 impl Call {
@@ -57,50 +57,50 @@ impl Call {
     ///
     /// A worker may still be handling another process's call. It is then polled with the same key, which counts as
     /// neither a failure nor a new attempt.
-    pub(super) async fn call(&self, name: &str) -> Result<Done, Failure> {
+    pub(super) async fn call(&self, name: &str) -> Result<CallSuccess, Failure> {
         // Use monotonic time, so that the timeout is unaffected by clock changes.
         let left = self.started.timeout_at.since_ms(self.ambient.now());
         let left = Duration::from_millis(left.min(self.step.timeout_ms));
         let until = Instant::now() + left;
-        let mut how = How {
+        let mut how = SendOptions {
             // A call that must not be sent twice always uses a dedicated connection, so that no other reply can
             // break it.
-            apart: self.step.ask_before_repeat,
-            before: if self.started.takeover {
-                Before::ByOthers
+            dedicated_connection: self.step.ask_before_repeat,
+            prior_requests: if self.started.takeover {
+                PriorRequests::ByPreviousOwner
             } else {
-                Before::Never
+                PriorRequests::NotSent
             },
         };
         let mut asked = FuturesUnordered::new();
-        asked.push(self.ask(name, until, how, Duration::ZERO));
-        let mut lost = pin!(self.answer_lost(name));
+        asked.push(self.send_request(name, until, how, Duration::ZERO));
+        let mut lost = pin!(self.wait_for_lost_reply(name));
         loop {
             tokio::select! {
                 biased;
                 Some(answered) = asked.next() => {
-                    let after = match answered.map_err(|failure| self.failed(failure, how.before))? {
-                        Answered::Done(done) => return Ok(done),
-                        Answered::InProgress => ASK_AGAIN_AFTER,
+                    let after = match answered.map_err(|failure| self.adjust_failure(failure, how.prior_requests))? {
+                        ReplyStatus::Succeeded(done) => return Ok(done),
+                        ReplyStatus::InProgress => POLL_INTERVAL,
                         // The reply to another call may have closed the connection.
-                        Answered::Ended => {
-                            how.apart = true;
+                        ReplyStatus::ConnectionClosed => {
+                            how.dedicated_connection = true;
                             Duration::ZERO
                         }
                     };
-                    if how.before != Before::Unanswered {
-                        how.before = Before::Here;
+                    if how.prior_requests != PriorRequests::ReplyLost {
+                        how.prior_requests = PriorRequests::ByThisProcess;
                     }
-                    asked.push(self.ask(name, until, how, after));
+                    asked.push(self.send_request(name, until, how, after));
                 }
                 () = &mut lost => {
                     tracing::info!(
                         step = %self.started.step_id, attempt = self.started.attempt,
                         "resending the request: the reply may have been lost when a connection closed"
                     );
-                    how.before = Before::Unanswered;
-                    asked.push(self.ask(name, until, how, Duration::ZERO));
-                    lost.set(self.answer_lost(name));
+                    how.prior_requests = PriorRequests::ReplyLost;
+                    asked.push(self.send_request(name, until, how, Duration::ZERO));
+                    lost.set(self.wait_for_lost_reply(name));
                 }
             }
         }
@@ -108,8 +108,8 @@ impl Call {
 
     /// Marks the outcome as unknown if an earlier reply was lost. That request may have succeeded, and the tool may
     /// have rejected the repeated request for exactly that reason.
-    fn failed(&self, failure: Failure, before: Before) -> Failure {
-        if before != Before::Unanswered || self.reads_only() {
+    fn adjust_failure(&self, failure: Failure, before: PriorRequests) -> Failure {
+        if before != PriorRequests::ReplyLost || self.is_read_only() {
             return failure;
         }
         Failure {
@@ -121,29 +121,30 @@ impl Call {
 
     /// Waits until the reply may have been lost and the call can be resent. Waits forever if the call must not be
     /// repeated.
-    async fn answer_lost(&self, name: &str) {
+    async fn wait_for_lost_reply(&self, name: &str) {
         if !self.may_repeat {
             return pending().await;
         }
         let subject = skill_subject(&self.workspace, name);
-        self.journal.answer_lost(&subject).await;
-        if !self.is_under_way().await {
+        self.journal.response_lost(&subject).await;
+        if !self.is_in_flight().await {
             pending::<()>().await;
         }
     }
 
     /// Returns `true` if this attempt is still current, according to the leader. No further requests are sent after
     /// another process takes over the attempt or the run is stopped.
-    async fn is_under_way(&self) -> bool {
+    async fn is_in_flight(&self) -> bool {
         let id = self.started.execution_id;
         let aggregate = AggregateId::execution(self.workspace.clone(), id);
         loop {
             let journal = self.journal.as_ref();
-            let Ok(execution) = aggregate::confirmed::<Execution>(journal, &aggregate).await else {
-                sleep(ASK_AGAIN_AFTER).await;
+            let Ok(execution) = aggregate::load_confirmed::<Execution>(journal, &aggregate).await
+            else {
+                sleep(POLL_INTERVAL).await;
                 continue;
             };
-            let known = execution.known().filter(|known| known.stop.is_none());
+            let known = execution.valid_state().filter(|known| known.stop.is_none());
             let run = known.and_then(|known| known.run());
             let step = run.and_then(|run| run.steps.get(&self.started.step_id));
             let attempt = step.and_then(Step::attempt);
@@ -152,33 +153,36 @@ impl Call {
     }
 
     /// Sends one request, after a delay of `after`.
-    async fn ask(
+    async fn send_request(
         &self,
         name: &str,
         until: Instant,
-        how: How,
+        how: SendOptions,
         after: Duration,
-    ) -> Result<Answered, Failure> {
+    ) -> Result<ReplyStatus, Failure> {
         if !after.is_zero() {
             // Even a zero-length sleep can take up to a millisecond.
             sleep_until((Instant::now() + after).min(until)).await;
         }
-        let How { apart, before } = how;
+        let SendOptions {
+            dedicated_connection: apart,
+            prior_requests: before,
+        } = how;
         let timeout = until.saturating_duration_since(Instant::now());
         if timeout.is_zero() {
             return Err(Failure::timed_out());
         }
         let request = self.request(name, timeout, apart);
-        let asked = before != Before::Never;
+        let asked = before != PriorRequests::NotSent;
         match exchange(self.journal.as_ref(), request).await {
-            Ok(reply) => read(&reply).map_err(|failure| {
+            Ok(reply) => parse_reply(&reply).map_err(|failure| {
                 if failure.unsent {
-                    unsent(failure, before)
+                    unsent_failure(failure, before)
                 } else {
                     failure
                 }
             }),
-            Err(ExchangeError::Request(error)) => unanswered(error, how),
+            Err(ExchangeError::Request(error)) => interpret_no_reply(error, how),
             Err(ExchangeError::Reply(failure)) => Err(failure),
             Err(ExchangeError::NotDelivered(failure)) => Err(Failure {
                 outcome: if asked {
@@ -192,7 +196,7 @@ impl Call {
     }
 
     /// Returns whether the action is declared read-only in both the step's pinned version and the current version.
-    fn reads_only(&self) -> bool {
+    fn is_read_only(&self) -> bool {
         let (workspace, pin, name) = (&self.workspace, &self.step.uses, &self.step.action);
         let is_read = |action: &ActionDefinition| action.effect == Effect::Read;
         let pinned = self.catalogue.action(workspace, pin, name);
@@ -227,7 +231,7 @@ impl Call {
             ("Cp-Step".to_owned(), self.started.step_id.to_string()),
             ("Cp-Accepts".to_owned(), "native, chunks".to_owned()),
             ("Cp-Token".to_owned(), self.token.clone()),
-            ("Cp-Reads-Only".to_owned(), self.reads_only().to_string()),
+            ("Cp-Reads-Only".to_owned(), self.is_read_only().to_string()),
         ];
         let own = self.context().as_ref().map(span::traceparent);
         let traceparent = own.or_else(|| self.traceparent.clone());
@@ -239,36 +243,45 @@ impl Call {
             headers,
             payload: decimal::untag_bytes(body.to_string().into_bytes()).into(),
             timeout,
-            apart,
+            dedicated_connection: apart,
         }
     }
 }
 
 /// Returns the failure for a request that did not reach a worker or tool. An earlier request may have reached one.
-fn unsent(failure: Failure, before: Before) -> Failure {
+fn unsent_failure(failure: Failure, before: PriorRequests) -> Failure {
     Failure {
-        outcome: if before == Before::Never {
+        outcome: if before == PriorRequests::NotSent {
             EffectOutcome::NotDone
         } else {
             EffectOutcome::Unknown
         },
-        unsent: matches!(before, Before::Never | Before::ByOthers),
+        unsent: matches!(
+            before,
+            PriorRequests::NotSent | PriorRequests::ByPreviousOwner
+        ),
         ..failure
     }
 }
 
 /// Interprets a request that received no reply.
-fn unanswered(error: RequestError, How { apart, before }: How) -> Result<Answered, Failure> {
-    let asked = before != Before::Never;
+fn interpret_no_reply(
+    error: RequestError,
+    SendOptions {
+        dedicated_connection: apart,
+        prior_requests: before,
+    }: SendOptions,
+) -> Result<ReplyStatus, Failure> {
+    let asked = before != PriorRequests::NotSent;
     match error {
         // After a connection loss, the workers are also reconnecting, and one of them may still be handling the
         // call.
         RequestError::NoResponders { .. }
         | RequestError::NotConnected { .. }
         | RequestError::Unavailable(_)
-            if before == Before::Unanswered =>
+            if before == PriorRequests::ReplyLost =>
         {
-            Ok(Answered::InProgress)
+            Ok(ReplyStatus::InProgress)
         }
         RequestError::NoResponders { subject } => {
             let message = format!("no worker is connected for `{subject}`");
@@ -276,16 +289,18 @@ fn unanswered(error: RequestError, How { apart, before }: How) -> Result<Answere
                 retryable: true,
                 ..Failure::permanent("NO_WORKER", &message, EffectOutcome::NotDone)
             };
-            Err(unsent(failure, before))
+            Err(unsent_failure(failure, before))
         }
         // Treat this like a worker that is still working.
-        RequestError::NotConnected { .. } if asked => Ok(Answered::InProgress),
+        RequestError::NotConnected { .. } if asked => Ok(ReplyStatus::InProgress),
         error @ RequestError::NotConnected { .. } => {
-            Err(unreachable(&error, EffectOutcome::NotDone))
+            Err(broker_unavailable(&error, EffectOutcome::NotDone))
         }
         RequestError::Timeout { .. } => Err(Failure::timed_out()),
-        RequestError::Ended { .. } if apart => Err(unreadable()),
-        RequestError::Ended { .. } => Ok(Answered::Ended),
-        error @ RequestError::Unavailable(_) => Err(unreachable(&error, EffectOutcome::Unknown)),
+        RequestError::ConnectionClosed { .. } if apart => Err(unreadable_reply()),
+        RequestError::ConnectionClosed { .. } => Ok(ReplyStatus::ConnectionClosed),
+        error @ RequestError::Unavailable(_) => {
+            Err(broker_unavailable(&error, EffectOutcome::Unknown))
+        }
     }
 }

@@ -11,7 +11,7 @@ use contracts::{events::executor::EffectOutcome, size::RESULT_BYTES_MAX};
 use domain::execution::ending::{CALL_LOST, Failure};
 use journal::{
     Journal,
-    presence::{Subscribed, subscribed},
+    presence::{SubscriptionStatus, query_subscribers},
     request::{MESSAGE_BYTES_MAX, Reply, Request, RequestError},
 };
 use tokio::{sync::Semaphore, time::Instant};
@@ -89,7 +89,7 @@ impl Transfer<'_> {
             }
             let is_last = end == length;
             if is_last {
-                (chunk.timeout, chunk.apart) = (left, call.apart);
+                (chunk.timeout, chunk.dedicated_connection) = (left, call.dedicated_connection);
             }
             reply = match self.journal.request(chunk).await {
                 Ok(reply) => reply,
@@ -112,7 +112,7 @@ impl Transfer<'_> {
         offer.headers.push((LENGTH.to_owned(), length.to_string()));
         let mut sent = self.journal.request(offer.clone()).await;
         if matches!(sent, Err(RequestError::NoResponders { .. }))
-            && subscribed(self.journal, &self.subject).await == Some(Subscribed::Yes)
+            && query_subscribers(self.journal, &self.subject).await == Some(SubscriptionStatus::Yes)
         {
             // The worker may have started up between the two requests.
             sent = self.journal.request(offer).await;
@@ -132,7 +132,7 @@ impl Transfer<'_> {
             RequestError::NoResponders { .. } | RequestError::NotConnected { .. } => {
                 ExchangeError::Request(error)
             }
-            RequestError::Ended { .. }
+            RequestError::ConnectionClosed { .. }
             | RequestError::Timeout { .. }
             | RequestError::Unavailable(_) => interrupted(&error),
         })
@@ -153,13 +153,20 @@ impl Transfer<'_> {
             let request = self.chunk(id, body.len())?;
             let chunk = match self.journal.request(request.clone()).await {
                 // The reply to another call may have closed the shared connection.
-                Err(RequestError::Ended { .. }) => {
+                Err(RequestError::ConnectionClosed { .. }) => {
                     let apart = true;
-                    self.journal.request(Request { apart, ..request }).await
+                    self.journal
+                        .request(Request {
+                            dedicated_connection: apart,
+                            ..request
+                        })
+                        .await
                 }
                 chunk => chunk,
             };
-            let chunk = chunk.map_err(|error| lost("reply", &error))?.payload;
+            let chunk = chunk
+                .map_err(|error| transfer_failure("reply", &error))?
+                .payload;
             if chunk.is_empty() || chunk.len() > length - body.len() {
                 return Err(invalid(
                     "the total size of the reply's chunks does not match `Cp-Length`",
@@ -181,19 +188,19 @@ impl Transfer<'_> {
             headers: vec![(OFFSET.to_owned(), offset.to_string())],
             payload: Bytes::new(),
             timeout: CHUNK_TIMEOUT,
-            apart: false,
+            dedicated_connection: false,
         })
     }
 }
 
 fn interrupted(error: &RequestError) -> ExchangeError {
-    ExchangeError::NotDelivered(lost("call", error))
+    ExchangeError::NotDelivered(transfer_failure("call", error))
 }
 
-fn lost(what: &str, error: &RequestError) -> Failure {
+fn transfer_failure(what: &str, error: &RequestError) -> Failure {
     let message = format!(
         "the transfer of a large {what} was interrupted: {}",
-        journal::chain(error)
+        journal::format_error_chain(error)
     );
     Failure {
         retryable: true,

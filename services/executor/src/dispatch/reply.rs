@@ -1,18 +1,19 @@
 //! Parses a worker's reply.
 
-use compiler::binding::size;
+use compiler::binding::json_size;
 use contracts::{
     canonical::{decimal, reading::Reader},
     events::executor::{EffectOutcome, Unavailable},
     size::RESULT_BYTES_MAX,
 };
 use domain::execution::ending::{
-    ACCEPTED_MS_DEFAULT, CODE_CHARS_MAX, Failure, MESSAGE_CHARS_MAX, Returned, workers_code,
+    ACCEPTED_MS_DEFAULT, CODE_CHARS_MAX, Failure, MESSAGE_CHARS_MAX, WorkerSuccess,
+    worker_error_code,
 };
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;
 
-use super::{Answered, Done};
+use super::{CallSuccess, ReplyStatus};
 
 /// A reply without its optional fields. It must contain exactly one of these fields.
 #[derive(Deserialize)]
@@ -44,11 +45,11 @@ struct WorkerError {
     may_have_been_done: bool,
 }
 
-pub(super) fn read(payload: &[u8]) -> Result<Answered, Failure> {
+pub(super) fn parse_reply(payload: &[u8]) -> Result<ReplyStatus, Failure> {
     if payload.len() > RESULT_BYTES_MAX {
         return Err(Failure::result_too_large(payload.len()));
     }
-    let mut reply = Reader::ANSWER
+    let mut reply = Reader::WORKER_REPLY
         .value(payload)
         .map_err(|error| invalid(&error.to_string()))?;
     let mut take = |name| {
@@ -67,14 +68,16 @@ pub(super) fn read(payload: &[u8]) -> Result<Answered, Failure> {
         Some(_) => return Err(invalid("`keepInvalidOutput` must be `true` or `false`")),
     };
     match serde_json::from_value(reply) {
-        Ok(WorkerReply::Output(output)) => Ok(Answered::Done(Done::With(Returned {
-            output,
-            native,
-            keep_invalid_output,
-        }))),
+        Ok(WorkerReply::Output(output)) => Ok(ReplyStatus::Succeeded(CallSuccess::Returned(
+            WorkerSuccess {
+                output,
+                native,
+                keep_invalid_output,
+            },
+        ))),
         Ok(WorkerReply::Error(error)) => Err(failure(error, native, unavailable)),
-        Ok(WorkerReply::InProgress(_)) => Ok(Answered::InProgress),
-        Ok(WorkerReply::Accepted(accepted)) => Ok(Answered::Done(Done::Later {
+        Ok(WorkerReply::InProgress(_)) => Ok(ReplyStatus::InProgress),
+        Ok(WorkerReply::Accepted(accepted)) => Ok(ReplyStatus::Succeeded(CallSuccess::Deferred {
             within_ms: accepted.expires_after_ms.unwrap_or(ACCEPTED_MS_DEFAULT),
         })),
         Err(error) => Err(invalid(&format!(
@@ -85,7 +88,7 @@ pub(super) fn read(payload: &[u8]) -> Result<Answered, Failure> {
 
 fn failure(error: WorkerError, native: Option<Value>, unavailable: Option<Unavailable>) -> Failure {
     // Short numbers take more space in an event than in JSON.
-    let bytes = native.as_ref().map_or(0, size);
+    let bytes = native.as_ref().map_or(0, json_size);
     if bytes > RESULT_BYTES_MAX {
         return Failure::result_too_large(bytes);
     }
@@ -94,7 +97,7 @@ fn failure(error: WorkerError, native: Option<Value>, unavailable: Option<Unavai
     }
     let unavailable = unavailable.filter(|_| !error.may_have_been_done);
     Failure {
-        code: workers_code(&error.code)
+        code: worker_error_code(&error.code)
             .chars()
             .take(CODE_CHARS_MAX)
             .collect(),

@@ -13,35 +13,37 @@ use domain::{
     execution::{
         Execution,
         running::{self, Context},
-        waits::Left,
+        waits::RemoteAttempt,
     },
 };
 
 use super::sending::token;
 use crate::{calls::Calls, held::Deliveries};
 
-pub(super) struct Deciding<'a> {
+pub(super) struct DecisionContext<'a> {
     pub owner: Incarnation,
     pub held: &'a Deliveries,
     /// The timers that have fired since the last decision.
     pub timers: &'a BTreeSet<String>,
     pub calls: &'a Calls,
     /// The secret that completion tokens are derived from.
-    pub tokens: &'a [u8; 32],
+    pub token_secret: &'a [u8; 32],
 }
 
-impl Deciding<'_> {
+impl DecisionContext<'_> {
     /// Returns the events that are due.
     pub fn decide(&self, state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> {
-        let token_hash =
-            |step: &StepId, attempt: u32| Digest::of(token(self.tokens, step, attempt).as_bytes());
-        let under_way = |step: &StepId, attempt: u32| self.calls.is_under_way(step, attempt);
-        let overdue = |step: &StepId, attempt: u32| self.timers.contains(&Left::key(step, attempt));
+        let token_hash = |step: &StepId, attempt: u32| {
+            Digest::of(token(self.token_secret, step, attempt).as_bytes())
+        };
+        let under_way = |step: &StepId, attempt: u32| self.calls.is_in_flight(step, attempt);
+        let overdue =
+            |step: &StepId, attempt: u32| self.timers.contains(&RemoteAttempt::key(step, attempt));
         let context = Context {
             now,
             owner: self.owner,
-            fresh: &self.held.fresh(),
-            under_way: &under_way,
+            fresh_triggers: &self.held.fresh(),
+            in_flight: &under_way,
             overdue: &overdue,
             catalogue,
             token_hash: &token_hash,

@@ -2,13 +2,13 @@
 
 use contracts::subject::AggregateId;
 use domain::{
-    execution::Known,
+    execution::ExecutionState,
     incident::{COMPENSATION_FAILED, Incidents},
 };
 use host::{
     incident::{self, Incident},
     process::Host,
-    trouble::Trouble,
+    trouble::ProcessingError,
 };
 
 /// The maximum number of failures listed in one incident. `execution.get` returns all of them.
@@ -18,9 +18,9 @@ const LISTED_MAX: usize = 3;
 pub(super) async fn report_failure(
     host: &Host,
     aggregate: &AggregateId,
-    known: &Known,
-) -> Result<(), Trouble> {
-    let Some(run) = known.run().filter(|_| known.is_ended()) else {
+    known: &ExecutionState,
+) -> Result<(), ProcessingError> {
+    let Some(run) = known.run().filter(|_| known.is_finished()) else {
         return Ok(());
     };
     let mut failures = run.failed_compensations();

@@ -10,21 +10,21 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::{Known, Step, steps},
+    execution::{ExecutionState, Step, steps},
 };
-use host::{catalogue::Confirmed, failpoint, trouble::Trouble};
+use host::{catalogue::ConfirmedCatalogue, failpoint, trouble::ProcessingError};
 use tokio::time::Instant;
 
 use super::{Driver, FACTS_AGE_MAX};
 use crate::{
-    calls::Brought,
+    calls::FinishedAttempt,
     dispatch::{self, Call},
 };
 
 /// A step's start event and its stored ID.
 pub(super) struct Start {
     pub started: Arc<StepStarted>,
-    pub stored: EventId,
+    pub event_id: EventId,
 }
 
 /// The effect of a stored start event.
@@ -32,7 +32,7 @@ enum Effect {
     Call(Box<Call>),
     /// The step completes without a call, and the execution waits for it.
     None,
-    Impossible(&'static str),
+    Undispatchable(&'static str),
 }
 
 impl Driver<'_> {
@@ -44,15 +44,15 @@ impl Driver<'_> {
         cause: EventId,
         begun: Instant,
         catalogue: &Arc<Catalogue>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), ProcessingError> {
         let started = &start.started;
-        if begun.elapsed() <= FACTS_AGE_MAX || self.ends_by_itself(started) {
+        if begun.elapsed() <= FACTS_AGE_MAX || self.completes_without_call(started) {
             self.dispatch(start, catalogue);
             return Ok(());
         }
         // A takeover is not rechecked, because the effect was allowed when it first started.
         let has_changed = !started.takeover && self.has_changed(started, catalogue).await?;
-        if !self.is_at(started).await? {
+        if !self.is_current_attempt(started).await? {
             // Another process has taken over the attempt and will dispatch it.
             return Ok(());
         }
@@ -61,13 +61,13 @@ impl Driver<'_> {
             // process that receives the wake-up takes over the attempt.
             return Ok(());
         }
-        let unsent = if self.moves(&started.step_id) {
-            has_changed.then(dispatch::outdated)
+        let unsent = if self.may_proceed(&started.step_id) {
+            has_changed.then(dispatch::outdated_outcome)
         } else {
-            Some(dispatch::called_off(started.takeover))
+            Some(dispatch::cancelled_outcome(started.takeover))
         };
         match unsent {
-            Some(outcome) => self.calls.bring(Brought {
+            Some(outcome) => self.calls.add_finished(FinishedAttempt {
                 step: start.started.step_id.clone(),
                 attempt: start.started.attempt,
                 outcome,
@@ -79,25 +79,33 @@ impl Driver<'_> {
     }
 
     /// Returns `true` if the step completes without a call, so that nothing is sent.
-    fn ends_by_itself(&self, started: &StepStarted) -> bool {
-        let run = self.execution.state.known().and_then(|known| known.run());
-        let step = run.and_then(|run| run.judged.compiled.plan.step(&started.step_id));
-        step.is_some_and(steps::ends_by_itself)
+    fn completes_without_call(&self, started: &StepStarted) -> bool {
+        let run = self
+            .execution
+            .state
+            .valid_state()
+            .and_then(|known| known.run());
+        let step = run.and_then(|run| run.evaluated.compiled.plan.step(&started.step_id));
+        step.is_some_and(steps::is_wait_only)
     }
 
     /// Returns `true` if the execution has not been stopped, or if the step is a compensation step.
-    fn moves(&self, step: &StepId) -> bool {
-        let known = self.execution.state.known();
+    fn may_proceed(&self, step: &StepId) -> bool {
+        let known = self.execution.state.valid_state();
         known.is_some_and(|known| {
             let step = known.steps().and_then(|steps| steps.get(step));
-            step.is_some_and(|step| known.moves(step))
+            step.is_some_and(|step| known.may_progress(step))
         })
     }
 
     /// Returns `true` if an attempt that this process started is still current, according to the leader.
-    async fn is_at(&mut self, started: &StepStarted) -> Result<bool, Trouble> {
+    async fn is_current_attempt(&mut self, started: &StepStarted) -> Result<bool, ProcessingError> {
         self.reload().await?;
-        let run = self.execution.state.known().and_then(|known| known.run());
+        let run = self
+            .execution
+            .state
+            .valid_state()
+            .and_then(|known| known.run());
         let step = run.and_then(|run| run.steps.get(&started.step_id));
         let attempt = step.and_then(Step::attempt);
         Ok(attempt.is_some_and(|attempt| attempt.number == started.attempt))
@@ -109,12 +117,16 @@ impl Driver<'_> {
         &self,
         started: &StepStarted,
         decided_on: &Catalogue,
-    ) -> Result<bool, Trouble> {
-        let Confirmed { catalogue, .. } = self.facts().await?;
+    ) -> Result<bool, ProcessingError> {
+        let ConfirmedCatalogue { catalogue, .. } = self.facts().await?;
         let workspace = self.aggregate.workspace();
-        let requester = self.execution.state.known().map(Known::requester);
+        let requester = self
+            .execution
+            .state
+            .valid_state()
+            .map(ExecutionState::requester);
         let is_held = |catalogue: &Catalogue| {
-            let hold = |asker| catalogue.hold_on(workspace, asker, &started.pin);
+            let hold = |asker| catalogue.covering_hold(workspace, asker, &started.pin);
             requester.and_then(hold).is_some()
         };
         let enabled = |catalogue: &Catalogue| {
@@ -140,44 +152,47 @@ impl Driver<'_> {
                 self.calls.start(*call);
             }
             Effect::None => {}
-            Effect::Impossible(why) => self.calls.bring(Brought {
+            Effect::Undispatchable(why) => self.calls.add_finished(FinishedAttempt {
                 step,
                 attempt,
-                outcome: dispatch::impossible(why),
+                outcome: dispatch::undispatchable_outcome(why),
                 span: None,
             }),
         }
     }
 
     fn effect(&self, start: Start, catalogue: &Arc<Catalogue>) -> Effect {
-        let Start { started, stored } = start;
-        let known = self.execution.state.known();
+        let Start {
+            started,
+            event_id: stored,
+        } = start;
+        let known = self.execution.state.valid_state();
         let run = known.and_then(|known| known.run());
-        let step = run.and_then(|run| run.judged.compiled.plan.step(&started.step_id));
+        let step = run.and_then(|run| run.evaluated.compiled.plan.step(&started.step_id));
         let (Some(known), Some(run), Some(step)) = (known, run, step) else {
-            return Effect::Impossible("the step is not in the plan");
+            return Effect::Undispatchable("the step is not in the plan");
         };
         let skill = catalogue.skill(&known.workspace, &step.uses);
-        if skill.is_some_and(|skill| skill.entry_point.ends_by_itself()) {
+        if skill.is_some_and(|skill| skill.entry_point.is_wait_only()) {
             return Effect::None;
         }
         // These are the same inputs that the start was decided on.
-        let Ok(inputs) = known.effective_of(step).inputs() else {
-            return Effect::Impossible("the step's inputs cannot be resolved");
+        let Ok(inputs) = known.effective_for(step).inputs() else {
+            return Effect::Undispatchable("the step's inputs cannot be resolved");
         };
         Effect::Call(Box::new(Call {
             journal: Arc::clone(&self.host.journal),
             ambient: Arc::clone(&self.host.ambient),
             workspace: known.workspace.clone(),
             step: step.clone(),
-            may_repeat: !run.asks_before_repeat(step, known.rules),
+            may_repeat: !run.repeat_needs_confirmation(step, known.rules),
             inputs,
-            token: token(&self.tokens, &started.step_id, started.attempt),
+            token: token(&self.token_secret, &started.step_id, started.attempt),
             traceparent: known.traceparent.clone(),
             tracestate: known.tracestate.clone(),
             catalogue: Arc::clone(catalogue),
             started,
-            stored,
+            start_event: stored,
             metrics: Arc::clone(&self.host.metrics),
             tracer: self.host.tracer.clone(),
         }))

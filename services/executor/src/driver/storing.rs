@@ -3,46 +3,46 @@
 use contracts::{
     event::Event,
     ids::EventId,
-    record::{Cause, Recorded},
+    record::{Cause, RecordedEvent},
     time::Timestamp,
 };
 use domain::execution::Execution;
 use host::{
-    catalogue::Confirmed,
+    catalogue::ConfirmedCatalogue,
     failpoint,
-    trouble::Trouble,
+    trouble::ProcessingError,
     write::{self, WriteError, Writer},
 };
-use journal::{append::TOGETHER_MAX, history::Read};
+use journal::{append::BATCH_EVENTS_MAX, history::ReadConsistency};
 use telemetry::trace::told::Parent;
 
-use super::{Driver, FACTS_AGE_MAX, deciding::Deciding};
-use crate::held::Lead;
+use super::{Driver, FACTS_AGE_MAX, deciding::DecisionContext};
+use crate::held::CausingWake;
 
 /// The largest event whose values may be duplicated in memory. For larger events, a new copy of the state is made,
 /// which shares the values.
-const KEPT_TWICE_BYTES_MAX: usize = 4096;
+const DUPLICATED_BYTES_MAX: usize = 4096;
 
 impl Driver<'_> {
     /// Refreshes the state if it may lag behind the held wake-ups or the leader.
-    pub(super) async fn refresh(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn refresh(&mut self) -> Result<(), ProcessingError> {
         let version = self.held.version();
         let refreshing = self.execution.refresh(self.host, &self.aggregate, version);
         Ok(refreshing.await?)
     }
 
     /// Loads the state from the leader.
-    pub(super) async fn reload(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn reload(&mut self) -> Result<(), ProcessingError> {
         let loading = self
             .execution
-            .load(self.host, &self.aggregate, Read::Confirmed);
+            .load(self.host, &self.aggregate, ReadConsistency::Confirmed);
         loading.await?;
         Ok(())
     }
 
     /// Returns the timestamp for a decision.
-    pub(super) fn instant(&self) -> Timestamp {
-        self.execution.instant(self.host.now(), self.due)
+    pub(super) fn decision_timestamp(&self) -> Timestamp {
+        self.execution.decision_timestamp(self.host.now(), self.due)
     }
 
     /// Stores one event and returns its ID. Returns `None` if another process wrote first, in which case the caller
@@ -53,7 +53,7 @@ impl Driver<'_> {
         wake: Option<EventId>,
         parent: Parent,
         now: Timestamp,
-    ) -> Result<Option<EventId>, Trouble> {
+    ) -> Result<Option<EventId>, ProcessingError> {
         let writer = Writer {
             host: self.host,
             aggregate: &self.aggregate,
@@ -74,13 +74,13 @@ impl Driver<'_> {
     /// step start, whose effect must be sent next. Returns the events that are known to be stored. This may be only
     /// a prefix of the batch, for example if the catalog's confirmation has become stale. The remaining events must
     /// be decided again.
-    pub(super) async fn store_ahead(
+    pub(super) async fn store_batch(
         &mut self,
         event: (Event, Parent),
-        lead: Lead,
-        facts: &Confirmed,
+        lead: CausingWake,
+        facts: &ConfirmedCatalogue,
         now: Timestamp,
-    ) -> Result<Vec<Recorded>, Trouble> {
+    ) -> Result<Vec<RecordedEvent>, ProcessingError> {
         let writer = Writer {
             host: self.host,
             aggregate: &self.aggregate,
@@ -90,9 +90,12 @@ impl Driver<'_> {
         };
         // Equal heads have equal hashes, so both states are folds of the same events.
         let known = &self.execution.state;
-        let kept = self.ahead.take().filter(|it| it.head() == known.head());
+        let kept = self
+            .speculative_state
+            .take()
+            .filter(|it| it.head() == known.head());
         let (mut state, mut sealed) = (kept.unwrap_or_else(|| known.clone()), Vec::new());
-        let deciding = self.deciding();
+        let deciding = self.decision_context();
         let mut next = Some(event);
         while let Some((event, parent)) = next {
             let is_start = matches!(event, Event::StepStarted(_));
@@ -108,12 +111,12 @@ impl Driver<'_> {
             next = due
                 .into_iter()
                 .next()
-                .filter(|_| sealed.len() < TOGETHER_MAX)
+                .filter(|_| sealed.len() < BATCH_EVENTS_MAX)
                 .map(|event| (event, lead.parent));
         }
-        let is_small = sealed.iter().all(|it| it.bytes() <= KEPT_TWICE_BYTES_MAX);
-        self.ahead = is_small.then_some(state);
-        let until = facts.begun + FACTS_AGE_MAX;
+        let is_small = sealed.iter().all(|it| it.bytes() <= DUPLICATED_BYTES_MAX);
+        self.speculative_state = is_small.then_some(state);
+        let until = facts.started + FACTS_AGE_MAX;
         match self.execution.append_all(&writer, sealed, until).await {
             Ok(stored) => Ok(stored),
             Err(WriteError::Conflict { .. }) => Ok(Vec::new()),
@@ -121,13 +124,13 @@ impl Driver<'_> {
         }
     }
 
-    pub(super) fn deciding(&self) -> Deciding<'_> {
-        Deciding {
+    pub(super) fn decision_context(&self) -> DecisionContext<'_> {
+        DecisionContext {
             owner: self.host.incarnation,
             held: &self.held,
             timers: &self.timers,
             calls: &self.calls,
-            tokens: &self.tokens,
+            token_secret: &self.token_secret,
         }
     }
 

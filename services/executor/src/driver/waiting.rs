@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use contracts::{event::Service, time::Timestamp};
-use domain::execution::waits::{self, HOLD_LIFTED, Left, Wait};
-use host::{catalogue::Confirmed, failpoint, trouble::Trouble};
+use domain::execution::waits::{self, HOLD_LIFTED, RemoteAttempt, Wait};
+use host::{catalogue::ConfirmedCatalogue, failpoint, trouble::ProcessingError};
 use journal::timer::Timer;
 use tokio::time::Instant;
 
@@ -14,33 +14,33 @@ use super::Driver;
 const SLEEP_MS_MAX: u64 = 2000;
 
 impl Driver<'_> {
-    /// Sets a timer for everything that the execution is waiting for. Returns a `Nap` for short waits instead.
-    pub(super) async fn arm(&mut self) -> Result<Option<Nap>, Trouble> {
-        let Confirmed { catalogue, .. } = self.facts().await?;
-        let now = self.instant();
+    /// Sets a timer for everything that the execution is waiting for. Returns a `ShortSleep` for short waits instead.
+    pub(super) async fn arm(&mut self) -> Result<Option<ShortSleep>, ProcessingError> {
+        let ConfirmedCatalogue { catalogue, .. } = self.facts().await?;
+        let now = self.decision_timestamp();
         let mut nap: Option<Timestamp> = None;
-        for Wait { due, kind } in waits::of_executor(&self.execution.state, &catalogue) {
+        for Wait { due, kind } in waits::executor_timers(&self.execution.state, &catalogue) {
             let remaining = due.since_ms(now);
             if remaining < SLEEP_MS_MAX {
                 nap = Some(nap.map_or(due, |nap| nap.min(due)));
                 continue;
             }
             let timer = self.timer(kind.key(), due, 0);
-            self.arm_once(timer.set_at(now)).await?;
+            self.arm_once(timer.with_delay_since(now)).await?;
         }
-        for left in waits::left_to_others(&self.execution.state, self.host.incarnation) {
-            let key = Left::key(&left.step, left.attempt);
+        for left in waits::remote_attempts(&self.execution.state, self.host.incarnation) {
+            let key = RemoteAttempt::key(&left.step, left.attempt);
             let timer = self.timer(key, left.due, left.after_ms);
             self.arm_once(Timer {
                 // Other processes may set the same timer again, which must not postpone it.
-                stays: true,
+                keep_existing: true,
                 ..timer
             })
             .await?;
         }
-        Ok(nap.map(|due| Nap {
+        Ok(nap.map(|due| ShortSleep {
             // Sleep for at least a millisecond, so that the driver cannot busy-loop.
-            length: Duration::from_millis(due.since_ms(now).max(1)),
+            duration: Duration::from_millis(due.since_ms(now).max(1)),
             due,
         }))
     }
@@ -48,13 +48,13 @@ impl Driver<'_> {
     /// Sets the timer that fires when a hold is lifted, if any steps are waiting for that. Returns `true` if the
     /// timer is new. Because the hold may have been lifted in the meantime, the caller then decides again, using a
     /// catalog confirmed after this call.
-    pub(super) async fn await_lift(&mut self) -> Result<bool, Trouble> {
-        let now = self.instant();
-        let Some(due) = waits::held(&self.execution.state, now) else {
+    pub(super) async fn await_lift(&mut self) -> Result<bool, ProcessingError> {
+        let now = self.decision_timestamp();
+        let Some(due) = waits::hold_recheck_at(&self.execution.state, now) else {
             return Ok(false);
         };
         let timer = self.timer(HOLD_LIFTED.to_owned(), due, 0);
-        let is_new = self.arm_once(timer.set_at(now)).await?;
+        let is_new = self.arm_once(timer.with_delay_since(now)).await?;
         if is_new {
             failpoint::reach("after-held");
             self.awaits_lift_since = Some(Instant::now());
@@ -71,12 +71,12 @@ impl Driver<'_> {
             due,
             after_ms,
             wake: None,
-            stays: false,
+            keep_existing: false,
         }
     }
 
     /// Sets a timer. Returns `false` if this driver has already set the same one.
-    async fn arm_once(&mut self, timer: Timer) -> Result<bool, Trouble> {
+    async fn arm_once(&mut self, timer: Timer) -> Result<bool, ProcessingError> {
         let armed = self.armed.get(&timer.key);
         if armed.is_some_and(|armed| armed.due == timer.due) {
             return Ok(false);
@@ -85,36 +85,45 @@ impl Driver<'_> {
         self.host.journal.arm(&timer).await?;
         failpoint::reach("after-timer-armed");
         let Timer {
-            key, due, stays, ..
+            key,
+            due,
+            keep_existing: stays,
+            ..
         } = timer;
         tracing::debug!(timer = key, %due, "armed");
-        self.armed.insert(key, Armed { due, stays });
+        self.armed.insert(
+            key,
+            ArmedTimer {
+                due,
+                keeps_due_time: stays,
+            },
+        );
         Ok(true)
     }
 }
 
 /// A timer that has been set.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Armed {
+pub(super) struct ArmedTimer {
     pub due: Timestamp,
     /// True if the timer keeps its original due time when it is set again.
-    pub stays: bool,
+    pub keeps_due_time: bool,
 }
 
 /// A short in-process sleep that replaces a durable timer.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Nap {
-    length: Duration,
+pub(super) struct ShortSleep {
+    duration: Duration,
     /// The end of the wait. Decisions after the sleep are timestamped no earlier than this, even if the clock has
     /// changed, so that the wait counts as elapsed, as it would after a timer.
     due: Timestamp,
 }
 
 /// Sleeps until the wait is over, or forever if `nap` is `None`.
-pub(super) async fn sleep(nap: Option<Nap>) -> Timestamp {
+pub(super) async fn sleep(nap: Option<ShortSleep>) -> Timestamp {
     match nap {
         Some(nap) => {
-            tokio::time::sleep(nap.length).await;
+            tokio::time::sleep(nap.duration).await;
             nap.due
         }
         None => std::future::pending().await,

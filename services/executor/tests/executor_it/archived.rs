@@ -8,7 +8,7 @@ use contracts::{
     event::Service,
     ids::ExecutionId,
     position::Position,
-    record::{Cause, Recorded, seal},
+    record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -21,8 +21,8 @@ use host::{
     wake::Wake,
 };
 use journal::{
-    Journal, archive::WindowSize, delivery::Message, history::Read, jetstream::InstallOptions,
-    layout::StreamCount, memory::MemoryJournal,
+    Journal, archive::WindowSize, delivery::Message, history::ReadConsistency,
+    jetstream::InstallOptions, layout::StreamCount, memory::MemoryJournal,
 };
 use serde_json::json;
 use testkit::process::Process;
@@ -105,7 +105,10 @@ impl Running {
             Arc::clone(&self.world.journal),
             AggregateId::execution(workspace(), id),
         );
-        let stored = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+        let stored = journal
+            .load(&aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         let last = stored.last().unwrap().0;
         let target = last.sequence.div_ceil(WINDOW) * WINDOW;
         while journal.last_sequence(last.stream).await.unwrap() <= target {
@@ -123,7 +126,10 @@ impl Running {
         self.world.finished(other).await;
         stopped.term();
         assert!(stopped.wait(Duration::from_secs(30)).await.success());
-        let again = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+        let again = journal
+            .load(&aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         assert_eq!(again, stored);
         let entries = journal.read(last.stream, before, 1000).await.unwrap();
         let of_it = entries
@@ -180,7 +186,7 @@ fn planner(journal: &Arc<dyn Journal>) -> Host {
 }
 
 /// Builds the first event of an execution, `intent.received`.
-fn received(aggregate: &AggregateId, at: Timestamp) -> (Envelope, Recorded) {
+fn received(aggregate: &AggregateId, at: Timestamp) -> (Envelope, RecordedEvent) {
     let say = json!([{ "id": "say", "uses": "core.echo/echo", "with": {} }]);
     let id = aggregate.execution_id().unwrap();
     let events = intake::submit(&Execution::NeverReceived, id, &intent(&say), at);
@@ -243,7 +249,10 @@ async fn delivered_late(received_ago: Duration, stored_ago_ms: i64) {
         engine::settle::<Execution, _, _>(&host, &wake, received, planning::decide, |_| Vec::new())
     };
     settle(Instant::now()).await.unwrap();
-    let planned = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+    let planned = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     assert!(planned.len() > 1);
     let (other, _) = seal(
         &AggregateId::execution(workspace(), ExecutionId::of(uuid::Uuid::now_v7())),
@@ -262,7 +271,10 @@ async fn delivered_late(received_ago: Duration, stored_ago_ms: i64) {
         .await
         .unwrap();
     assert_eq!(journal.last_sequence(position.stream).await.unwrap(), end);
-    let again = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+    let again = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     assert_eq!(again, planned);
 }
 

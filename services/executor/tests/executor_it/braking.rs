@@ -40,7 +40,7 @@ async fn cancel_is_accepted_between_quick_steps_and_no_step_starts_after_it() {
     let is_cancel = |event: &Event| matches!(event, Event::CancelRequested(_));
     let cancel = history.iter().position(|it| is_cancel(&it.event)).unwrap();
     let (before, after) = history.split_at(cancel);
-    let starts = |events: &[contracts::record::Recorded]| {
+    let starts = |events: &[contracts::record::RecordedEvent]| {
         let is_start = |event: &Event| matches!(event, Event::StepStarted(_));
         events.iter().filter(|it| is_start(&it.event)).count()
     };

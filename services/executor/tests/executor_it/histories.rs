@@ -102,7 +102,7 @@ async fn the_requester_cannot_approve_and_a_cancel_ends_a_blocked_run() {
     let refused = world
         .decide(id, |state| {
             intake::approve(
-                intake::existing(state, id)?,
+                intake::require_existing(state, id)?,
                 &ballot,
                 None,
                 super::world::now(),

@@ -6,7 +6,7 @@ use contracts::{
     bundle::Bundle,
     event::{Event, EventName},
     plan::{RiskTier, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
 };
 use serde_json::json;
 
@@ -26,7 +26,7 @@ fn with_policy(text: &str) -> Bundle {
     bundle
 }
 
-fn verdict(history: &[Recorded]) -> (Verdict, RiskTier) {
+fn verdict(history: &[RecordedEvent]) -> (Verdict, RiskTier) {
     let verified = history.iter().find_map(|recorded| match &recorded.event {
         Event::PlanVerified(verified) => Some(verified),
         _ => None,

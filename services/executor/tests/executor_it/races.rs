@@ -5,7 +5,7 @@ use std::time::Duration;
 use contracts::{
     event::{Event, EventName},
     ids::ExecutionId,
-    record::Recorded,
+    record::RecordedEvent,
 };
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ enum First {
     Cancel,
 }
 
-fn first(history: &[Recorded]) -> First {
+fn first(history: &[RecordedEvent]) -> First {
     let order = history.iter().find_map(|recorded| match recorded.event {
         Event::ExecutionApproved(_) => Some(First::Vote),
         Event::CancelRequested(_) => Some(First::Cancel),

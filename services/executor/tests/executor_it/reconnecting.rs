@@ -34,7 +34,7 @@ impl Stage {
     async fn set() -> Self {
         let world = World::with_an_account().await;
         let url = world.servers[0].url();
-        let wires = [Relay::to(&url).await, Relay::to(&url).await];
+        let wires = [Relay::start(&url).await, Relay::start(&url).await];
         let over = wires[1].url();
         let services = vec![
             world.spawn(Service::Planner, "planner"),

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use contracts::{
     event::{Event, EventName},
     events::{
-        RULES,
+        RULES_VERSION,
         host::IncidentRaised,
         intake::{IntentReceived, ScheduleCreated},
     },
@@ -45,7 +45,7 @@ fn every_minute(step: &Value, minutes_ago: i64) -> ScheduleCreated {
         catch_up_ms: 3_600_000,
         by: actor("sam", &["intent.submit"]),
         created_at: Timestamp::from_millis(ago),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
 }
 

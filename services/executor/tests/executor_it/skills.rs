@@ -100,7 +100,7 @@ async fn new_version_cannot_lower_an_actions_effect_or_risk() {
     let (world, _services) = two_publishers().await;
     let lower = changed(|manifest| {
         manifest.skill.version = "1.1.0".to_owned();
-        let actions = &mut manifest.metadata.given_mut().unwrap()["actions"];
+        let actions = &mut manifest.metadata.present_mut().unwrap()["actions"];
         actions["refund"]["effect"] = json!("read");
         actions["delete"]["risk"] = json!("low");
     });
@@ -122,7 +122,7 @@ async fn action_is_compared_with_its_declaration_in_older_versions() {
     let (world, _services) = two_publishers().await;
     let without = changed(|manifest| {
         manifest.skill.version = "1.1.0".to_owned();
-        let actions = &mut manifest.metadata.given_mut().unwrap()["actions"];
+        let actions = &mut manifest.metadata.present_mut().unwrap()["actions"];
         actions.as_object_mut().unwrap().remove("refund");
     });
     world
@@ -130,7 +130,7 @@ async fn action_is_compared_with_its_declaration_in_older_versions() {
         .await;
     let again = changed(|manifest| {
         manifest.skill.version = "1.2.0".to_owned();
-        let actions = &mut manifest.metadata.given_mut().unwrap()["actions"];
+        let actions = &mut manifest.metadata.present_mut().unwrap()["actions"];
         actions["refund"]["effect"] = json!("read");
     });
     only(&refused(&world, again).await, "MANIFEST_INVALID", "`1.0.0`");
@@ -139,7 +139,7 @@ async fn action_is_compared_with_its_declaration_in_older_versions() {
 fn with_refund(version: &str, effect: &str) -> SkillManifest {
     changed(|manifest| {
         version.clone_into(&mut manifest.skill.version);
-        manifest.metadata.given_mut().unwrap()["actions"]["refund"]["effect"] = json!(effect);
+        manifest.metadata.present_mut().unwrap()["actions"]["refund"]["effect"] = json!(effect);
     })
 }
 

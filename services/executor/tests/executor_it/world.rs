@@ -15,7 +15,7 @@ use contracts::{
     manifest::SkillManifest,
     plan::{Mode, Start},
     position::Positions,
-    record::{Cause, Recorded, seal},
+    record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -27,7 +27,7 @@ use domain::{
 use journal::{
     Journal,
     append::AppendError,
-    history::Read,
+    history::ReadConsistency,
     jetstream::{ConnectOptions, InstallOptions, JetStreamJournal, install},
     layout::StreamCount,
     tail::Scope,
@@ -36,7 +36,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::{
     nats::{Cluster, DATA_DIRECTORY, NatsServer, ServerOptions},
-    process::{Process, SAYS_ALL, binary},
+    process::{LOG_FILTER, Process, binary},
 };
 
 /// The time limit for everything that a test waits for. It is generous because other tests share the cores.
@@ -193,7 +193,7 @@ impl World {
             .env(names::NATS_URL, urls(&self.servers))
             .env(names::STREAMS, self.streams.get().to_string())
             .env(names::ACK_WAIT_MS, ACK_WAIT_MS)
-            .env(names::LOG, SAYS_ALL)
+            .env(names::LOG, LOG_FILTER)
             .envs(settings.iter().copied());
         self.process(name, command)
     }
@@ -240,7 +240,11 @@ impl World {
     ) -> Result<(), E> {
         let aggregate = AggregateId::execution(workspace(), id);
         loop {
-            let Ok(history) = self.journal.load(&aggregate, Read::Confirmed).await else {
+            let Ok(history) = self
+                .journal
+                .load(&aggregate, ReadConsistency::Confirmed)
+                .await
+            else {
                 continue;
             };
             let state = Execution::fold(history.iter().map(|(_, recorded)| recorded));
@@ -292,7 +296,7 @@ impl World {
     /// Approves an open block as an approver who has seen the current plan.
     pub async fn approve(&self, id: ExecutionId, step: &str) -> Result<(), intake::Rejection> {
         self.decide(id, |state| {
-            let known = intake::existing(state, id)?;
+            let known = intake::require_existing(state, id)?;
             let ballot = intake::Ballot {
                 step: step.parse().unwrap(),
                 block: None,
@@ -308,7 +312,7 @@ impl World {
     pub async fn cancel(&self, id: ExecutionId) {
         self.decide(id, |state| {
             intake::cancel(
-                intake::existing(state, id)?,
+                intake::require_existing(state, id)?,
                 &approver(),
                 Some("test"),
                 now(),
@@ -323,7 +327,7 @@ impl World {
         let aggregate = AggregateId::policy(workspace());
         let history = self
             .journal
-            .load(&aggregate, Read::Confirmed)
+            .load(&aggregate, ReadConsistency::Confirmed)
             .await
             .unwrap();
         let state = Policy::fold(history.iter().map(|(_, recorded)| recorded));
@@ -344,7 +348,11 @@ impl World {
     }
 
     /// Requests an installation and waits for its result, an event named `answer`.
-    pub async fn ask_to_install(&self, manifest: SkillManifest, answer: EventName) -> Recorded {
+    pub async fn ask_to_install(
+        &self,
+        manifest: SkillManifest,
+        answer: EventName,
+    ) -> RecordedEvent {
         let root = actor("root", &["skill.install"]);
         self.ask_to_install_as(root, None, manifest, answer).await
     }
@@ -355,10 +363,10 @@ impl World {
         lowering_reason: Option<&str>,
         manifest: SkillManifest,
         answer: EventName,
-    ) -> Recorded {
+    ) -> RecordedEvent {
         let key = manifest.skill.key.parse().unwrap();
         let aggregate = AggregateId::skill(workspace(), &key);
-        let install = skill::Install {
+        let install = skill::InstallRequest {
             lowering_reason: lowering_reason.map(str::to_owned),
             key,
             version: manifest.skill.version.parse().unwrap(),
@@ -368,7 +376,7 @@ impl World {
         };
         let history = self
             .journal
-            .load(&aggregate, Read::Confirmed)
+            .load(&aggregate, ReadConsistency::Confirmed)
             .await
             .unwrap();
         let state = Skill::fold(history.iter().map(|(_, recorded)| recorded));
@@ -389,30 +397,30 @@ impl World {
     }
 
     /// Returns the whole history of an execution.
-    pub async fn history(&self, id: ExecutionId) -> Vec<Recorded> {
+    pub async fn history(&self, id: ExecutionId) -> Vec<RecordedEvent> {
         let aggregate = AggregateId::execution(workspace(), id);
         let history = self
             .journal
-            .load(&aggregate, Read::Confirmed)
+            .load(&aggregate, ReadConsistency::Confirmed)
             .await
             .unwrap();
         history.into_iter().map(|(_, recorded)| recorded).collect()
     }
 
     /// Waits for an event of the execution.
-    pub async fn until(&self, id: ExecutionId, name: EventName) -> Recorded {
+    pub async fn until(&self, id: ExecutionId, name: EventName) -> RecordedEvent {
         self.until_in(&AggregateId::execution(workspace(), id), name)
             .await
     }
 
-    async fn until_in(&self, aggregate: &AggregateId, name: EventName) -> Recorded {
+    async fn until_in(&self, aggregate: &AggregateId, name: EventName) -> RecordedEvent {
         self.until_any(aggregate, |event| event.name() == name)
             .await
     }
 
     /// Waits for an event of any aggregate.
     pub async fn until_anywhere(&self, mut is_wanted: impl FnMut(&Event) -> bool) {
-        let beginning = Positions::beginning();
+        let beginning = Positions::start();
         let mut tail = self
             .journal
             .tail(&beginning, Scope::Everything)
@@ -426,13 +434,9 @@ impl World {
         &self,
         aggregate: &AggregateId,
         is_wanted: impl Fn(&Event) -> bool,
-    ) -> Recorded {
+    ) -> RecordedEvent {
         let scope = Scope::Aggregate(aggregate.clone());
-        let mut tail = self
-            .journal
-            .tail(&Positions::beginning(), scope)
-            .await
-            .unwrap();
+        let mut tail = self.journal.tail(&Positions::start(), scope).await.unwrap();
         let wanted = async {
             loop {
                 let entry = tail.next().await;
@@ -445,8 +449,13 @@ impl World {
         if let Ok(recorded) = tokio::time::timeout(PATIENCE, wanted).await {
             return recorded;
         }
-        let history = self.journal.load(aggregate, Read::Confirmed).await.unwrap();
-        let history: Vec<Recorded> = history.into_iter().map(|(_, recorded)| recorded).collect();
+        let history = self
+            .journal
+            .load(aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
+        let history: Vec<RecordedEvent> =
+            history.into_iter().map(|(_, recorded)| recorded).collect();
         panic!(
             "timed out after {PATIENCE:?} waiting for an event of `{aggregate}`: {:#?}",
             names(&history)
@@ -470,13 +479,9 @@ impl World {
     }
 
     /// Waits for an execution to finish, checks its history, and returns it.
-    pub async fn finished(&self, id: ExecutionId) -> Vec<Recorded> {
+    pub async fn finished(&self, id: ExecutionId) -> Vec<RecordedEvent> {
         let scope = Scope::Aggregate(AggregateId::execution(workspace(), id));
-        let mut tail = self
-            .journal
-            .tail(&Positions::beginning(), scope)
-            .await
-            .unwrap();
+        let mut tail = self.journal.tail(&Positions::start(), scope).await.unwrap();
         let ended = async {
             loop {
                 let recorded = tail.next().await.recorded.unwrap();
@@ -502,7 +507,7 @@ impl World {
     }
 }
 
-pub fn names(history: &[Recorded]) -> Vec<String> {
+pub fn names(history: &[RecordedEvent]) -> Vec<String> {
     history
         .iter()
         .map(|recorded| match &recorded.event {
@@ -537,10 +542,10 @@ pub fn names(history: &[Recorded]) -> Vec<String> {
 }
 
 /// Checks the invariants of a finished history: it can be folded, and each step completes at most once.
-pub fn check(history: &[Recorded]) {
+pub fn check(history: &[RecordedEvent]) {
     let state = Execution::fold(history);
     assert!(
-        matches!(state, Execution::Known(_)),
+        matches!(state, Execution::Valid(_)),
         "{state:?}\n{:#?}",
         names(history)
     );

@@ -22,40 +22,42 @@ use domain::{
     execution::Execution,
     schedule::{Definition, Schedule, run, timing::Timing},
 };
-use edge::http::door::{Caller, Vouched};
+use edge::http::door::{Caller, Preauthenticated};
 use host::{
-    aggregate::confirmed,
-    engine::{self, Handle},
+    aggregate::load_confirmed,
+    engine::{self, MessageHandler},
     failpoint,
     incident::{self, Incident},
     process::Host,
-    trouble::Trouble,
+    trouble::ProcessingError,
     wake::Wake,
 };
 use journal::{
-    chain,
     delivery::{ConsumerSpec, Purpose},
+    format_error_chain,
     history::LoadError,
     timer::Timer,
 };
 use telemetry::logging;
 use tokio::time::{Instant, sleep};
 
-use crate::{Intake, call::Call, event::is_passing, history::History, intent, refusal::Rejected};
+use crate::{
+    Intake, call::Call, event::is_transient, history::History, intent, refusal::IntoProblem,
+};
 
 /// The incident codes for schedules.
-const REFUSED: &str = "SCHEDULE_REFUSED";
+const REJECTED: &str = "SCHEDULE_REFUSED";
 const MISSED: &str = "SCHEDULE_MISSED";
 
 /// The delay before retrying after the broker refuses to deliver messages.
-const AGAIN_AFTER: Duration = Duration::from_secs(30);
+const RETRY_AFTER: Duration = Duration::from_secs(30);
 
 /// Submits scheduled intents until shutdown. Failures here do not affect command handling.
 pub(crate) async fn submit_all(intake: Arc<Intake>) -> anyhow::Result<()> {
     let shutdown = intake.host.shutdown.clone();
     loop {
         let specs = vec![
-            ConsumerSpec::of(Service::Intake, Purpose::Asked),
+            ConsumerSpec::of(Service::Intake, Purpose::OnDemand),
             ConsumerSpec::timers(Service::Intake),
         ];
         let runs = Arc::new(Runs(Arc::clone(&intake)));
@@ -63,13 +65,13 @@ pub(crate) async fn submit_all(intake: Arc<Intake>) -> anyhow::Result<()> {
             return Ok(());
         };
         tracing::error!(
-            reason = chain(&error),
+            reason = format_error_chain(&error),
             "schedules are not running: if the broker denies access, regenerate its configuration with \
              `controlplane broker-config`"
         );
         tokio::select! {
             () = shutdown.cancelled() => return Ok(()),
-            () = sleep(AGAIN_AFTER) => {}
+            () = sleep(RETRY_AFTER) => {}
         }
     }
 }
@@ -77,20 +79,25 @@ pub(crate) async fn submit_all(intake: Arc<Intake>) -> anyhow::Result<()> {
 struct Runs(Arc<Intake>);
 
 #[async_trait]
-impl Handle for Runs {
-    async fn handle(&self, host: &Host, wake: Wake, received: Instant) -> Result<(), Trouble> {
+impl MessageHandler for Runs {
+    async fn handle(
+        &self,
+        host: &Host,
+        wake: Wake,
+        received: Instant,
+    ) -> Result<(), ProcessingError> {
         // Read from the leader, so that nothing is submitted after a schedule has been disabled.
-        let schedule: Schedule = confirmed(host.journal.as_ref(), &wake.aggregate).await?;
+        let schedule: Schedule = load_confirmed(host.journal.as_ref(), &wake.aggregate).await?;
         let active = schedule.active();
         let Some(definition) = active.filter(|active| active.version == wake.version) else {
             return Ok(());
         };
-        let timing = Timing::of(&definition.created).map_err(|error| Trouble::Poison {
-            code: REFUSED,
+        let timing = Timing::of(&definition.created).map_err(|error| ProcessingError::Poison {
+            code: REJECTED,
             cause: error.to_string(),
         })?;
         if wake.event.is_some() {
-            let last = before(&wake.aggregate, &schedule);
+            let last = replaced_last_run(&wake.aggregate, &schedule);
             let first = timing.after(definition.created.created_at);
             // The event may be redelivered much later. Keep any timer that is set by then.
             return arm(host, &wake, first, last, true).await;
@@ -127,12 +134,15 @@ async fn arm(
     next: Option<Timestamp>,
     last: Option<EventId>,
     stays: bool,
-) -> Result<(), Trouble> {
+) -> Result<(), ProcessingError> {
     let Some(due) = next else {
         return Ok(());
     };
     let timer = timer(wake, due, last, stays);
-    Ok(host.journal.arm(&timer.set_at(host.now())).await?)
+    Ok(host
+        .journal
+        .arm(&timer.with_delay_since(host.now()))
+        .await?)
 }
 
 fn timer(wake: &Wake, due: Timestamp, last: Option<EventId>, stays: bool) -> Timer {
@@ -145,17 +155,17 @@ fn timer(wake: &Wake, due: Timestamp, last: Option<EventId>, stays: bool) -> Tim
         due,
         after_ms: 0,
         wake: last,
-        stays,
+        keep_existing: stays,
     }
 }
 
 fn execution(schedule: &AggregateId, definition: &Definition, at: Timestamp) -> ExecutionId {
     let id = &definition.created.schedule_id;
-    run::execution(schedule.workspace(), id, definition.event, at)
+    run::derive_execution_id(schedule.workspace(), id, definition.event, at)
 }
 
 /// Returns the last run of the replaced definition, which may still be active.
-fn before(aggregate: &AggregateId, schedule: &Schedule) -> Option<EventId> {
+fn replaced_last_run(aggregate: &AggregateId, schedule: &Schedule) -> Option<EventId> {
     let replaced = schedule.replaced.as_ref()?;
     let until = match &replaced.disabled {
         Some(disabled) => disabled.disabled_at,
@@ -172,7 +182,7 @@ async fn has_run(
     schedule: &AggregateId,
     definition: &Definition,
     at: Timestamp,
-) -> Result<bool, Trouble> {
+) -> Result<bool, ProcessingError> {
     let id = execution(schedule, definition, at);
     let aggregate = AggregateId::execution(schedule.workspace().clone(), id);
     Ok(host.journal.exists(&aggregate).await?)
@@ -184,7 +194,7 @@ async fn raise(
     definition: &Definition,
     code: &'static str,
     cause: String,
-) -> Result<(), Trouble> {
+) -> Result<(), ProcessingError> {
     let incident = Incident {
         workspace: wake.aggregate.workspace().clone(),
         subject_id: wake.aggregate.id().to_owned(),
@@ -204,12 +214,13 @@ impl Runs {
         definition: &Definition,
         timing: &Timing,
         at: Timestamp,
-    ) -> Result<Option<u64>, Trouble> {
+    ) -> Result<Option<u64>, ProcessingError> {
         let host = &self.0.host;
         if definition.created.overlap == Overlap::Allow {
             return Ok(None);
         }
-        let previous = earlier(host, &wake.aggregate, ExecutionId::of(wake.id.uuid())).await?;
+        let previous =
+            load_earlier_run(host, &wake.aggregate, ExecutionId::of(wake.id.uuid())).await?;
         Ok(run::catch_up_delay(&previous, timing, at, host.now()))
     }
 
@@ -222,12 +233,12 @@ impl Runs {
         definition: &Definition,
         at: Timestamp,
         received: Instant,
-    ) -> Result<EventId, Trouble> {
+    ) -> Result<EventId, ProcessingError> {
         let id = execution(&wake.aggregate, definition, at);
-        logging::is_about(&id.to_string());
+        logging::record_execution(&id.to_string());
         let workspace = wake.aggregate.workspace();
         let aggregate = AggregateId::execution(workspace.clone(), id);
-        let history = self.0.load_if_there(&aggregate).await;
+        let history = self.0.load_if_exists(&aggregate).await;
         let submitted = match history {
             Ok(history) => {
                 let last = ExecutionId::of(wake.id.uuid());
@@ -245,9 +256,11 @@ impl Runs {
         };
         match submitted {
             Ok(after) => Ok(EventId::of(after.unwrap_or(id).uuid())),
-            Err(problem) if is_passing(&problem) => Err(Trouble::Transient(problem.detail)),
+            Err(problem) if is_transient(&problem) => {
+                Err(ProcessingError::Transient(problem.detail))
+            }
             Err(problem) => {
-                raise(host, wake, definition, REFUSED, problem.detail).await?;
+                raise(host, wake, definition, REJECTED, problem.detail).await?;
                 Ok(wake.id)
             }
         }
@@ -255,9 +268,13 @@ impl Runs {
 }
 
 /// Loads an earlier run in the workspace of `beside`.
-async fn earlier(host: &Host, beside: &AggregateId, id: ExecutionId) -> Result<Execution, Trouble> {
+async fn load_earlier_run(
+    host: &Host,
+    beside: &AggregateId,
+    id: ExecutionId,
+) -> Result<Execution, ProcessingError> {
     let aggregate = AggregateId::execution(beside.workspace().clone(), id);
-    match confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
+    match load_confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
         Ok(state) => Ok(state),
         // An unusable execution makes no further progress, so it does not count as active.
         Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
@@ -283,11 +300,11 @@ impl Run<'_> {
         &self,
         history: History<Execution>,
         last: ExecutionId,
-    ) -> Result<Result<Option<ExecutionId>, Problem>, Trouble> {
-        let known = history.state().known();
+    ) -> Result<Result<Option<ExecutionId>, Problem>, ProcessingError> {
+        let known = history.state().valid_state();
         let after = match known {
             Some(known) => known.intent.schedule.as_ref().and_then(|run| run.after),
-            None => self.under_way(last).await?,
+            None => self.in_flight_run(last).await?,
         };
         let owner = match known {
             Some(known) => Ok(Principal {
@@ -303,33 +320,40 @@ impl Run<'_> {
     }
 
     /// Returns the earlier run that is still active, if the overlap policy skips this run because of it.
-    async fn under_way(&self, last: ExecutionId) -> Result<Option<ExecutionId>, Trouble> {
+    async fn in_flight_run(
+        &self,
+        last: ExecutionId,
+    ) -> Result<Option<ExecutionId>, ProcessingError> {
         if self.definition.created.overlap == Overlap::Allow {
             return Ok(None);
         }
-        let (mut id, mut state) = (last, self.earlier(last).await?);
-        let of = |state: &Execution| state.known()?.intent.schedule.as_ref()?.after;
+        let (mut id, mut state) = (last, self.load_earlier(last).await?);
+        let of = |state: &Execution| state.valid_state()?.intent.schedule.as_ref()?.after;
         // The last run of a replaced schedule may itself have been skipped.
         if let Some(after) = of(&state) {
-            (id, state) = (after, self.earlier(after).await?);
+            (id, state) = (after, self.load_earlier(after).await?);
         }
-        Ok(run::is_under_way(&state).then_some(id))
+        Ok(run::is_in_flight(&state).then_some(id))
     }
 
-    async fn earlier(&self, id: ExecutionId) -> Result<Execution, Trouble> {
-        earlier(&self.intake.host, self.aggregate, id).await
+    async fn load_earlier(&self, id: ExecutionId) -> Result<Execution, ProcessingError> {
+        load_earlier_run(&self.intake.host, self.aggregate, id).await
     }
 
     /// Returns the owner with their current grants.
     fn owner(&self) -> Result<Principal, Problem> {
         let created = &self.definition.created;
         let (workspace, owner) = (self.aggregate.workspace(), &created.by.id);
-        let known = self.intake.door.named(workspace, owner).ok_or_else(|| {
-            let detail = format!(
-                "schedule owner `{owner}` has no valid credential in intake's principals file"
-            );
-            Problem::new(Code::OwnerUnknown, detail)
-        })?;
+        let known = self
+            .intake
+            .authenticator
+            .find_by_identity(workspace, owner)
+            .ok_or_else(|| {
+                let detail = format!(
+                    "schedule owner `{owner}` has no valid credential in intake's principals file"
+                );
+                Problem::new(Code::OwnerUnknown, detail)
+            })?;
         if Grant::IntentSubmit.is_held_by(&known.actor) {
             return Ok(known);
         }
@@ -347,10 +371,10 @@ impl Run<'_> {
         after: Option<ExecutionId>,
     ) -> Result<Option<ExecutionId>, Problem> {
         let intake = self.intake;
-        let caller = Caller::vouched(Vouched(owner));
-        let admitted = intake.door.admit(&caller).await;
+        let caller = Caller::preauthenticated(Preauthenticated(owner));
+        let admitted = intake.authenticator.admit(&caller).await;
         let admitted = admitted.map_err(|refused| refused.problem().clone())?;
-        if history.state().known().is_none() {
+        if history.state().valid_state().is_none() {
             intake.backlog.admit(intake.journal()).await?;
         }
         let call = Call {
@@ -360,21 +384,22 @@ impl Run<'_> {
             headers: &HeaderMap::new(),
             traceparent: None,
             tracestate: None,
-            is_seen: false,
+            has_own_span: false,
             received: self.received,
         };
         let traceparent = intent::traceparent(&call, None, self.id);
         // The event that defined the schedule is the cause of each run.
         let by = (Some(traceparent.as_str()), Some(self.definition.event));
         let done = call
-            .carry_out_on(history, self.aggregate, by, |history, now| {
+            .commit_from_guess(history, self.aggregate, by, |history, now| {
                 let (created, owner) = (&self.definition.created, call.actor().clone());
                 let submission = run::submission(created, owner, self.at, after, now);
-                run::submit(history.state(), self.id, &submission, now).map_err(Rejected::problem)
+                run::submit(history.state(), self.id, &submission, now)
+                    .map_err(IntoProblem::problem)
             })
             .await?;
         // Another process may have written first, with a different decision.
-        let known = done.history.state().known();
+        let known = done.history.state().valid_state();
         let occurrence = known.and_then(|known| known.intent.schedule.as_ref());
         Ok(occurrence.and_then(|occurrence| occurrence.after))
     }

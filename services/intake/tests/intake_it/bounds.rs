@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use contracts::{event::Service, position::StreamId, problem::Code};
-use edge::http::{door::Limits, server::Bounds};
+use edge::http::{door::Limits, server::ConnectionLimits};
 use journal::delivery::{ConsumerSpec, Purpose};
 use serde_json::json;
 use tokio::{
@@ -18,7 +18,7 @@ use crate::{
 fn limits() -> Limits {
     Limits {
         in_flight_max: 3,
-        in_flight_of_one_max: 2,
+        in_flight_per_principal_max: 2,
         per_second_max: 1000,
         burst_max: 1000,
         ..Limits::default()
@@ -203,7 +203,7 @@ async fn total_size_of_concurrent_bodies_is_limited() {
 #[tokio::test]
 async fn size_of_concurrent_bodies_is_limited_per_principal() {
     let limits = Limits {
-        bodies_kib_of_one_max: 1,
+        bodies_kib_per_principal_max: 1,
         ..Limits::default()
     };
     let world = World::limited(limits).await;
@@ -259,9 +259,9 @@ async fn until_closed(mut stream: TcpStream) -> String {
 
 #[tokio::test]
 async fn client_that_sends_headers_too_slowly_is_disconnected() {
-    let bounds = Bounds {
-        head_within: Duration::from_millis(200),
-        ..Bounds::default()
+    let bounds = ConnectionLimits {
+        head_timeout: Duration::from_millis(200),
+        ..ConnectionLimits::default()
     };
     let world = World::bounded(bounds).await;
     for begun in [
@@ -293,10 +293,10 @@ async fn request_header_size_is_limited() {
 /// Unread responses are not buffered indefinitely.
 #[tokio::test]
 async fn client_that_stops_reading_is_disconnected() {
-    let bounds = Bounds {
+    let bounds = ConnectionLimits {
         connections_max: 1,
-        unread_within: Duration::from_millis(300),
-        ..Bounds::default()
+        write_timeout: Duration::from_millis(300),
+        ..ConnectionLimits::default()
     };
     let world = World::bounded(bounds).await;
     let mut greedy = TcpStream::connect(world.address).await.unwrap();
@@ -311,9 +311,9 @@ async fn client_that_stops_reading_is_disconnected() {
 
 #[tokio::test]
 async fn connections_over_the_limit_wait() {
-    let bounds = Bounds {
+    let bounds = ConnectionLimits {
         connections_max: 2,
-        ..Bounds::default()
+        ..ConnectionLimits::default()
     };
     let world = World::bounded(bounds).await;
     let first = unfinished(&world, "sam").await;

@@ -124,11 +124,11 @@ impl World {
         let step = step.parse().unwrap();
         let state = self
             .until(&execution, |state| {
-                let steps = state.known().and_then(|known| known.steps());
+                let steps = state.valid_state().and_then(|known| known.steps());
                 steps.is_some_and(|steps| steps[&step].open_block().is_some())
             })
             .await;
-        let opened = &state.known().unwrap().steps().unwrap()[&step]
+        let opened = &state.valid_state().unwrap().steps().unwrap()[&step]
             .block
             .as_ref()
             .unwrap()

@@ -6,7 +6,7 @@ use contracts::{
     problem::Code,
     subject::AggregateId,
 };
-use domain::skill::{Install, Skill, request_install};
+use domain::skill::{InstallRequest, Skill, request_install};
 use host::clock::{Ambient as _, System};
 use serde_json::{Value, json};
 
@@ -111,12 +111,12 @@ async fn skill_installed_by_an_earlier_release_can_be_reinstalled() {
     let world = with_policy().await;
     let lavish = |version: &str| {
         let mut lavish = manifest(version);
-        let actions = &mut lavish.metadata.given_mut().unwrap()["actions"];
+        let actions = &mut lavish.metadata.present_mut().unwrap()["actions"];
         actions["refund"]["retry"] = json!({ "maxAttempts": 1000 });
         signed(&lavish)
     };
     let first = lavish("1.0.0");
-    let install = Install {
+    let install = InstallRequest {
         lowering_reason: None,
         key: first.skill.key.parse().unwrap(),
         version: first.skill.version.parse().unwrap(),

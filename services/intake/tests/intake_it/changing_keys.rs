@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use axum::{Router, routing::get};
 use contracts::problem::Code;
 use edge::http::{
-    server::{self, Bounds},
+    server::{self, ConnectionLimits},
     tls::{Files, Tls},
 };
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ async fn keys_rotate_without_a_restart_and_stay_cached_when_a_fetch_fails() {
     gate.refuses("too early", &with_new, "unknown key").await;
 
     // Both keys are valid while both are published.
-    server.answer_keys(&key_set([&old, &new]));
+    server.serve_keys(&key_set([&old, &new]));
     gate.until(&with_new, 201).await;
     gate.submit(&with_old).await.ok();
 
@@ -45,10 +45,10 @@ async fn keys_rotate_without_a_restart_and_stay_cached_when_a_fetch_fails() {
         ("200 OK", "", "{\"keys\": 7}"),
         ("200 OK", "", large.as_str()),
     ] {
-        let asked = server.asked();
-        server.answer_with(status, headers, body);
+        let asked = server.request_count();
+        server.respond_with(status, headers, body);
         let unknown = SigningKey::ed25519("unknown", 3).token(&claims());
-        while server.asked() == asked {
+        while server.request_count() == asked {
             let answer = gate.submit(&unknown).await;
             assert!(matches!(answer.status, 401 | 503), "{answer:#?}");
         }
@@ -62,7 +62,7 @@ async fn keys_rotate_without_a_restart_and_stay_cached_when_a_fetch_fails() {
         .await;
 
     // A withdrawn key stays valid for roughly the maximum key age.
-    server.answer_keys(&key_set([&new]));
+    server.serve_keys(&key_set([&new]));
     gate.until(&with_old, 401).await;
     gate.submit(&with_new).await.ok();
 }
@@ -74,7 +74,7 @@ async fn tokens_with_unknown_key_ids_cause_only_one_fetch() {
     let keys = json!({ "url": server.url(), "refetchSeconds": 3600 });
     let gate = Gate::open(&json!([provider("kc", ISSUER, &keys)])).await;
     gate.submit(&key.token(&claims())).await.ok();
-    assert_eq!(server.asked(), 1);
+    assert_eq!(server.request_count(), 1);
     let garbage: Vec<_> = (0..200)
         .map(|number| SigningKey::ed25519(&format!("garbage-{number}"), 2).token(&claims()))
         .collect();
@@ -89,7 +89,7 @@ async fn tokens_with_unknown_key_ids_cause_only_one_fetch() {
     for _ in 0..50 {
         gate.refuses("nameless", &nameless, "signature").await;
     }
-    assert_eq!(server.asked(), 1);
+    assert_eq!(server.request_count(), 1);
     gate.submit(&key.token(&claims())).await.ok();
 }
 
@@ -101,7 +101,7 @@ fn unnamed(key: &SigningKey) -> Value {
 }
 
 fn unnamed_token(key: &SigningKey) -> String {
-    key.signed(r#"{"alg":"EdDSA"}"#, &claims().to_string())
+    key.sign_token(r#"{"alg":"EdDSA"}"#, &claims().to_string())
 }
 
 #[tokio::test]
@@ -112,7 +112,7 @@ async fn key_without_an_id_rotates_before_its_maximum_age() {
     let gate = Gate::open(&json!([provider("kc", ISSUER, &keys)])).await;
     let (with_old, with_new) = (unnamed_token(&old), unnamed_token(&new));
     gate.submit(&with_old).await.ok();
-    server.answer_keys(&unnamed(&new));
+    server.serve_keys(&unnamed(&new));
     gate.until(&with_new, 201).await;
     gate.refuses("withdrawn key", &with_old, "signature").await;
 }
@@ -156,7 +156,7 @@ async fn encrypted(own: Certificate, keys: &Value) -> String {
         Some(tls),
         routes,
         shutdown,
-        Bounds::default(),
+        ConnectionLimits::default(),
     ));
     format!("https://localhost:{port}/keys")
 }
@@ -186,7 +186,7 @@ async fn invalid_provider_does_not_cause_other_providers_keys_to_be_refetched() 
     replace(&missing, &key_set([&other]));
     gate.until(&with_other, 201).await;
     gate.until(&with_one, 201).await;
-    assert_eq!(server.asked(), 1);
+    assert_eq!(server.request_count(), 1);
 }
 
 async fn refused_so_often(gate: &Gate, token: &str, refusals: usize) {
@@ -206,7 +206,7 @@ async fn refused_so_often(gate: &Gate, token: &str, refusals: usize) {
 async fn tokens_cannot_be_verified_until_keys_are_available() {
     let key = SigningKey::ed25519("ed", 1);
     let server = KeyServer::start(&key_set([&key])).await;
-    server.answer_with("404 Not Found", "", "");
+    server.respond_with("404 Not Found", "", "");
     let keys = json!({ "url": server.url(), "refetchSeconds": 1 });
     let gate = Gate::open(&json!([provider("kc", ISSUER, &keys)])).await;
     let token = key.token(&claims());
@@ -216,7 +216,7 @@ async fn tokens_cannot_be_verified_until_keys_are_available() {
     let failed =
         r#"requests_turned_away_total{service="intake",interface="http",reason="failed"} 1"#;
     assert!(metrics.contains(failed), "{metrics}");
-    server.answer_keys(&key_set([&key]));
+    server.serve_keys(&key_set([&key]));
     gate.until(&token, 201).await;
 }
 

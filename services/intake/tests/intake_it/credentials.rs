@@ -178,7 +178,9 @@ async fn impersonated_principal_keeps_its_type_after_its_credential_expires() {
         .await
         .unwrap();
     let bot = "bot".parse().unwrap();
-    let acting = principals.acting(&proxy, Some(&bot), System.now()).unwrap();
+    let acting = principals
+        .resolve_actor(&proxy, Some(&bot), System.now())
+        .unwrap();
     assert_eq!(acting.kind, ActorType::Agent);
     assert!(acting.grants.is_empty());
 }
@@ -198,7 +200,7 @@ async fn agent_acting_as_a_user_remains_an_agent() {
     let bot = bot.unwrap();
     for named in ["ada", "somebody"] {
         let named = named.parse().unwrap();
-        let acting = principals.acting(&bot, Some(&named), System.now());
+        let acting = principals.resolve_actor(&bot, Some(&named), System.now());
         assert_eq!(acting.unwrap().kind, ActorType::Agent);
     }
 }

@@ -32,7 +32,7 @@ async fn send(
             .collect(),
         payload: payload.into(),
         timeout: Duration::from_secs(20),
-        apart: false,
+        dedicated_connection: false,
     };
     let reply = world.journal.request(request).await?;
     Ok(Answer {
@@ -121,7 +121,7 @@ async fn commands_return_the_same_response_over_http_and_nats() {
             state.status() == Some(contracts::plan::Status::Verified)
         })
         .await;
-    let plan = state.known().unwrap().compiled().unwrap().plan_id;
+    let plan = state.valid_state().unwrap().compiled().unwrap().plan_id;
     let (voted, block) = world.blocked(deletion(), "delete").await;
     let vote = json!({
         "executionId": voted, "stepId": "delete", "approvedBy": "ada",
@@ -129,8 +129,7 @@ async fn commands_return_the_same_response_over_http_and_nats() {
     });
     let (rejected, _) = world.blocked(refund(), "refund").await;
     let installed = installation(&manifest("1.0.0"));
-    let compile =
-        json!({ "executionId": execution, "intentId": state.known().unwrap().intent.intent_id });
+    let compile = json!({ "executionId": execution, "intentId": state.valid_state().unwrap().intent.intent_id });
     let start = json!({ "executionId": execution, "planId": plan });
     let verify = json!({ "executionId": execution, "planId": plan });
     let cancel = json!({ "executionId": voted, "cancelledBy": "sam" });
@@ -333,7 +332,7 @@ async fn nats_service_discovery_reports_endpoints_and_statistics() {
             headers: Vec::new(),
             payload: Vec::new().into(),
             timeout: Duration::from_secs(10),
-            apart: false,
+            dedicated_connection: false,
         };
         let reply = world.journal.request(request).await.unwrap();
         serde_json::from_slice::<Value>(&reply.payload).unwrap()

@@ -1,5 +1,5 @@
-use contracts::{problem::Code, record::Recorded};
-use domain::execution::Known;
+use contracts::{problem::Code, record::RecordedEvent};
+use domain::execution::ExecutionState;
 use serde_json::{Value, json};
 
 use crate::{
@@ -32,7 +32,9 @@ async fn manual(world: &World, draft: Value, mode: &str) -> Value {
     let plan = world.ask("sam", "plan.compile", &ids).await.text("planId");
     world
         .until(&execution, |state| {
-            state.known().is_some_and(|known| known.judged().is_some())
+            state
+                .valid_state()
+                .is_some_and(|known| known.evaluated_plan().is_some())
         })
         .await;
     json!({ "executionId": execution, "planId": plan })
@@ -78,7 +80,9 @@ async fn start_returns_a_run_that_started_automatically() {
     let plan = world.ask("sam", "plan.compile", &ids).await.text("planId");
     world
         .until(&submitted.text("executionId"), |state| {
-            state.known().is_some_and(|known| known.judged().is_some())
+            state
+                .valid_state()
+                .is_some_and(|known| known.evaluated_plan().is_some())
         })
         .await;
     let input = json!({ "executionId": ids["executionId"], "planId": plan });
@@ -125,7 +129,7 @@ async fn repeated_start_returns_the_same_run_after_it_has_finished() {
     world.ask("sam", "execution.cancel", &cancel).await.ok();
     world
         .until(execution, |state| {
-            state.known().is_some_and(Known::is_ended)
+            state.valid_state().is_some_and(ExecutionState::is_finished)
         })
         .await;
     let again = world.ask("sam", "execution.start", &input).await;
@@ -149,7 +153,7 @@ async fn execution_cancelled_before_it_ran_cannot_be_started() {
     world.ask("sam", "execution.cancel", &cancel).await.ok();
     world
         .until(execution, |state| {
-            state.known().is_some_and(Known::is_ended)
+            state.valid_state().is_some_and(ExecutionState::is_finished)
         })
         .await;
     world
@@ -199,7 +203,7 @@ async fn a_vote_is_stored_as_it_was_sent() {
     assert_eq!(stored.get("inputsDigest"), None);
     assert_eq!(stored["by"]["grants"], json!(["execution.approve"]));
     // All events share one trace, and each event has its own span.
-    let part = |recorded: &Recorded, index: usize| {
+    let part = |recorded: &RecordedEvent, index: usize| {
         let traceparent = recorded.attributes.traceparent.as_ref().unwrap();
         traceparent.split('-').nth(index).unwrap().to_owned()
     };
@@ -344,7 +348,7 @@ async fn one_rejection_ends_the_run() {
     assert_eq!(answer.body["planHash"], block["planHash"]);
     let state = world
         .until(&execution, |state| {
-            state.known().is_some_and(Known::is_ended)
+            state.valid_state().is_some_and(ExecutionState::is_finished)
         })
         .await;
     assert_eq!(state.status(), Some(contracts::plan::Status::Failed));
@@ -370,7 +374,7 @@ async fn cancel_ends_a_blocked_execution() {
     assert_eq!(answer.ok()["status"], "stopping");
     let state = world
         .until(&execution, |state| {
-            state.known().is_some_and(Known::is_ended)
+            state.valid_state().is_some_and(ExecutionState::is_finished)
         })
         .await;
     assert_eq!(state.status(), Some(contracts::plan::Status::Failed));

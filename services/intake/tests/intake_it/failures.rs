@@ -1,6 +1,6 @@
 use contracts::{
     event::Service,
-    events::{RULES, executor::ExecutionCompleted, intake::CancelRequested},
+    events::{RULES_VERSION, executor::ExecutionCompleted, intake::CancelRequested},
     ids::RunId,
     problem::Code,
 };
@@ -29,7 +29,7 @@ async fn retry_after_a_lost_acknowledgment_returns_the_same_execution() {
     let log = memory();
     let world = World::alone_on(&log).await;
     let key = [("idempotency-key", "k")];
-    log.lose_answers(1);
+    log.lose_responses(1);
     let lost = world
         .ask_with("sam", "intent.submit", &intent(echo()), &key)
         .await;
@@ -55,9 +55,9 @@ async fn stored_but_unreadable_execution_is_not_started_again() {
     let wanted = intent(echo());
     let ask = || world.ask_with("sam", "intent.submit", &wanted, &key);
     ask().await.ok();
-    log.lose_sight(true);
+    log.fail_reads(true);
     ask().await.is(Code::LogUnavailable);
-    log.lose_sight(false);
+    log.fail_reads(false);
     let again = ask().await;
     assert_eq!(again.status, 200, "{again:#?}");
     assert_eq!(
@@ -192,7 +192,7 @@ async fn execution_decided_under_newer_rules_requires_an_upgrade() {
         by: serde_json::from_value(json!({ "type": "user", "id": "sam", "grants": [] })).unwrap(),
         reason: None,
         requested_at: System.now(),
-        rules: RULES + 1,
+        rules: RULES_VERSION + 1,
     };
     world.store(Service::Intake, &execution, cancelled).await;
     let plan = "0198f3b1-0000-7000-8000-000000000000";

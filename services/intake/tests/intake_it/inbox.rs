@@ -5,13 +5,14 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 use contracts::{problem::Code, subject::AggregateId};
 use domain::execution::{
     Execution,
-    intake::{Door, keyed_id},
+    intake::{SubmissionEndpoint, keyed_id},
 };
 use journal::{
-    history::Read, inbox::Refusal, jetstream::Refusals, permissions::CALLER_INBOX_PREFIX,
+    history::ReadConsistency, inbox::InboxRejection, jetstream::RejectionReader,
+    permissions::CALLER_INBOX_PREFIX,
 };
 use serde_json::{Value, json};
-use testkit::{guest::Guest, process::Process};
+use testkit::{guest::UserClient, process::Process};
 
 use crate::{
     cases::{echo, intent},
@@ -45,7 +46,13 @@ fn with_headers(who: &str, headers: &[u8], payload: &[u8]) -> Vec<u8> {
 
 fn execution(id: &str) -> String {
     let workspace = WORKSPACE.parse().unwrap();
-    keyed_id(&workspace, Door::CloudEvents, "/orders/desk", id).to_string()
+    keyed_id(
+        &workspace,
+        SubmissionEndpoint::CloudEvents,
+        "/orders/desk",
+        id,
+    )
+    .to_string()
 }
 
 async fn received(world: &World, id: &str) {
@@ -60,16 +67,16 @@ fn ready(world: &World, directory: &Path) -> Process {
     spawn(world, Some(&world.principals_file), directory)
 }
 
-async fn refused(world: &World) -> Vec<Refusal> {
+async fn refused(world: &World) -> Vec<InboxRejection> {
     let options = options_of(world.broker.as_ref().unwrap(), "operator");
-    let refusals = Refusals::open(&options).await.unwrap();
+    let refusals = RejectionReader::open(&options).await.unwrap();
     let workspace = WORKSPACE.parse().unwrap();
-    let found = refusals.of(&workspace, 0, 100).await.unwrap();
+    let found = refusals.list(&workspace, 0, 100).await.unwrap();
     found.into_iter().map(|(_, refusal)| refusal).collect()
 }
 
 /// Waits until `count` rejections are stored. Each is logged before it is stored.
-async fn until_refused(world: &World, count: usize) -> Vec<Refusal> {
+async fn until_refused(world: &World, count: usize) -> Vec<InboxRejection> {
     let waiting = async {
         loop {
             let found = refused(world).await;
@@ -215,7 +222,7 @@ async fn inbox_of_a_workspace_added_later_is_consumed() {
         .await;
     install_with(&options_of(broker, "installer"), whole.workspaces()).await;
     process.line(&taken(ELSEWHERE)).await;
-    let caller = Guest::connect(
+    let caller = UserClient::connect(
         &broker.url(),
         &format!("{ELSEWHERE}.eve"),
         &format!("{ELSEWHERE}.eve-password"),
@@ -230,11 +237,16 @@ async fn inbox_of_a_workspace_added_later_is_consumed() {
     let kept = String::from_utf8(kept.payload.to_vec()).unwrap();
     assert!(kept.contains("CONTROL_PLANE_INBOX_elsewhere"), "{kept}");
     let workspace = ELSEWHERE.parse().unwrap();
-    let id = keyed_id(&workspace, Door::CloudEvents, "/orders/desk", "1");
+    let id = keyed_id(
+        &workspace,
+        SubmissionEndpoint::CloudEvents,
+        "/orders/desk",
+        "1",
+    );
     let aggregate = AggregateId::execution(workspace, id);
     while world
         .journal
-        .load(&aggregate, Read::Confirmed)
+        .load(&aggregate, ReadConsistency::Confirmed)
         .await
         .unwrap()
         .is_empty()

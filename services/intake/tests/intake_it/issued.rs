@@ -40,7 +40,7 @@ impl Issuer {
         merge(&mut signed, claims);
         let mut named = json!({ "alg": "RS256", "kid": self.key.id });
         merge(&mut named, header);
-        self.key.signed(&named.to_string(), &signed.to_string())
+        self.key.sign_token(&named.to_string(), &signed.to_string())
     }
 }
 

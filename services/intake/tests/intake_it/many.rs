@@ -1,7 +1,7 @@
 //! Bulk requests, in which each execution is decided independently.
 
 use contracts::problem::Code;
-use domain::execution::Known;
+use domain::execution::ExecutionState;
 use serde_json::{Value, json};
 
 use crate::{
@@ -44,7 +44,9 @@ async fn each_execution_has_its_own_outcome() {
     observed["mode"] = json!("observe");
     let done = world.submit(&observed).await.text("executionId");
     world
-        .until(&done, |state| state.known().is_some_and(Known::is_ended))
+        .until(&done, |state| {
+            state.valid_state().is_some_and(ExecutionState::is_finished)
+        })
         .await;
     let ids = [one.as_str(), &done, NOBODY, &other];
     for _ in 0..2 {

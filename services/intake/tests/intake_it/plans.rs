@@ -1,5 +1,5 @@
 use contracts::problem::Code;
-use domain::execution::Known;
+use domain::execution::ExecutionState;
 use serde_json::{Value, json};
 
 use crate::{
@@ -29,7 +29,9 @@ async fn judged(world: &World, draft: Value) -> Value {
     let execution = submitted.text("executionId");
     world
         .until(&execution, |state| {
-            state.known().is_some_and(|known| known.judged().is_some())
+            state
+                .valid_state()
+                .is_some_and(|known| known.evaluated_plan().is_some())
         })
         .await;
     json!({ "executionId": execution, "planId": plan })
@@ -213,7 +215,7 @@ async fn blocked_plan_is_rejected_and_cannot_be_verified_or_started() {
     let execution = submitted.text("executionId");
     world
         .until(&execution, |state| {
-            state.known().is_some_and(Known::is_ended)
+            state.valid_state().is_some_and(ExecutionState::is_finished)
         })
         .await;
     let input = json!({ "executionId": execution, "planId": plan });

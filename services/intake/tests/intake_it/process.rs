@@ -251,7 +251,7 @@ async fn nothing_is_lost_when_the_broker_is_killed_under_load() {
     }
     // Intake accepts commands again before the schedule consumers have recovered.
     let ready = async { while caller::get(world.address, "/readyz").await.status != 200 {} };
-    tokio::time::timeout(testkit::process::PATIENCE, ready)
+    tokio::time::timeout(testkit::process::WAIT_TIMEOUT, ready)
         .await
         .unwrap();
 }
@@ -295,7 +295,7 @@ pub async fn submitted_over_nats(caller: &Caller, key: &str) -> u16 {
         loop {
             let headers = vec![("Idempotency-Key".to_owned(), key.to_owned())];
             let patience = Duration::from_secs(2);
-            let asked = caller.ask("intent.submit", headers, input.clone().into(), patience);
+            let asked = caller.call("intent.submit", headers, input.clone().into(), patience);
             if let Ok(answer) = asked.await {
                 return answer.header("Cp-Status").unwrap().parse().unwrap();
             }

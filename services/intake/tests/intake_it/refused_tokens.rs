@@ -3,7 +3,7 @@
 use auth::identity::TOKEN_BYTES_MAX;
 use ring::hmac;
 use serde_json::{Value, json};
-use testkit::issuer::{SigningKey, compact, encoded, key_set};
+use testkit::issuer::{SigningKey, compact, encode_base64url, key_set};
 
 use crate::gate::{AUDIENCE, Gate, ISSUER, at, claims, keys, with, without};
 
@@ -126,12 +126,12 @@ fn signatures_that_do_not_count() -> Vec<Case> {
     let valid = ed.token(&claims());
     let (signed, _) = valid.rsplit_once('.').unwrap();
     let (head, _) = signed.split_once('.').unwrap();
-    let forged = encoded(with("sub", json!("root")).to_string().as_bytes());
-    let zeros = |count| encoded(&vec![0; count]);
+    let forged = encode_base64url(with("sub", json!("root")).to_string().as_bytes());
+    let zeros = |count| encode_base64url(&vec![0; count]);
     let stranger = SigningKey::ed25519("ed", 77);
     let own_key = header(json!({ "jwk": stranger.public(), "jku": "https://evil" }));
-    let none = encoded(br#"{"alg":"none"}"#);
-    let alg = |alg: Value| ed.signed(&header(json!({ "alg": alg })), &good);
+    let none = encode_base64url(br#"{"alg":"none"}"#);
+    let alg = |alg: Value| ed.sign_token(&header(json!({ "alg": alg })), &good);
     let secret = |secret: &[u8], kid: &str| {
         let header = header(json!({ "alg": "HS256", "kid": kid }));
         compact(&header, &good, |signed| {
@@ -141,7 +141,7 @@ fn signatures_that_do_not_count() -> Vec<Case> {
     };
     let public_key = rsa.public().to_string();
     let unfit = |key: &SigningKey, alg: &str, kid: &str| {
-        key.signed(&header(json!({ "alg": alg, "kid": kid })), &good)
+        key.sign_token(&header(json!({ "alg": alg, "kid": kid })), &good)
     };
     vec![
         (
@@ -154,7 +154,7 @@ fn signatures_that_do_not_count() -> Vec<Case> {
         ("too short", format!("{signed}.{}", zeros(3)), "signature"),
         (
             "embedded key",
-            stranger.signed(&own_key, &good),
+            stranger.sign_token(&own_key, &good),
             "signature",
         ),
         (
@@ -164,12 +164,12 @@ fn signatures_that_do_not_count() -> Vec<Case> {
         ),
         (
             "none",
-            format!("{none}.{}.{}", encoded(good.as_bytes()), zeros(1)),
+            format!("{none}.{}.{}", encode_base64url(good.as_bytes()), zeros(1)),
             "not allowed",
         ),
         (
             "no signature",
-            format!("{none}.{}.", encoded(good.as_bytes())),
+            format!("{none}.{}.", encode_base64url(good.as_bytes())),
             FORM,
         ),
         (
@@ -186,7 +186,7 @@ fn signatures_that_do_not_count() -> Vec<Case> {
         ("capitals", alg(json!("EDDSA")), "not allowed"),
         (
             "no algorithm",
-            ed.signed(r#"{"kid":"ed"}"#, &good),
+            ed.sign_token(r#"{"kid":"ed"}"#, &good),
             "not allowed",
         ),
         ("several", alg(json!(["EdDSA"])), FORM),
@@ -210,7 +210,7 @@ fn signatures_that_do_not_count() -> Vec<Case> {
 
 fn keys_that_are_not_known() -> Vec<Case> {
     let [_, _, ed] = keys();
-    let named = |kid: &str| ed.signed(&header(json!({ "kid": kid })), &claims().to_string());
+    let named = |kid: &str| ed.sign_token(&header(json!({ "kid": kid })), &claims().to_string());
     [
         (
             "encryption key",
@@ -233,8 +233,8 @@ fn forms_that_are_none() -> Vec<Case> {
     let valid = ed.token(&claims());
     let parts: Vec<&str> = valid.split('.').collect();
     let (head, payload, signature) = (parts[0], parts[1], parts[2]);
-    let signed = |changed: Value| ed.signed(&header(changed), &good);
-    let of = |claims: &str| ed.signed(&header(json!({})), claims);
+    let signed = |changed: Value| ed.sign_token(&header(changed), &good);
+    let of = |claims: &str| ed.sign_token(&header(json!({})), claims);
     let twice = good.replacen('{', r#"{"sub":"root","#, 1);
     let long = with("pad", json!("x".repeat(TOKEN_BYTES_MAX)));
     vec![
@@ -251,7 +251,7 @@ fn forms_that_are_none() -> Vec<Case> {
         ("non-string key ID", signed(json!({ "kid": 7 })), FORM),
         (
             "duplicate key ID",
-            ed.signed(r#"{"alg":"EdDSA","kid":"ed","kid":"rsa"}"#, &good),
+            ed.sign_token(r#"{"alg":"EdDSA","kid":"ed","kid":"rsa"}"#, &good),
             FORM,
         ),
         ("duplicate claim", of(&twice), FORM),
@@ -281,8 +281,8 @@ async fn invalid_token_is_rejected_with_the_reason() {
     let mut set = key_set(&keys());
     let published = set["keys"].as_array_mut().unwrap();
     published.push(json!({ "kty": "RSA", "kid": "weak", "n": WEAK_MODULUS, "e": "AQAB" }));
-    published.push(json!({ "kty": "oct", "kid": "oct", "k": encoded(&[7; 32]) }));
-    let order_four = encoded(&[0; 32]);
+    published.push(json!({ "kty": "oct", "kid": "oct", "k": encode_base64url(&[7; 32]) }));
+    let order_four = encode_base64url(&[0; 32]);
     published.push(json!({ "kty": "OKP", "crv": "Ed25519", "kid": "point", "x": order_four }));
     let mut to_encrypt = SigningKey::ed25519("enc", 9).public();
     to_encrypt["use"] = json!("enc");

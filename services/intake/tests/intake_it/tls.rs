@@ -13,7 +13,7 @@ use contracts::problem::Code;
 use edge::{
     config::names,
     http::{
-        server::{self, Bounds},
+        server::{self, ConnectionLimits},
         tls::{Files, Tls},
     },
 };
@@ -222,7 +222,7 @@ async fn connections_from_the_caller_to_the_broker_are_encrypted() {
     refused.unwrap().is(Code::Unauthenticated);
 
     process.line("serving operations over NATS").await;
-    let sam = Caller::connect_over(
+    let sam = Caller::connect_with_tls(
         &url,
         tls.clone(),
         &WORKSPACE.parse().unwrap(),
@@ -296,7 +296,7 @@ async fn certificate_reloads_without_a_restart() {
         key: own.key.clone(),
         client_ca: None,
     };
-    let address = serve(files, Bounds::default()).await;
+    let address = serve(files, ConnectionLimits::default()).await;
     let (with_old, with_new) = (Client::trusting(&old.ca), Client::trusting(&new.ca));
     assert_eq!(with_old.health(address).await, Some(200));
     assert_eq!(with_new.health(address).await, None);
@@ -320,7 +320,7 @@ async fn mutual_tls_rejects_clients_without_a_trusted_certificate() {
         key: own.key,
         client_ca: Some(place.ca.clone()),
     };
-    let address = serve(files, Bounds::default()).await;
+    let address = serve(files, ConnectionLimits::default()).await;
     let mut client = Client::trusting(&place.ca);
     assert_eq!(client.health(address).await, None);
     client.own = Some(other.issue("stranger"));
@@ -339,11 +339,11 @@ async fn stalled_tls_handshake_times_out() {
         key: own.key,
         client_ca: None,
     };
-    let bounds = Bounds {
+    let bounds = ConnectionLimits {
         connections_max: 2,
-        handshake_within: Duration::from_millis(300),
-        head_within: Duration::from_millis(300),
-        ..Bounds::default()
+        handshake_timeout: Duration::from_millis(300),
+        head_timeout: Duration::from_millis(300),
+        ..ConnectionLimits::default()
     };
     let address = serve(files, bounds).await;
     let mut silent = TcpStream::connect(address).await.unwrap();
@@ -366,7 +366,7 @@ async fn stalled_tls_handshake_times_out() {
     );
 }
 
-async fn serve(files: Files, bounds: Bounds) -> SocketAddr {
+async fn serve(files: Files, bounds: ConnectionLimits) -> SocketAddr {
     let tls = Arc::new(Tls::load(files).unwrap());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

@@ -20,7 +20,7 @@ async fn valid_token_authenticates_the_principal_in_its_claims() {
     }
     let [rsa, _, ed] = &keys;
     let pss = json!({ "alg": "PS256", "kid": "rsa" }).to_string();
-    gate.submit(&rsa.signed(&pss, &claims().to_string()))
+    gate.submit(&rsa.sign_token(&pss, &claims().to_string()))
         .await
         .ok();
 
@@ -70,7 +70,7 @@ async fn valid_token_authenticates_the_principal_in_its_claims() {
     }
     for typ in ["at+jwt", "application/at+JWT", "jwt"] {
         let header = json!({ "alg": "EdDSA", "kid": "ed", "typ": typ }).to_string();
-        gate.submit(&ed.signed(&header, &claims().to_string()))
+        gate.submit(&ed.sign_token(&header, &claims().to_string()))
             .await
             .ok();
     }

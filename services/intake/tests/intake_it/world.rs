@@ -16,7 +16,7 @@ use contracts::{
     event::{Event, Service},
     ids::{ExecutionId, WorkspaceId},
     position::Positions,
-    record::{Cause, Head, Recorded, seal},
+    record::{Cause, Head, RecordedEvent, seal},
     registry::Kind,
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
@@ -30,32 +30,32 @@ use domain::{
     skill::Skill,
 };
 use edge::{
-    config::WAITING_MAX,
+    config::QUEUED_MAX_DEFAULT,
     http::{
-        door::{Door, Limits},
-        server::{self, Bounds},
+        door::{Authenticator, Limits},
+        server::{self, ConnectionLimits},
     },
     micro,
 };
 use host::{
     aggregate,
     clock::{Ambient as _, System},
-    engine::{self, Handle},
+    engine::{self, MessageHandler},
     process::Host,
-    trouble::Trouble,
+    trouble::ProcessingError,
     wake::Wake,
 };
 use journal::{
     Journal,
     broker::{Durability, ServerConfig, ServerTls, User},
-    delivery::{ConsumerSpec, wakes},
-    history::Read,
+    delivery::{ConsumerSpec, triggering_events},
+    history::ReadConsistency,
     jetstream::{ConnectOptions, InstallOptions, JetStreamJournal, install},
     layout::StreamCount,
     memory::MemoryJournal,
     permissions::{self, Permissions},
 };
-use policy::verifier::{Budgets, Judge};
+use policy::verifier::{Budgets, PolicyEvaluator};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::nats::{DATA_DIRECTORY, NatsServer, ServerOptions};
@@ -96,7 +96,7 @@ pub enum Others {
 struct Settings {
     others: Others,
     limits: Limits,
-    bounds: Bounds,
+    bounds: ConnectionLimits,
     outcome_within: Duration,
     over_nats: bool,
     waiting_max: u64,
@@ -107,10 +107,10 @@ impl Default for Settings {
         Self {
             others: Others::All,
             limits: Limits::default(),
-            bounds: Bounds::default(),
+            bounds: ConnectionLimits::default(),
             outcome_within: OUTCOME_WITHIN,
             over_nats: true,
-            waiting_max: WAITING_MAX,
+            waiting_max: QUEUED_MAX_DEFAULT,
         }
     }
 }
@@ -147,7 +147,7 @@ impl World {
         Self::with(&each(&memory()), settings).await
     }
 
-    pub async fn bounded(bounds: Bounds) -> Self {
+    pub async fn bounded(bounds: ConnectionLimits) -> Self {
         let settings = Settings {
             bounds,
             ..Settings::alone()
@@ -194,7 +194,7 @@ impl World {
         std::fs::write(&principals_file, serde_json::to_vec(&everybody()).unwrap()).unwrap();
         let principals = Principals::load(Some(&principals_file)).unwrap();
         let host = |service| host(service, &journals[&service], &shutdown);
-        let door = Door::new(principals, settings.limits, Arc::new(System));
+        let door = Authenticator::new(principals, settings.limits, Arc::new(System));
         let routes = intake::routes(
             host(Service::Intake),
             Arc::clone(&door),
@@ -219,12 +219,12 @@ impl World {
         ));
         if settings.others == Others::All {
             for service in [Service::Planner, Service::Verifier, Service::Executor] {
-                let purposes = wakes(service).iter();
+                let purposes = triggering_events(service).iter();
                 let specs = purposes.map(|(purpose, _)| ConsumerSpec::of(service, *purpose));
                 let specs = specs.collect();
                 let handler = Arc::new(Other {
                     service,
-                    judge: Judge::default(),
+                    judge: PolicyEvaluator::default(),
                 });
                 tokio::spawn(engine::run(host(service), specs, handler));
             }
@@ -264,12 +264,12 @@ impl World {
         self.ask_with(who, operation, input, &[]).await
     }
 
-    pub async fn history(&self, execution: &str) -> Vec<Recorded> {
+    pub async fn history(&self, execution: &str) -> Vec<RecordedEvent> {
         let id: ExecutionId = execution.parse().unwrap();
         let aggregate = AggregateId::execution(WORKSPACE.parse().unwrap(), id);
         let loaded = self
             .journal
-            .load(&aggregate, Read::Confirmed)
+            .load(&aggregate, ReadConsistency::Confirmed)
             .await
             .unwrap();
         loaded.into_iter().map(|(_, recorded)| recorded).collect()
@@ -288,11 +288,7 @@ impl World {
         let id: ExecutionId = execution.parse().unwrap();
         let aggregate = AggregateId::execution(WORKSPACE.parse().unwrap(), id);
         let scope = journal::tail::Scope::Aggregate(aggregate);
-        let mut tail = self
-            .journal
-            .tail(&Positions::beginning(), scope)
-            .await
-            .unwrap();
+        let mut tail = self.journal.tail(&Positions::start(), scope).await.unwrap();
         let mut state = Execution::NeverReceived;
         let waiting = async {
             while !is_so(&state) {
@@ -308,7 +304,8 @@ impl World {
     pub async fn store(&self, service: Service, execution: &str, event: impl Into<Event>) {
         let id: ExecutionId = execution.parse().unwrap();
         let aggregate = AggregateId::execution(WORKSPACE.parse().unwrap(), id);
-        let loaded = aggregate::confirmed::<Execution>(self.journal.as_ref(), &aggregate).await;
+        let loaded =
+            aggregate::load_confirmed::<Execution>(self.journal.as_ref(), &aggregate).await;
         let state = loaded.unwrap();
         self.append(&aggregate, state.head(), service, event).await;
     }
@@ -517,12 +514,17 @@ pub async fn a_moment() {
 
 struct Other {
     service: Service,
-    judge: Judge,
+    judge: PolicyEvaluator,
 }
 
 #[async_trait]
-impl Handle for Other {
-    async fn handle(&self, host: &Host, wake: Wake, received: Instant) -> Result<(), Trouble> {
+impl MessageHandler for Other {
+    async fn handle(
+        &self,
+        host: &Host,
+        wake: Wake,
+        received: Instant,
+    ) -> Result<(), ProcessingError> {
         let judge = &self.judge;
         let workspace = wake.aggregate.workspace();
         let nothing = |_: &Execution| Vec::new();
@@ -537,8 +539,8 @@ impl Handle for Other {
                         &Context {
                             now,
                             owner: host.incarnation,
-                            fresh: &BTreeSet::new(),
-                            under_way: &|_, _| true,
+                            fresh_triggers: &BTreeSet::new(),
+                            in_flight: &|_, _| true,
                             overdue: &|_, _| false,
                             catalogue,
                             token_hash: &|step, _| Digest::of(step.as_str().as_bytes()),
@@ -549,17 +551,17 @@ impl Handle for Other {
             }
             (_, AggregateKind::Skill) => {
                 let decide = |state: &Skill, catalogue: &_, now| {
-                    judge.skill(workspace, state, catalogue, now)
+                    judge.decide_installation(workspace, state, catalogue, now)
                 };
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
             (_, AggregateKind::Policy) => {
-                let decide = |state: &Policy, _: &_, now| judge.policy(state, now);
+                let decide = |state: &Policy, _: &_, now| judge.decide_activations(state, now);
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
             (_, _) => {
                 let decide = |state: &Execution, catalogue: &_, now| {
-                    let judged = judge.execution(state, catalogue, now, &Budgets::new());
+                    let judged = judge.decide_execution(state, catalogue, now, &Budgets::new());
                     judged.unwrap().events
                 };
                 engine::settle(host, &wake, received, decide, nothing).await

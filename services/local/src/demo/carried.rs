@@ -26,7 +26,7 @@ const FILES: [(&str, &str); 13] = carried![
 ];
 
 /// Writes the files to a directory, overwriting those of any other version.
-pub fn lay_out(directory: &Path) -> io::Result<()> {
+pub fn extract(directory: &Path) -> io::Result<()> {
     for (name, text) in FILES {
         let file = directory.join(name);
         if let Some(parent) = file.parent() {

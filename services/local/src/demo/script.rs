@@ -24,7 +24,7 @@ pub struct Script {
     pub publisher: String,
     skills: Vec<PathBuf>,
     worker: WorkerFiles,
-    pub intents: Vec<Scene>,
+    pub intents: Vec<DemoCase>,
     #[serde(skip)]
     pub manifests: Vec<SkillManifest>,
 }
@@ -37,7 +37,7 @@ struct WorkerFiles {
 
 /// An intent and its expected outcome.
 #[derive(Debug, Deserialize)]
-pub struct Scene {
+pub struct DemoCase {
     file: PathBuf,
     pub title: String,
     pub story: String,
@@ -71,7 +71,7 @@ pub enum Choice {
     Reject,
 }
 
-impl Scene {
+impl DemoCase {
     /// Returns whether the scene waits for an approver who approves it.
     pub fn is_approved(&self) -> bool {
         let vote = self.votes.first();
@@ -81,7 +81,7 @@ impl Scene {
 
 impl Script {
     pub fn read(directory: &Path) -> Result<Self, Failure> {
-        let mut script: Self = parsed(&directory.join("demo.json"))?;
+        let mut script: Self = read_json(&directory.join("demo.json"))?;
         script.directory = directory
             .canonicalize()
             .map_err(|error| Failure::Usage(format!("`{}`: {error}", directory.display())))?;
@@ -114,12 +114,12 @@ impl Script {
     }
 
     /// Returns the input used to submit a scene's intent.
-    pub fn request(&self, scene: &Scene) -> Result<Map<String, Value>, Failure> {
-        parsed(&self.directory.join(&scene.file))
+    pub fn request(&self, scene: &DemoCase) -> Result<Map<String, Value>, Failure> {
+        read_json(&self.directory.join(&scene.file))
     }
 }
 
-fn parsed<T: DeserializeOwned>(path: &Path) -> Result<T, Failure> {
+fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, Failure> {
     let text = fs::read_to_string(path).map_err(|error| {
         Failure::Usage(format!(
             "cannot read `{}` ({error}): specify a directory that contains `demo.json`, or omit \

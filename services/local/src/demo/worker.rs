@@ -15,10 +15,10 @@ use tokio::process::Command;
 
 use super::script::Script;
 use crate::up::{
-    Plane,
-    child::{Children, Recipe, die_with_parent},
+    LocalControlPlane,
+    child::{ChildSpec, Children, die_with_parent},
     directory::Directory,
-    sign::Sign,
+    sign::ReadinessCheck,
 };
 
 /// The text that the worker logs when it is ready.
@@ -27,24 +27,24 @@ const READY: &str = "ready: serving";
 pub async fn start(
     script: &Script,
     directory: &Directory,
-    plane: &Plane,
+    plane: &LocalControlPlane,
     screen: Screen,
     children: &mut Children,
 ) -> Result<(), Failure> {
-    let packages = packages(script, directory, screen).await?;
+    let packages = ensure_packages(script, directory, screen).await?;
     let mut env = vec![
         ("CP_NATS_URL", plane.context.nats_url.clone()),
         ("CP_WORKSPACE", plane.context.workspace.to_string()),
     ];
     if let Some(passwords) = &plane.passwords {
         env.push(("CP_NATS_USER", WORKER.to_owned()));
-        env.push(("CP_NATS_PASSWORD", passwords.of(WORKER)?));
+        env.push(("CP_NATS_PASSWORD", passwords.read_or_generate(WORKER)?));
     }
     let program = script.worker_program();
-    let recipe = Recipe {
+    let recipe = ChildSpec {
         name: WORKER.to_owned(),
         log: directory.log(WORKER),
-        sign: Sign::Logged(READY),
+        readiness: ReadinessCheck::Logged(READY),
         command: Box::new(move || {
             let mut command = Command::new("python3");
             command
@@ -65,7 +65,7 @@ pub async fn start(
 
 /// Installs the worker's packages into a dedicated directory. Avoids a virtual environment, which not every Python
 /// installation supports.
-async fn packages(
+async fn ensure_packages(
     script: &Script,
     directory: &Directory,
     screen: Screen,

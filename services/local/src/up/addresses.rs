@@ -27,21 +27,21 @@ pub const ANY_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHO
 const PORTS: (u16, u16) = (20_000, 10_000);
 
 /// The number of ports to try before letting the OS choose one.
-const TRIES: usize = 32;
+const PORT_ATTEMPTS: usize = 32;
 
 /// How long to wait for the previous address to become free. A killed control plane releases its port quickly,
 /// because its broker dies with it.
-const LEFT_WITHIN: Duration = Duration::from_secs(2);
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A component with its own address.
 #[derive(Debug, Clone, Copy)]
-pub enum Part {
+pub enum Component {
     Broker,
     Api,
 }
 
-impl Part {
+impl Component {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Broker => "broker",
@@ -54,7 +54,7 @@ impl Part {
 /// address, and reports if the expected one was in use.
 pub async fn listen(
     directory: &Directory,
-    part: Part,
+    part: Component,
     ip: IpAddr,
     usual: Option<SocketAddr>,
     screen: Screen,
@@ -62,7 +62,7 @@ pub async fn listen(
     let before = read(directory).get(part.as_str()).copied();
     let before = before.filter(|before| before.ip() == ip);
     let found = match before {
-        Some(before) => as_before(before).await,
+        Some(before) => bind_previous(before).await,
         None => None,
     };
     let found = match (found, usual) {
@@ -71,7 +71,7 @@ pub async fn listen(
     };
     let listener = match found {
         Some(listener) => listener,
-        None => free(ip)
+        None => bind_free_port(ip)
             .await
             .with_context(|| format!("cannot listen on {ip}"))?,
     };
@@ -92,12 +92,12 @@ pub async fn listen(
     if let Some(text) = text {
         screen.note("address", &text);
     }
-    remember(directory, part, address)?;
+    save(directory, part, address)?;
     Ok(listener)
 }
 
 /// Saves the address for the next start.
-pub fn remember(directory: &Directory, part: Part, address: SocketAddr) -> anyhow::Result<()> {
+pub fn save(directory: &Directory, part: Component, address: SocketAddr) -> anyhow::Result<()> {
     let mut kept = read(directory);
     if kept.insert(part.as_str().to_owned(), address) != Some(address) {
         let bytes = serde_json::to_vec_pretty(&kept)?;
@@ -112,22 +112,22 @@ fn read(directory: &Directory) -> BTreeMap<String, SocketAddr> {
     serde_json::from_slice(&bytes).unwrap_or_default()
 }
 
-async fn as_before(address: SocketAddr) -> Option<TcpListener> {
-    let until = Instant::now() + LEFT_WITHIN;
+async fn bind_previous(address: SocketAddr) -> Option<TcpListener> {
+    let until = Instant::now() + RELEASE_TIMEOUT;
     loop {
         match TcpListener::bind(address).await {
             Ok(listener) => return Some(listener),
             Err(error) if error.kind() == ErrorKind::AddrInUse && Instant::now() < until => {
-                sleep(LOOK_AGAIN).await;
+                sleep(RETRY_INTERVAL).await;
             }
             Err(_) => return None,
         }
     }
 }
 
-async fn free(ip: IpAddr) -> io::Result<TcpListener> {
+async fn bind_free_port(ip: IpAddr) -> io::Result<TcpListener> {
     let (first, count) = PORTS;
-    for _ in 0..TRIES {
+    for _ in 0..PORT_ATTEMPTS {
         let [high, low, ..] = System.random_bytes();
         let port = first + u16::from_be_bytes([high, low]) % count;
         if let Ok(listener) = TcpListener::bind((ip, port)).await {

@@ -9,8 +9,8 @@ use client::{
 use contracts::ids::WorkspaceId;
 use edge::config::names;
 use journal::layout::StreamCount;
-use ops::install::{Survives, Switch, stream_count};
-use terminal::listener::{Encryption, listen};
+use ops::install::{DurabilityLevel, Switch, parse_stream_count};
+use terminal::listener::{TlsArgs, parse_listen_address};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
@@ -40,17 +40,17 @@ pub struct Args {
     )]
     pub nats_server: Option<PathBuf>,
     /// Number of streams to partition executions across; fixed at the first start [default: 1]
-    #[arg(long, value_parser = stream_count)]
+    #[arg(long, value_parser = parse_stream_count)]
     pub streams: Option<StreamCount>,
     /// Which kind of failure an acknowledged event must survive [default: process]
     #[arg(long, value_enum)]
-    pub durability: Option<Survives>,
+    pub durability: Option<DurabilityLevel>,
     /// Address of the API; port 0 picks a free port and reuses it on later starts [default: the previous address,
     /// 127.0.0.1:8080, or a free port]
-    #[arg(long, value_name = "ADDRESS", value_parser = listen)]
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_listen_address)]
     pub listen: Option<SocketAddr>,
     #[command(flatten)]
-    pub encryption: Encryption,
+    pub encryption: TlsArgs,
     /// CA certificates that clients of the context use to verify `--tls-cert`; defaults to the system's trusted CAs
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     pub tls_ca: Option<PathBuf>,

@@ -2,7 +2,7 @@
 //! bundle with a development trust root, and reports that it did.
 
 use client::{
-    api::{Api, Over},
+    api::{Api, ApiTransport},
     calls,
     context::Context,
     failure::Failure,
@@ -10,7 +10,7 @@ use client::{
 use contracts::bundle::Bundle;
 use journal::jetstream::ConnectOptions;
 use ops::{
-    keys::{make_key, trusted},
+    keys::{generate_key, trusted_publisher},
     log::active_policy,
 };
 use terminal::screen::Screen;
@@ -40,9 +40,9 @@ pub async fn policy(
     for publisher in wanted {
         let file = directory.keys().join(format!("{publisher}.pem"));
         if !file.exists() {
-            make_key(&file)?;
+            generate_key(&file)?;
         }
-        if add(&mut bundle, publisher, &file)? {
+        if add_trusted_key(&mut bundle, publisher, &file)? {
             let text = format!(
                 "accepting skills signed by `{publisher}` with {} (a development trust root)",
                 file.display()
@@ -55,7 +55,7 @@ pub async fn policy(
         screen.note("policy", &format!("bundle {hash} is active"));
         return Ok(());
     }
-    let admin = Api::new(context, "admin", Over::Http)?;
+    let admin = Api::new(context, "admin", ApiTransport::Http)?;
     let output = calls::activate_policy(&admin, bundle).await?;
     let text = match active {
         Some(_) => format!(
@@ -72,8 +72,12 @@ pub async fn policy(
 }
 
 /// Adds a publisher's key to the bundle's trust. Returns true if the trust changed.
-fn add(bundle: &mut Bundle, publisher: &str, key: &std::path::Path) -> Result<bool, Failure> {
-    let trusted = trusted(publisher, key)?;
+fn add_trusted_key(
+    bundle: &mut Bundle,
+    publisher: &str,
+    key: &std::path::Path,
+) -> Result<bool, Failure> {
+    let trusted = trusted_publisher(publisher, key)?;
     let publishers = &mut bundle.trust.publishers;
     let Some(known) = publishers.iter_mut().find(|known| known.id == publisher) else {
         publishers.push(trusted);

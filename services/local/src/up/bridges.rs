@@ -10,9 +10,9 @@ use terminal::{input::InputText, screen::Screen};
 use tokio::process::Command;
 
 use super::{
-    child::{Children, Recipe},
+    child::{ChildSpec, Children},
     directory::Directory,
-    sign::Sign,
+    sign::ReadinessCheck,
 };
 use crate::up::child;
 
@@ -21,15 +21,15 @@ pub const READY: &str = "the bridge serves";
 
 /// Reads a bridge file. Relative paths in it are resolved against its directory.
 pub fn read(path: &std::path::Path) -> Result<BridgeFile, Failure> {
-    let mut file: BridgeFile = InputText::file(path)?.document(&BridgeFile::schema())?;
+    let mut file: BridgeFile = InputText::read_file(path)?.document(&BridgeFile::schema())?;
     if let Some(directory) = path.parent() {
-        file.placed_in(directory);
+        file.resolve_paths(directory);
     }
     Ok(file)
 }
 
 /// The broker that bridges connect to, and the workspace that they serve.
-pub struct Place<'a> {
+pub struct ConnectionSettings<'a> {
     pub nats_url: &'a str,
     pub nats_tls: &'a NatsTls,
     pub passwords: Option<&'a Passwords>,
@@ -40,7 +40,7 @@ pub struct Place<'a> {
 pub async fn start(
     files: &[PathBuf],
     directory: &Directory,
-    place: &Place<'_>,
+    place: &ConnectionSettings<'_>,
     children: &mut Children,
     screen: Screen,
 ) -> Result<(), Failure> {
@@ -64,13 +64,13 @@ pub async fn start(
                 passwords.file(WORKER).display()
             ));
         }
-        words.extend(place.nats_tls.words());
+        words.extend(place.nats_tls.cli_args());
         let name = format!("bridge-{}", index + 1);
-        let program = child::program()?;
-        let recipe = Recipe {
+        let program = child::current_executable()?;
+        let recipe = ChildSpec {
             log: directory.log(&name),
             name,
-            sign: Sign::Logged(READY),
+            readiness: ReadinessCheck::Logged(READY),
             command: Box::new(move || {
                 let mut command = Command::new(&program);
                 command.args(&words);

@@ -14,36 +14,36 @@ use client::{failure::Failure, secrets::write_private};
 use contracts::subject::{PROGRESS_ROOT, SKILL_ROOT};
 use journal::broker::{ACCOUNT, ServerConfig};
 use ops::{
-    install::Survives,
-    users::{Heard, Known, Passwords, WORKER, callers, users},
+    install::DurabilityLevel,
+    users::{EventScope, Passwords, UserInputs, WORKER, principal_users, users},
 };
 use terminal::screen::Screen;
 use tokio::{io::AsyncWriteExt as _, process::Command, time::timeout};
 
 use super::{
-    addresses::{self, Part},
-    child::{Children, Recipe, die_with_parent},
-    ground::Ground,
-    sign::{Sign, address, own_address},
+    addresses::{self, Component},
+    child::{ChildSpec, Children, die_with_parent},
+    ground::LocalSetup,
+    sign::{ReadinessCheck, address, broker_address},
     staging::Staging,
 };
 
 /// The oldest supported nats-server version.
-const OLDEST: (u32, u32) = (2, 12);
+const VERSION_MIN: (u32, u32) = (2, 12);
 
 /// The oldest nats-server version that preserves all acknowledged writes through a power failure.
-const KEEPS_ALL: (u32, u32) = (2, 15);
+const DURABLE_VERSION_MIN: (u32, u32) = (2, 15);
 
 /// The advice shown when the specified nats-server is unusable.
-const INSTEAD: &str =
+const UNUSABLE_ADVICE: &str =
     "specify a different binary, or omit `--nats-server` to use the pinned version";
 
 /// The timeout for `--version`. nats-server responds immediately, so a slower program is something else.
-const VERSION_WITHIN: Duration = Duration::from_secs(10);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The script that downloads a pinned nats-server. It is embedded in this binary, so that it works from any
 /// directory.
-const OBTAIN: &str = include_str!("../../../../deploy/get-nats-server");
+const DOWNLOAD_SCRIPT: &str = include_str!("../../../../deploy/get-nats-server");
 
 /// The server's soft memory limit. Its heap is mostly garbage, and without a limit it grows far beyond what the
 /// server needs. Near the limit, the server collects garbage constantly, so the limit is well above the roughly 800
@@ -53,38 +53,38 @@ const MEMORY_LIMIT: &str = "2GiB";
 /// How much garbage may accumulate before a collection, as a percentage of live memory. Collections take longer as
 /// the number of live subjects grows. With a million subjects, the default of 100 costs a fifth of the server's
 /// time.
-const GARBAGE_PERCENT: &str = "200";
+const GC_PERCENT: &str = "200";
 
 /// Finds nats-server: the specified binary, the one on PATH if it is recent enough, or a downloaded one.
 pub async fn find(named: Option<&Path>, screen: Screen) -> Result<PathBuf, Failure> {
     if let Some(named) = named {
         return match version(named.as_os_str()).await {
-            Ok(found) if found >= OLDEST => Ok(named.to_owned()),
+            Ok(found) if found >= VERSION_MIN => Ok(named.to_owned()),
             Ok((major, minor)) => Err(Failure::Unsuccessful(format!(
-                "`{}` is nats-server {major}.{minor}, but 2.12 or newer is required: {INSTEAD}",
+                "`{}` is nats-server {major}.{minor}, but 2.12 or newer is required: {UNUSABLE_ADVICE}",
                 named.display()
             ))),
             Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
                 Err(Failure::Unsuccessful(format!(
-                    "`{}` is not an executable for this platform: {INSTEAD}",
+                    "`{}` is not an executable for this platform: {UNUSABLE_ADVICE}",
                     named.display()
                 )))
             }
             Err(error) => Err(Failure::Unsuccessful(format!(
-                "cannot run `{}` as nats-server ({error}): {INSTEAD}",
+                "cannot run `{}` as nats-server ({error}): {UNUSABLE_ADVICE}",
                 named.display()
             ))),
         };
     }
     let on_path = version(OsStr::new("nats-server")).await;
-    if on_path.is_ok_and(|found| found >= OLDEST) {
+    if on_path.is_ok_and(|found| found >= VERSION_MIN) {
         return Ok("nats-server".into());
     }
     screen.note(
         "nats-server",
         "2.12 or newer not found on PATH: using the pinned version, downloading it if necessary",
     );
-    obtain().await
+    download().await
 }
 
 /// A running broker.
@@ -96,19 +96,19 @@ pub struct Broker {
     /// The required number of replicas of each stream. If `None`, the log keeps its current number.
     pub replicas: Option<u8>,
     /// True if this command started the broker, with a user for each principal.
-    pub is_ours: bool,
+    pub is_managed: bool,
     /// Present if the broker stages batches in the data directory.
     pub staging: Option<Staging>,
 }
 
 /// Starts the broker on its previous address or a free port.
-pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broker, Failure> {
+pub async fn start(ground: &LocalSetup<'_>, children: &mut Children) -> Result<Broker, Failure> {
     let (directory, settings) = (ground.directory, &ground.settings);
     let passwords = Passwords(directory.secrets());
     let binary = find(ground.args.nats_server.as_deref(), ground.screen).await?;
-    if settings.durability == Survives::Disk
+    if settings.durability == DurabilityLevel::Disk
         && let Ok((major, minor)) = version(binary.as_os_str()).await
-        && (major, minor) < KEEPS_ALL
+        && (major, minor) < DURABLE_VERSION_MIN
     {
         let text = format!(
             "{major}.{minor} can lose acknowledged events in a power failure: `--durability disk` requires \
@@ -118,10 +118,10 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
     }
     let config_file = directory.broker().join("nats-server.conf");
     let store = directory.broker().join("data");
-    settle_streams(&store)?;
-    let staging = Staging::of(&store, settings.stream_count()?);
+    migrate_streams(&store)?;
+    let staging = Staging::locate(&store, settings.stream_count()?);
     let here = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    let held = addresses::listen(directory, Part::Broker, here, None, ground.screen).await?;
+    let held = addresses::listen(directory, Component::Broker, here, None, ground.screen).await?;
     let address = held
         .local_addr()
         .context("cannot determine the listen address")?;
@@ -133,17 +133,17 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
     write_private(&config_file, config.render().as_bytes())
         .context("cannot write the broker's configuration")?;
     let run = directory.run();
-    let recipe = Recipe {
+    let recipe = ChildSpec {
         name: "nats-server".to_owned(),
         log: directory.log("nats-server"),
-        sign: Sign::Broker { run: run.clone() },
+        readiness: ReadinessCheck::Broker { run: run.clone() },
         command: Box::new({
             let run = run.clone();
             move || command(&binary, &config_file, &run)
         }),
     };
     children.start_broker(recipe).ready().await?;
-    let url = own_address(&run)?;
+    let url = broker_address(&run)?;
     let (streams, durability) = (settings.streams, settings.durability.as_str());
     let text = format!("{url}, streams {streams}, durability {durability}");
     ground.screen.note("nats-server", &text);
@@ -151,24 +151,24 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
         url,
         passwords: Some(passwords),
         replicas: Some(1),
-        is_ours: true,
-        staging: (settings.durability == Survives::Disk).then_some(staging),
+        is_managed: true,
+        staging: (settings.durability == DurabilityLevel::Disk).then_some(staging),
     })
 }
 
 /// Returns the broker configuration, with users for services, workers and principals.
 pub fn config(
-    ground: &Ground<'_>,
+    ground: &LocalSetup<'_>,
     passwords: &Passwords,
     store: &Path,
 ) -> Result<ServerConfig, Failure> {
     let (settings, principals) = (&ground.settings, &ground.principals);
-    let heard = || Heard::In(settings.workspace.clone());
-    let known = Known {
+    let heard = || EventScope::Workspace(settings.workspace.clone());
+    let known = UserInputs {
         streams: settings.stream_count()?,
         principals,
         workspace: &settings.workspace,
-        serves: &[],
+        entry_points: &[],
         events_reader: settings.republish.then(heard),
     };
     let mut users = users(passwords, &known)?;
@@ -187,7 +187,7 @@ pub fn config(
         // The broker listens only on the loopback interface.
         tls: None,
         users,
-        callers: callers(passwords, principals)?,
+        callers: principal_users(passwords, principals)?,
     })
 }
 
@@ -200,7 +200,7 @@ pub fn command(binary: &Path, config_file: &Path, run: &Path) -> Command {
         .arg(run);
     command
         .env("GOMEMLIMIT", MEMORY_LIMIT)
-        .env("GOGC", GARBAGE_PERCENT);
+        .env("GOGC", GC_PERCENT);
     // After a restart, the broker must keep the address that its clients know.
     if let Some(port) = address(run).and_then(|url| Some(url.rsplit_once(':')?.1.to_owned())) {
         command.args(["-a", "127.0.0.1", "-p", &port]);
@@ -210,7 +210,7 @@ pub fn command(binary: &Path, config_file: &Path, run: &Path) -> Command {
 
 /// Migrates streams to the services' account. The broker stores streams in a directory per account, and older
 /// versions used a single account for everything.
-fn settle_streams(store: &Path) -> anyhow::Result<()> {
+fn migrate_streams(store: &Path) -> anyhow::Result<()> {
     /// The name of the broker's default account.
     const UNNAMED: &str = "$G";
     let (unnamed, named) = (
@@ -242,18 +242,18 @@ async fn version(binary: &OsStr) -> io::Result<(u32, u32)> {
         .arg("--version")
         .stdin(Stdio::null())
         .kill_on_drop(true);
-    let output = timeout(VERSION_WITHIN, command.output()).await??;
+    let output = timeout(VERSION_TIMEOUT, command.output()).await??;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    parsed(&text).ok_or_else(|| io::Error::other("it did not report a version"))
+    parse_version(&text).ok_or_else(|| io::Error::other("it did not report a version"))
 }
 
-fn parsed(text: &str) -> Option<(u32, u32)> {
+fn parse_version(text: &str) -> Option<(u32, u32)> {
     let version = text.trim().rsplit('v').next()?;
     let mut numbers = version.split('.').map(str::parse);
     Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }
 
-async fn obtain() -> Result<PathBuf, Failure> {
+async fn download() -> Result<PathBuf, Failure> {
     let mut command = Command::new("python3");
     command
         .arg("-")
@@ -272,7 +272,7 @@ async fn obtain() -> Result<PathBuf, Failure> {
     })?;
     if let Some(mut stdin) = process.stdin.take() {
         // Ignore a broken pipe here, because python3's own output explains the failure better.
-        let _ = stdin.write_all(OBTAIN.as_bytes()).await;
+        let _ = stdin.write_all(DOWNLOAD_SCRIPT.as_bytes()).await;
     }
     let output = process
         .wait_with_output()

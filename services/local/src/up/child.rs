@@ -23,11 +23,11 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::sign::{Sign, log_since};
+use super::sign::{ReadinessCheck, log_since};
 
 /// Returns the path of this executable. On Linux, it refers to the running binary even if a newer version has
 /// replaced it on disk.
-pub fn program() -> anyhow::Result<PathBuf> {
+pub fn current_executable() -> anyhow::Result<PathBuf> {
     let running = Path::new("/proc/self/exe");
     if cfg!(target_os = "linux") && running.exists() {
         return Ok(running.to_owned());
@@ -39,37 +39,37 @@ pub fn program() -> anyhow::Result<PathBuf> {
 }
 
 /// The initial delay before restarting a child that exited. It doubles after each restart.
-const RESTART_AFTER_MIN: Duration = Duration::from_millis(500);
-const RESTART_AFTER_MAX: Duration = Duration::from_secs(15);
+const RESTART_DELAY_MIN: Duration = Duration::from_millis(500);
+const RESTART_DELAY_MAX: Duration = Duration::from_secs(15);
 
 /// The uptime after which a child's restart delay resets to the minimum.
-const STEADY_AFTER: Duration = Duration::from_mins(1);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_mins(1);
 
 /// How long a child may take to stop before it is killed.
-const STOP_WITHIN: Duration = Duration::from_secs(10);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a child may take to become ready. A broker must load its streams first, and the machine may be busy,
 /// for example with a build.
-const READY_WITHIN: Duration = Duration::from_mins(2);
+const READY_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The delay before reporting that a child is still not ready.
-const PATIENCE_SAID_AFTER: Duration = Duration::from_secs(10);
+const SLOW_START_WARNING_AFTER: Duration = Duration::from_secs(10);
 
 /// The initial interval between readiness checks.
-const LOOK_AGAIN_MIN: Duration = Duration::from_millis(10);
-const LOOK_AGAIN_MAX: Duration = Duration::from_millis(250);
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(10);
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
 /// How much of a child's log is shown if it fails to start.
 const TAIL_BYTES: u64 = 4096;
 const TAIL_LINES: usize = 12;
 
 /// The command that starts a child, and its readiness check.
-pub struct Recipe {
+pub struct ChildSpec {
     pub name: String,
     pub log: PathBuf,
     /// Called before each start, because an address may have become known since the last one.
     pub command: Box<dyn Fn() -> Command + Send + Sync>,
-    pub sign: Sign,
+    pub readiness: ReadinessCheck,
 }
 
 /// A supervised child.
@@ -77,50 +77,50 @@ pub struct Child {
     name: String,
     log: PathBuf,
     screen: Screen,
-    life: watch::Receiver<Life>,
+    state: watch::Receiver<RunState>,
     stop: CancellationToken,
     task: JoinHandle<()>,
 }
 
 /// The state of a child's current or most recent run.
 #[derive(Debug, Clone, Copy)]
-struct Life {
+struct RunState {
     stage: Stage,
     /// The length of the log file when this run started.
-    log_from: u64,
+    log_offset: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Starting,
     Ready,
-    Ended,
+    Exited,
 }
 
 /// All supervised children. Brokers are tracked separately because they start first and stop last.
 pub struct Children {
     screen: Screen,
-    hurry: CancellationToken,
+    force_stop: CancellationToken,
     /// Cancelled once startup is complete. Until then, a child that exits is not restarted, so that its error is
     /// reported.
-    is_up: CancellationToken,
+    startup_complete: CancellationToken,
     brokers: Vec<Child>,
     others: Vec<Child>,
     /// In-process tasks. They stop before the children that they depend on.
     tasks: Vec<JoinHandle<()>>,
-    end_tasks: CancellationToken,
+    stop_tasks: CancellationToken,
 }
 
 impl Children {
     pub fn new(screen: Screen, hurry: CancellationToken) -> Self {
         Self {
             screen,
-            hurry,
-            is_up: CancellationToken::new(),
+            force_stop: hurry,
+            startup_complete: CancellationToken::new(),
             brokers: Vec::new(),
             others: Vec::new(),
             tasks: Vec::new(),
-            end_tasks: CancellationToken::new(),
+            stop_tasks: CancellationToken::new(),
         }
     }
 
@@ -132,14 +132,14 @@ impl Children {
         self.brokers.is_empty() && self.others.is_empty()
     }
 
-    pub fn start_broker(&mut self, recipe: Recipe) -> &Child {
+    pub fn start_broker(&mut self, recipe: ChildSpec) -> &Child {
         let child = self.start(recipe);
-        pushed(&mut self.brokers, child)
+        push_child(&mut self.brokers, child)
     }
 
-    pub fn start_other(&mut self, recipe: Recipe) -> &Child {
+    pub fn start_other(&mut self, recipe: ChildSpec) -> &Child {
         let child = self.start(recipe);
-        pushed(&mut self.others, child)
+        push_child(&mut self.others, child)
     }
 
     /// Starts a task that finishes before any child is stopped.
@@ -147,7 +147,7 @@ impl Children {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.tasks.push(tokio::spawn(task(self.end_tasks.clone())));
+        self.tasks.push(tokio::spawn(task(self.stop_tasks.clone())));
     }
 
     pub fn brokers(&self) -> &[Child] {
@@ -159,9 +159,9 @@ impl Children {
     }
 
     /// Enables automatic restarts. Fails if a child has already exited.
-    pub fn keep_up(&self) -> Result<(), Failure> {
-        self.is_up.cancel();
-        let ended = |child: &&Child| child.life.borrow().stage == Stage::Ended;
+    pub fn enable_restarts(&self) -> Result<(), Failure> {
+        self.startup_complete.cancel();
+        let ended = |child: &&Child| child.state.borrow().stage == Stage::Exited;
         match self.brokers.iter().chain(&self.others).find(ended) {
             None => Ok(()),
             Some(child) => Err(child.failure("exited")),
@@ -169,7 +169,7 @@ impl Children {
     }
 
     pub async fn stop(self) {
-        self.end_tasks.cancel();
+        self.stop_tasks.cancel();
         for task in self.tasks {
             let _ = task.await;
         }
@@ -183,31 +183,31 @@ impl Children {
         }
     }
 
-    fn start(&self, recipe: Recipe) -> Child {
-        let (announce, life) = watch::channel(Life {
+    fn start(&self, recipe: ChildSpec) -> Child {
+        let (announce, life) = watch::channel(RunState {
             stage: Stage::Starting,
-            log_from: 0,
+            log_offset: 0,
         });
         let stop = CancellationToken::new();
-        let watcher = Watcher {
+        let watcher = Supervisor {
             screen: self.screen,
             stop: stop.clone(),
-            hurry: self.hurry.clone(),
-            is_up: self.is_up.clone(),
-            announce,
+            force_stop: self.force_stop.clone(),
+            startup_complete: self.startup_complete.clone(),
+            state_sender: announce,
         };
         Child {
             name: recipe.name.clone(),
             log: recipe.log.clone(),
             screen: self.screen,
-            life,
+            state: life,
             stop,
-            task: tokio::spawn(watcher.keep(recipe)),
+            task: tokio::spawn(watcher.supervise(recipe)),
         }
     }
 }
 
-fn pushed(children: &mut Vec<Child>, child: Child) -> &Child {
+fn push_child(children: &mut Vec<Child>, child: Child) -> &Child {
     children.push(child);
     // A child was just pushed, so there is a last one.
     children
@@ -220,38 +220,38 @@ impl Child {
         &self.name
     }
 
-    pub fn starts(&self) -> Starts {
-        let mut life = self.life.clone();
+    pub fn watch_restarts(&self) -> RestartWatcher {
+        let mut life = self.state.clone();
         life.mark_unchanged();
-        Starts(life)
+        RestartWatcher(life)
     }
 
     /// Waits until the child is ready. Fails if the child exits first or the wait times out.
     pub async fn ready(&self) -> Result<(), Failure> {
-        let mut life = self.life.clone();
+        let mut life = self.state.clone();
         let why = tokio::select! {
             life = life.wait_for(|life| life.stage != Stage::Starting) => match life {
                 Ok(life) if life.stage == Stage::Ready => return Ok(()),
                 Ok(_) | Err(_) => "exited before it was ready".to_owned(),
             },
-            () = self.patience() => format!("was not ready after {} s", READY_WITHIN.as_secs()),
+            () = self.startup_timeout() => format!("was not ready after {} s", READY_TIMEOUT.as_secs()),
         };
         Err(self.failure(&why))
     }
 
-    async fn patience(&self) {
-        sleep(PATIENCE_SAID_AFTER).await;
+    async fn startup_timeout(&self) {
+        sleep(SLOW_START_WARNING_AFTER).await;
         let text = format!(
             "for `{}` to be ready; see {}",
             self.name,
             self.log.display()
         );
         self.screen.note("waiting", &text);
-        sleep(READY_WITHIN.saturating_sub(PATIENCE_SAID_AFTER)).await;
+        sleep(READY_TIMEOUT.saturating_sub(SLOW_START_WARNING_AFTER)).await;
     }
 
     fn failure(&self, why: &str) -> Failure {
-        let log_from = self.life.borrow().log_from;
+        let log_from = self.state.borrow().log_offset;
         Failure::Unsuccessful(format!(
             "`{}` {why}; last lines of {}:\n{}",
             self.name,
@@ -262,9 +262,9 @@ impl Child {
 }
 
 /// A watcher for a child's restarts.
-pub struct Starts(watch::Receiver<Life>);
+pub struct RestartWatcher(watch::Receiver<RunState>);
 
-impl Starts {
+impl RestartWatcher {
     /// Waits until the child is ready again. Returns `false` if it will not be restarted.
     pub async fn next(&mut self) -> bool {
         self.0.changed().await.is_ok()
@@ -276,43 +276,44 @@ impl Starts {
     }
 }
 
-struct Watcher {
+struct Supervisor {
     screen: Screen,
     stop: CancellationToken,
-    hurry: CancellationToken,
-    is_up: CancellationToken,
-    announce: watch::Sender<Life>,
+    force_stop: CancellationToken,
+    startup_complete: CancellationToken,
+    state_sender: watch::Sender<RunState>,
 }
 
-impl Watcher {
-    async fn keep(self, recipe: Recipe) {
-        let mut wait = RESTART_AFTER_MIN;
+impl Supervisor {
+    async fn supervise(self, recipe: ChildSpec) {
+        let mut wait = RESTART_DELAY_MIN;
         let mut down_since = None;
         loop {
             let begun = Instant::now();
             let log_from = fs::metadata(&recipe.log).map_or(0, |log| log.len());
-            self.announce.send_replace(Life {
+            self.state_sender.send_replace(RunState {
                 stage: Stage::Starting,
-                log_from,
+                log_offset: log_from,
             });
             let end = match spawn(&recipe) {
                 Ok(mut process) => {
-                    let ready = self.say_when_ready(&recipe, log_from, &mut down_since);
+                    let ready = self.report_when_ready(&recipe, log_from, &mut down_since);
                     tokio::select! {
-                        end = process.wait() => said(end),
+                        end = process.wait() => describe_exit(end),
                         never = ready => match never {},
                         () = self.stop.cancelled() => return self.terminate(&mut process).await,
                     }
                 }
                 Err(error) => format!("failed to start: {error}"),
             };
-            self.announce.send_modify(|life| life.stage = Stage::Ended);
-            if !self.is_up.is_cancelled() {
+            self.state_sender
+                .send_modify(|life| life.stage = Stage::Exited);
+            if !self.startup_complete.is_cancelled() {
                 return;
             }
             down_since.get_or_insert_with(Instant::now);
-            if begun.elapsed() > STEADY_AFTER {
-                wait = RESTART_AFTER_MIN;
+            if begun.elapsed() > BACKOFF_RESET_AFTER {
+                wait = RESTART_DELAY_MIN;
             }
             let text = format!(
                 "`{}` exited ({end}), restarting in {} ms; see {}",
@@ -325,23 +326,24 @@ impl Watcher {
                 () = sleep(wait) => {}
                 () = self.stop.cancelled() => return,
             }
-            wait = (wait * 2).min(RESTART_AFTER_MAX);
+            wait = (wait * 2).min(RESTART_DELAY_MAX);
         }
     }
 
     /// Reports when the child becomes ready. Never returns.
-    async fn say_when_ready(
+    async fn report_when_ready(
         &self,
-        recipe: &Recipe,
+        recipe: &ChildSpec,
         log_from: u64,
         down_since: &mut Option<Instant>,
     ) -> Infallible {
-        let mut wait = LOOK_AGAIN_MIN;
-        while !recipe.sign.shows(&recipe.log, log_from).await {
+        let mut wait = POLL_INTERVAL_MIN;
+        while !recipe.readiness.is_ready(&recipe.log, log_from).await {
             sleep(wait).await;
-            wait = (wait * 2).min(LOOK_AGAIN_MAX);
+            wait = (wait * 2).min(POLL_INTERVAL_MAX);
         }
-        self.announce.send_modify(|life| life.stage = Stage::Ready);
+        self.state_sender
+            .send_modify(|life| life.stage = Stage::Ready);
         if let Some(since) = down_since.take() {
             let text = format!(
                 "`{}` is ready again, {} ms after it exited",
@@ -356,8 +358,8 @@ impl Watcher {
     async fn terminate(&self, process: &mut tokio::process::Child) {
         signal(process, libc::SIGTERM);
         let ended = tokio::select! {
-            ended = timeout(STOP_WITHIN, process.wait()) => ended.is_ok(),
-            () = self.hurry.cancelled() => false,
+            ended = timeout(STOP_TIMEOUT, process.wait()) => ended.is_ok(),
+            () = self.force_stop.cancelled() => false,
         };
         if !ended {
             // This also reaps the process. An error means that it has already exited, which is fine.
@@ -366,11 +368,11 @@ impl Watcher {
     }
 }
 
-fn said(end: io::Result<ExitStatus>) -> String {
+fn describe_exit(end: io::Result<ExitStatus>) -> String {
     end.map_or_else(|error| error.to_string(), |status| status.to_string())
 }
 
-fn spawn(recipe: &Recipe) -> io::Result<tokio::process::Child> {
+fn spawn(recipe: &ChildSpec) -> io::Result<tokio::process::Child> {
     let log = File::options()
         .create(true)
         .append(true)

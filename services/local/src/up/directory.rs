@@ -14,7 +14,7 @@ use anyhow::Context as _;
 use client::{failure::Failure, secrets::write_private};
 use contracts::ids::WorkspaceId;
 use journal::layout::StreamCount;
-use ops::install::Survives;
+use ops::install::DurabilityLevel;
 use serde::{Deserialize, Serialize};
 
 use super::args::Args;
@@ -63,7 +63,7 @@ pub struct Directory {
 pub struct Settings {
     pub workspace: WorkspaceId,
     pub streams: u8,
-    pub durability: Survives,
+    pub durability: DurabilityLevel,
     /// The entry points granted to the worker's broker user. That user may serve every skill in the workspace, but
     /// an older version started in this directory needs the list.
     pub serves: Vec<String>,
@@ -84,26 +84,26 @@ fn first_format() -> u32 {
 
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Failure> {
-        Self::prepared(path).map_err(|failure| match failure {
+        Self::prepare(path).map_err(|failure| match failure {
             // A file system error.
             Failure::Other(error) => Failure::Unsuccessful(format!(
                 "{error:#}\nspecify a writable directory with `--data`"
             )),
-            other @ (Failure::Refused(_)
+            other @ (Failure::Rejected(_)
             | Failure::Unsuccessful(_)
             | Failure::Usage(_)
             | Failure::Unreachable { .. }
-            | Failure::Undecided(_)
+            | Failure::Inconclusive(_)
             | Failure::Interrupted) => other,
         })
     }
 
-    fn prepared(path: &Path) -> Result<Self, Failure> {
+    fn prepare(path: &Path) -> Result<Self, Failure> {
         make_private(path)?;
         let root = path
             .canonicalize()
             .with_context(|| format!("cannot use `{}`", path.display()))?;
-        claim(&root)?;
+        check_usable(&root)?;
         let lock = lock(&root.join(LOCK))?;
         let directory = Self { root, _lock: lock };
         for part in [
@@ -223,7 +223,7 @@ impl Directory {
 impl Settings {
     /// Loads the settings, creating them on the first start, and applies the arguments. `--streams` and
     /// `--workspace` cannot be changed after the first start.
-    pub fn settle(directory: &Directory, args: &Args) -> Result<Self, Failure> {
+    pub fn load_or_create(directory: &Directory, args: &Args) -> Result<Self, Failure> {
         let file = directory.settings();
         let before: Option<Self> = match fs::read(&file) {
             Ok(bytes) => Some(
@@ -239,7 +239,7 @@ impl Settings {
                 .map_or_else(|| "demo".parse(), Ok)
                 .map_err(|error: contracts::ids::InvalidId| Failure::Usage(error.to_string()))?,
             streams: args.streams.unwrap_or(StreamCount::ONE).get(),
-            durability: Survives::Process,
+            durability: DurabilityLevel::Process,
             serves: Vec::new(),
             republish: false,
             notices: None,
@@ -292,10 +292,10 @@ fn make_private(path: &Path) -> Result<(), Failure> {
 
 /// Checks that the directory is safe to use. Does not modify a directory that belongs to another user or contains
 /// unrelated files.
-fn claim(root: &Path) -> Result<(), Failure> {
+fn check_usable(root: &Path) -> Result<(), Failure> {
     let unusable = || format!("cannot use `{}`", root.display());
     let metadata = fs::metadata(root).with_context(unusable)?;
-    if metadata.uid() != user() {
+    if metadata.uid() != effective_uid() {
         return Err(Failure::Usage(format!(
             "`{}` belongs to another user: specify a directory that you own with `--data`",
             root.display()
@@ -315,7 +315,7 @@ fn claim(root: &Path) -> Result<(), Failure> {
             root.display()
         )));
     }
-    if let Some(stranger) = stranger(root).with_context(unusable)? {
+    if let Some(stranger) = find_foreign_file(root).with_context(unusable)? {
         return Err(Failure::Usage(format!(
             "`{}` contains unrelated files, such as `{stranger}`: specify a new or empty directory with `--data`",
             root.display()
@@ -337,7 +337,7 @@ fn is_newer(root: &Path) -> bool {
 
 /// Finds a file that does not belong to a control plane. Returns `None` if the directory is empty or is a control
 /// plane's.
-fn stranger(root: &Path) -> io::Result<Option<String>> {
+fn find_foreign_file(root: &Path) -> io::Result<Option<String>> {
     let settings = fs::read(root.join(SETTINGS));
     if settings.is_ok_and(|bytes| serde_json::from_slice::<Settings>(&bytes).is_ok()) {
         return Ok(None);
@@ -357,7 +357,7 @@ fn stranger(root: &Path) -> io::Result<Option<String>> {
     unsafe_code,
     reason = "the standard library does not expose the effective user ID"
 )]
-fn user() -> u32 {
+fn effective_uid() -> u32 {
     // SAFETY: `geteuid` takes no arguments and always succeeds.
     unsafe { libc::geteuid() }
 }

@@ -23,9 +23,9 @@ use axum::{
     routing::get,
 };
 use client::{
-    api::{self, Bare},
+    api::{self, TokenClient},
     failure::Failure,
-    secrets::random_text,
+    secrets::random_secret,
 };
 use contracts::{
     problem::{Code, Problem},
@@ -34,9 +34,9 @@ use contracts::{
 };
 use edge::{
     http::{
-        Refused, fallback,
-        refusal::Refusing,
-        server::{self, Bounds},
+        HttpRejection, fallback,
+        refusal::RejectionContext,
+        server::{self, ConnectionLimits},
         tls::Tls,
     },
     session::codes::Codes,
@@ -46,7 +46,7 @@ use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
     rt::TokioExecutor,
 };
-use mcp::http::Door;
+use mcp::http::McpEndpoint;
 use serde_json::{Map, Value, json};
 use tokio::{net::TcpListener, time::timeout};
 use tokio_util::sync::CancellationToken;
@@ -56,13 +56,13 @@ use tokio_util::sync::CancellationToken;
 const CONNECTIONS_MAX: usize = 440;
 
 /// The timeout for the start of a response. The slowest command reports that it is pending after 10 s.
-const ANSWER_WITHIN: Duration = Duration::from_mins(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The timeout for each service's readiness check.
-const READY_WITHIN: Duration = Duration::from_secs(5);
+const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The header that tells a service whether the browser's connection is encrypted.
-static PROTOCOL: HeaderName = HeaderName::from_static("x-forwarded-proto");
+static FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
 /// Hop-by-hop headers, which describe a single connection and are not forwarded.
 static HOP_BY_HOP: [HeaderName; 8] = [
@@ -78,25 +78,25 @@ static HOP_BY_HOP: [HeaderName; 8] = [
 
 /// The addresses of the services behind the gateway.
 #[derive(Debug, Clone, Copy)]
-pub struct Behind {
+pub struct Upstreams {
     pub intake: SocketAddr,
     pub projector: SocketAddr,
 }
 
 #[derive(Clone)]
 struct Gateway {
-    behind: Behind,
+    upstreams: Upstreams,
     codes: Codes,
     is_encrypted: bool,
     client: Client<HttpConnector, Body>,
 }
 
-impl Behind {
+impl Upstreams {
     /// Creates the MCP endpoint, which calls the services like any other client. `url` is the gateway's URL.
-    pub fn door(&self, url: &str) -> Result<Door, Failure> {
+    pub fn mcp_endpoint(&self, url: &str) -> Result<McpEndpoint, Failure> {
         let [commands, queries] = [self.intake, self.projector].map(|it| format!("http://{it}"));
-        let bare = Bare::new(api::client()?, commands, queries);
-        Door::new(bare, url, Vec::new())
+        let bare = TokenClient::new(api::client()?, commands, queries);
+        McpEndpoint::new(bare, url, Vec::new())
     }
 }
 
@@ -104,7 +104,7 @@ impl Behind {
 /// must share the same `codes`. The code is in the URL fragment, so browsers do not send it with the page request
 /// and it never appears in logs.
 pub fn sign_in_link(codes: &Codes, url: &str, token: &str) -> String {
-    let code = random_text();
+    let code = random_secret();
     codes.add(&code, token);
     format!("{url}/sign-in#code={code}")
 }
@@ -114,8 +114,8 @@ pub async fn serve(
     codes: Codes,
     listener: TcpListener,
     tls: Option<Arc<Tls>>,
-    behind: Behind,
-    agents: Door,
+    behind: Upstreams,
+    agents: McpEndpoint,
     stop: CancellationToken,
 ) {
     let mut connector = HttpConnector::new();
@@ -126,7 +126,7 @@ pub async fn serve(
         .pool_max_idle_per_host(0)
         .build(connector);
     let gateway = Gateway {
-        behind,
+        upstreams: behind,
         codes,
         is_encrypted: tls.is_some(),
         client,
@@ -140,42 +140,44 @@ pub async fn serve(
         .fallback(forward)
         .with_state(gateway)
         .merge(agents.routes(stop.clone()));
-    let bounds = Bounds {
+    let bounds = ConnectionLimits {
         connections_max: CONNECTIONS_MAX,
-        ..Bounds::default()
+        ..ConnectionLimits::default()
     };
     server::serve(listener, tls, routes, stop, bounds).await;
 }
 
 async fn forward(State(gateway): State<Gateway>, request: Request) -> Response {
-    let refusing = Refusing::of(&request);
+    let refusing = RejectionContext::of(&request);
     let path = request.uri().path();
     if path == routing::SESSION && request.method() == Method::POST {
         return match gateway.sign_in(request).await {
             Ok(response) => response,
-            Err(refused) => refusing.told(refused.into_response()),
+            Err(refused) => refusing.annotate_response(refused.into_response()),
         };
     }
-    let address = match routing::served_by(request.method().as_str(), path) {
-        Some(Kind::Command) => gateway.behind.intake,
-        Some(Kind::Query) => gateway.behind.projector,
-        None if routing::is_of_console(path) => gateway.behind.projector,
+    let address = match routing::request_kind(request.method().as_str(), path) {
+        Some(Kind::Command) => gateway.upstreams.intake,
+        Some(Kind::Query) => gateway.upstreams.projector,
+        None if routing::is_console_path(path) => gateway.upstreams.projector,
         None => {
             let (method, uri) = (request.method().clone(), request.uri().clone());
-            return refusing.told(fallback(method, uri).await.into_response());
+            return refusing.annotate_response(fallback(method, uri).await.into_response());
         }
     };
-    if let Some(length) = oversized(&request) {
-        return refusing.told(Refused::from(discard(request, length).await).into_response());
+    if let Some(length) = oversized_length(&request) {
+        return refusing.annotate_response(
+            HttpRejection::from(discard(request, length).await).into_response(),
+        );
     }
-    match gateway.pass(request, address).await {
+    match gateway.proxy(request, address).await {
         Ok(response) => response,
-        Err(problem) => refusing.told(Refused::from(problem).into_response()),
+        Err(problem) => refusing.annotate_response(HttpRejection::from(problem).into_response()),
     }
 }
 
 /// Returns the declared body length if it exceeds the services' limit.
-fn oversized(request: &Request) -> Option<usize> {
+fn oversized_length(request: &Request) -> Option<usize> {
     let length = request.headers().get(CONTENT_LENGTH)?.to_str().ok()?;
     let length = length.parse().ok()?;
     (length > REQUEST_BYTES_MAX).then_some(length)
@@ -196,45 +198,45 @@ async fn discard(request: Request, length: usize) -> Problem {
 impl Gateway {
     /// Forwards a sign-in to the projector, exchanging a code for its token if there is one. The code is consumed
     /// only if the projector responds without a server error.
-    async fn sign_in(&self, request: Request) -> Result<Response, Refused> {
+    async fn sign_in(&self, request: Request) -> Result<Response, HttpRejection> {
         let (request, code) = self.codes.redeem(request).await?;
-        let answered = self.pass(request, self.behind.projector).await;
+        let answered = self.proxy(request, self.upstreams.projector).await;
         let has_failed = answered
             .as_ref()
             .map_or(true, |response| response.status().is_server_error());
         if let Some(code) = code.filter(|_| has_failed) {
-            self.codes.put(code);
+            self.codes.insert(code);
         }
         Ok(answered?)
     }
 
-    async fn pass(&self, mut request: Request, to: SocketAddr) -> Result<Response, Problem> {
+    async fn proxy(&self, mut request: Request, to: SocketAddr) -> Result<Response, Problem> {
         let unavailable = |why: &str| {
             let advice = Code::ServiceUnavailable.advice();
             Problem::new(Code::ServiceUnavailable, format!("{why}: {advice}"))
         };
-        *request.uri_mut() = at(to, request.uri().path_and_query())
+        *request.uri_mut() = upstream_uri(to, request.uri().path_and_query())
             .ok_or_else(|| unavailable("the service's address is invalid"))?;
         let headers = request.headers_mut();
-        clear(headers);
+        strip_hop_by_hop(headers);
         if self.is_encrypted {
-            headers.insert(PROTOCOL.clone(), HeaderValue::from_static("https"));
+            headers.insert(FORWARDED_PROTO.clone(), HeaderValue::from_static("https"));
         }
-        let answer = timeout(ANSWER_WITHIN, self.client.request(request));
+        let answer = timeout(RESPONSE_TIMEOUT, self.client.request(request));
         let response = answer
             .await
             .map_err(|_| unavailable("the service did not respond in time"))?
             .map_err(|_| unavailable("the service is unreachable or closed the connection"))?;
         let mut response = response.map(Body::new);
-        clear(response.headers_mut());
+        strip_hop_by_hop(response.headers_mut());
         Ok(response)
     }
 
     /// Returns the reason why a service is not ready, or `None` if it is ready.
-    async fn unready(&self, service: SocketAddr) -> Option<Value> {
+    async fn not_ready_reason(&self, service: SocketAddr) -> Option<Value> {
         let path = PathAndQuery::from_static("/readyz");
-        let request = Request::get(at(service, Some(&path))?).body(Body::empty());
-        let answered = timeout(READY_WITHIN, self.client.request(request.ok()?)).await;
+        let request = Request::get(upstream_uri(service, Some(&path))?).body(Body::empty());
+        let answered = timeout(READY_TIMEOUT, self.client.request(request.ok()?)).await;
         match answered {
             Ok(Ok(response)) if response.status().is_success() => None,
             Ok(Ok(_)) => Some("the service reports that it is not ready".into()),
@@ -246,8 +248,11 @@ impl Gateway {
 
 /// Reports ready only if both services are, because both are needed to serve all requests.
 async fn ready(State(gateway): State<Gateway>) -> (StatusCode, Json<Value>) {
-    let Behind { intake, projector } = gateway.behind;
-    let (intake, projector) = tokio::join!(gateway.unready(intake), gateway.unready(projector));
+    let Upstreams { intake, projector } = gateway.upstreams;
+    let (intake, projector) = tokio::join!(
+        gateway.not_ready_reason(intake),
+        gateway.not_ready_reason(projector)
+    );
     let reasons: Map<String, Value> = [("intake", intake), ("projector", projector)]
         .into_iter()
         .filter_map(|(service, reason)| Some((service.to_owned(), reason?)))
@@ -260,7 +265,7 @@ async fn ready(State(gateway): State<Gateway>) -> (StatusCode, Json<Value>) {
     }
 }
 
-fn at(address: SocketAddr, path: Option<&PathAndQuery>) -> Option<Uri> {
+fn upstream_uri(address: SocketAddr, path: Option<&PathAndQuery>) -> Option<Uri> {
     let authority: Authority = address.to_string().parse().ok()?;
     let path = path.cloned();
     Uri::builder()
@@ -272,7 +277,7 @@ fn at(address: SocketAddr, path: Option<&PathAndQuery>) -> Option<Uri> {
 }
 
 /// Removes hop-by-hop headers, including those listed in `Connection`.
-fn clear(headers: &mut HeaderMap) {
+fn strip_hop_by_hop(headers: &mut HeaderMap) {
     let named: Vec<HeaderName> = headers
         .get_all(CONNECTION)
         .iter()

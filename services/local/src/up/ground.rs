@@ -13,47 +13,47 @@ use client::{
     failure::Failure,
 };
 use edge::http::tls::Tls;
-use journal::chain;
+use journal::format_error_chain;
 use notifier::destinations::Destinations;
 use terminal::screen::Screen;
 use tokio::net::TcpListener;
 
 use super::{
-    addresses::{self, Part},
+    addresses::{self, Component},
     args::Args,
     directory::{Directory, Settings},
     people,
 };
 
 /// The default address of a local control plane, if it is free.
-const USUAL_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
+const DEFAULT_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
 
-pub struct Ground<'a> {
+pub struct LocalSetup<'a> {
     pub directory: &'a Directory,
     pub args: &'a Args,
     pub screen: Screen,
     pub settings: Settings,
     pub nats_tls: NatsTls,
-    pub encryption: Option<Arc<Tls>>,
+    pub tls: Option<Arc<Tls>>,
     pub listener: TcpListener,
-    pub people: BTreeMap<String, Identity>,
+    pub identities: BTreeMap<String, Identity>,
     /// All principals that the services and the broker must recognize.
     pub principals: Document,
 }
 
-impl<'a> Ground<'a> {
+impl<'a> LocalSetup<'a> {
     /// Resolves the setup, and reports invalid or missing arguments.
-    pub async fn settle(
+    pub async fn resolve(
         directory: &'a Directory,
         args: &'a Args,
         screen: Screen,
     ) -> Result<Self, Failure> {
-        let (nats_tls, encryption) = (broker_files(args)?, args.encryption.load(args.listen)?);
+        let (nats_tls, encryption) = (broker_tls_files(args)?, args.encryption.load(args.listen)?);
         if let Some(notices) = &args.notices {
             // Validate first, so that an invalid file is not saved in the settings.
             check_destinations(notices.file()?.as_deref())?;
         }
-        let settings = Settings::settle(directory, args)?;
+        let settings = Settings::load_or_create(directory, args)?;
         check_destinations(settings.notices.as_deref())?;
         screen.note("data", &directory.root().display().to_string());
         // The services inherit these settings.
@@ -61,12 +61,12 @@ impl<'a> Ground<'a> {
         for ignored in &traces.ignored {
             screen.note("traces", ignored);
         }
-        if let Some(collector) = traces.to {
+        if let Some(collector) = traces.collector {
             let text = format!("all services export to {}", collector.origin());
             screen.note("traces", &text);
         }
         let listener = listener(directory, args.listen, screen).await?;
-        let people = people::settle(directory, &settings.workspace)?;
+        let people = people::load_or_create(directory, &settings.workspace)?;
         let principals = Document::read(&directory.principals()).map_err(anyhow::Error::new)?;
         Ok(Self {
             directory,
@@ -74,9 +74,9 @@ impl<'a> Ground<'a> {
             screen,
             settings,
             nats_tls,
-            encryption,
+            tls: encryption,
             listener,
-            people,
+            identities: people,
             principals,
         })
     }
@@ -85,7 +85,7 @@ impl<'a> Ground<'a> {
 fn check_destinations(file: Option<&Path>) -> Result<(), Failure> {
     let checked = Destinations::open(file).map(drop);
     checked.map_err(|error| {
-        let reason = chain(&error);
+        let reason = format_error_chain(&error);
         Failure::Usage(format!(
             "{reason}\nfix the file, or disable notifications with `--notices off`"
         ))
@@ -93,7 +93,7 @@ fn check_destinations(file: Option<&Path>) -> Result<(), Failure> {
 }
 
 /// Returns the TLS files for an external broker (`--nats-url`).
-fn broker_files(args: &Args) -> Result<NatsTls, Failure> {
+fn broker_tls_files(args: &Args) -> Result<NatsTls, Failure> {
     let files = args.nats_tls.absolute()?;
     if args.nats_url.is_none() && !files.is_default() {
         return Err(Failure::Usage(
@@ -118,12 +118,12 @@ async fn listener(
         Some(named) if named.port() != 0 => {
             let bound = TcpListener::bind(named).await;
             let bound = bound.map_err(|error| unusable(named.to_string(), error.to_string()))?;
-            addresses::remember(directory, Part::Api, named)?;
+            addresses::save(directory, Component::Api, named)?;
             return Ok(bound);
         }
         Some(any) => (any.ip(), None),
-        None => (USUAL_ADDRESS.ip(), Some(USUAL_ADDRESS)),
+        None => (DEFAULT_ADDRESS.ip(), Some(DEFAULT_ADDRESS)),
     };
-    let listening = addresses::listen(directory, Part::Api, ip, usual, screen).await;
+    let listening = addresses::listen(directory, Component::Api, ip, usual, screen).await;
     listening.map_err(|error| unusable(ip.to_string(), format!("{error:#}")))
 }

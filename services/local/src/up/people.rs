@@ -11,18 +11,18 @@ use auth::principals::{Credential, Document, token_hash};
 use client::{
     context::Identity,
     failure::Failure,
-    secrets::{random_text, write_private},
+    secrets::{random_secret, write_private},
 };
 use contracts::{facts::ActorType, ids::WorkspaceId, registry::Role};
 
 use super::directory::Directory;
 
 /// The roles of the three principals. Each principal is named after its role.
-const PEOPLE: [Role; 3] = [Role::Submitter, Role::Approver, Role::Admin];
+const DEFAULT_ROLES: [Role; 3] = [Role::Submitter, Role::Approver, Role::Admin];
 
 /// Returns the identities by name, creating any that are missing. Preserves existing tokens and manually added
 /// principals.
-pub fn settle(
+pub fn load_or_create(
     directory: &Directory,
     workspace: &WorkspaceId,
 ) -> Result<BTreeMap<String, Identity>, Failure> {
@@ -33,11 +33,11 @@ pub fn settle(
         Err(_) => BTreeMap::new(),
     };
     let known = identities.len();
-    for role in PEOPLE {
+    for role in DEFAULT_ROLES {
         if !identities.contains_key(role.as_str()) {
             let identity = Identity {
                 id: role.as_str().parse().map_err(anyhow::Error::new)?,
-                token: random_text(),
+                token: random_secret(),
                 broker: None,
             };
             identities.insert(role.to_string(), identity);
@@ -73,14 +73,17 @@ fn write_principals(
         })
     };
     let mut document =
-        Document::read_as_written(&directory.principals()).map_err(anyhow::Error::new)?;
+        Document::read_unexpanded(&directory.principals()).map_err(anyhow::Error::new)?;
     let is_ours = |held: &Credential| {
-        held.workspace == *workspace && PEOPLE.iter().any(|role| role.as_str() == held.id.as_str())
+        held.workspace == *workspace
+            && DEFAULT_ROLES
+                .iter()
+                .any(|role| role.as_str() == held.id.as_str())
     };
     document.principals.retain(|held| !is_ours(held));
     document
         .principals
-        .extend(PEOPLE.into_iter().filter_map(credential));
+        .extend(DEFAULT_ROLES.into_iter().filter_map(credential));
     let bytes = serde_json::to_vec_pretty(&document).map_err(anyhow::Error::new)?;
     write_private(&directory.principals(), &bytes).context("cannot write the principals file")?;
     Ok(())

@@ -12,55 +12,58 @@ use client::{api, context::NatsTls, failure::Failure};
 use contracts::event::Service;
 use edge::config::{Checkpoints, archive, names};
 use journal::layout::StreamCount;
-use ops::{install::Survives, users::Passwords};
+use ops::{install::DurabilityLevel, users::Passwords};
 use serde_json::{Value, json};
 use tokio::process::Command;
 
 use super::{
     addresses::ANY_ADDRESS,
-    child::{Children, Recipe},
+    child::{ChildSpec, Children},
     directory::Directory,
-    gateway::Behind,
-    sign::Sign,
+    gateway::Upstreams,
+    sign::ReadinessCheck,
 };
 use crate::up::child;
 
 /// The settings of the services.
-pub struct Wanted<'a> {
+pub struct ServiceSettings<'a> {
     pub directory: &'a Directory,
     pub nats_url: &'a str,
     pub nats_tls: &'a NatsTls,
     pub streams: StreamCount,
-    pub durability: Survives,
+    pub durability: DurabilityLevel,
     pub passwords: Option<&'a Passwords>,
     /// True if every principal has a broker user.
-    pub knows_callers: bool,
+    pub has_principal_users: bool,
     /// The notification destinations file. If absent, no notifier is started.
     pub notices: Option<&'a Path>,
     pub console_url: &'a str,
 }
 
 /// The addresses of the services.
-pub struct Found {
+pub struct ServiceAddresses {
     /// The services that handle commands and queries.
-    pub behind: Behind,
+    pub upstreams: Upstreams,
     /// All services. Each serves `/metrics`.
     pub all: BTreeMap<Service, SocketAddr>,
 }
 
 /// Starts all services, waits until each is ready, and returns their addresses.
-pub async fn start(wanted: &Wanted<'_>, children: &mut Children) -> Result<Found, Failure> {
+pub async fn start(
+    wanted: &ServiceSettings<'_>,
+    children: &mut Children,
+) -> Result<ServiceAddresses, Failure> {
     let mut waits = Vec::new();
     let http = api::client()?;
-    let program = child::program()?;
+    let program = child::current_executable()?;
     let is_wanted = |service: &Service| *service != Service::Notifier || wanted.notices.is_some();
     for service in Service::ALL.into_iter().filter(is_wanted) {
         let file = address_file(wanted.directory, service);
-        children.start_other(recipe(wanted, service, program.clone(), http.clone()));
+        children.start_other(child_spec(wanted, service, program.clone(), http.clone()));
         waits.push((service, file));
     }
     let mut all = BTreeMap::new();
-    let mut behind = Behind {
+    let mut behind = Upstreams {
         intake: ANY_ADDRESS,
         projector: ANY_ADDRESS,
     };
@@ -84,7 +87,10 @@ pub async fn start(wanted: &Wanted<'_>, children: &mut Children) -> Result<Found
         }
     }
     write_targets(wanted.directory, &all)?;
-    Ok(Found { behind, all })
+    Ok(ServiceAddresses {
+        upstreams: behind,
+        all,
+    })
 }
 
 /// Writes the service addresses for Prometheus file-based service discovery.
@@ -100,12 +106,12 @@ fn write_targets(directory: &Directory, all: &BTreeMap<Service, SocketAddr>) -> 
         .with_context(|| format!("cannot write `{}`", file.display()))
 }
 
-fn recipe(
-    wanted: &Wanted<'_>,
+fn child_spec(
+    wanted: &ServiceSettings<'_>,
     service: Service,
     program: PathBuf,
     http: reqwest::Client,
-) -> Recipe {
+) -> ChildSpec {
     let mut env: Vec<(&'static str, String)> = vec![
         (names::NATS_URL, wanted.nats_url.to_owned()),
         (names::STREAMS, wanted.streams.get().to_string()),
@@ -133,7 +139,11 @@ fn recipe(
     let directory = wanted.directory;
     // The NATS API trusts the broker's authentication. `up` configures the users of its own broker, but only the
     // operator of an external broker knows whether its users can be trusted.
-    let nats_api = if wanted.knows_callers { "on" } else { "off" };
+    let nats_api = if wanted.has_principal_users {
+        "on"
+    } else {
+        "off"
+    };
     env.push((names::NATS_API, nats_api.to_owned()));
     let principals = (
         names::PRINCIPALS_FILE,
@@ -166,10 +176,10 @@ fn recipe(
     }
     let address_file = address_file(directory, service);
     env.push((names::ADDRESS_FILE, address_file.display().to_string()));
-    Recipe {
+    ChildSpec {
         name: service.to_string(),
         log: directory.log(service.as_str()),
-        sign: Sign::Service {
+        readiness: ReadinessCheck::Service {
             http,
             address: address_file.clone(),
         },

@@ -12,15 +12,15 @@ use serde::Deserialize;
 use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
 
 /// The timeout for the broker's greeting. A listening broker greets immediately, and a timed-out check is retried.
-const GREETING_WITHIN: Duration = Duration::from_secs(1);
+const GREETING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The log lines that announce a cluster's leader, as logged by the leader and by a follower.
-const LEADERS: [&str; 2] = [
+const LEADER_LOG_LINES: [&str; 2] = [
     "Self is new JetStream cluster metadata leader",
     "JetStream cluster new metadata leader",
 ];
 
-pub enum Sign {
+pub enum ReadinessCheck {
     /// The service responds successfully to `/readyz` at the address that it wrote to this file.
     Service {
         http: reqwest::Client,
@@ -28,15 +28,15 @@ pub enum Sign {
     },
     /// The broker greets new connections at the address that it wrote to this directory.
     Broker { run: PathBuf },
-    /// Like [`Sign::Broker`], and the broker has also logged its cluster's leader.
+    /// Like [`ReadinessCheck::Broker`], and the broker has also logged its cluster's leader.
     Clustered { run: PathBuf },
     /// The child has logged this text.
     Logged(&'static str),
 }
 
-impl Sign {
+impl ReadinessCheck {
     /// Returns true if the child is ready. Only log output after the first `log_from` bytes is considered.
-    pub async fn shows(&self, log: &Path, log_from: u64) -> bool {
+    pub async fn is_ready(&self, log: &Path, log_from: u64) -> bool {
         match self {
             Self::Service { http, address } => {
                 let Ok(address) = fs::read_to_string(address) else {
@@ -45,10 +45,10 @@ impl Sign {
                 let answer = http.get(format!("http://{address}/readyz")).send().await;
                 answer.is_ok_and(|answer| answer.status().is_success())
             }
-            Self::Broker { run } => greets(run).await,
+            Self::Broker { run } => sends_greeting(run).await,
             Self::Clustered { run } => {
-                let leads = |log: String| LEADERS.iter().any(|text| log.contains(text));
-                greets(run).await && log_since(log, log_from).is_ok_and(leads)
+                let leads = |log: String| LEADER_LOG_LINES.iter().any(|text| log.contains(text));
+                sends_greeting(run).await && log_since(log, log_from).is_ok_and(leads)
             }
             Self::Logged(text) => log_since(log, log_from).is_ok_and(|log| log.contains(text)),
         }
@@ -64,7 +64,7 @@ pub fn log_since(log: &Path, from: u64) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-async fn greets(run: &Path) -> bool {
+async fn sends_greeting(run: &Path) -> bool {
     let Some(url) = address(run) else {
         return false;
     };
@@ -72,11 +72,11 @@ async fn greets(run: &Path) -> bool {
         let mut stream = TcpStream::connect(url.trim_start_matches("nats://")).await?;
         stream.read_u8().await
     };
-    matches!(timeout(GREETING_WITHIN, greeting).await, Ok(Ok(_)))
+    matches!(timeout(GREETING_TIMEOUT, greeting).await, Ok(Ok(_)))
 }
 
 /// Returns the address of a broker that is ready.
-pub fn own_address(run: &Path) -> Result<String, Failure> {
+pub fn broker_address(run: &Path) -> Result<String, Failure> {
     let unnamed =
         || Failure::Unsuccessful(format!("no broker address found in `{}`", run.display()));
     address(run).ok_or_else(unnamed)

@@ -22,7 +22,7 @@ use tempfile::TempDir;
 
 use super::child::Children;
 
-const MEMORY: &str = "/dev/shm";
+const TMPFS_PATH: &str = "/dev/shm";
 
 /// The staging directories of all log streams.
 pub struct Staging(Vec<PathBuf>);
@@ -30,7 +30,7 @@ pub struct Staging(Vec<PathBuf>);
 impl Staging {
     /// Locates the staging directories and removes links left by a killed process. Must be called before the broker
     /// starts.
-    pub fn of(store: &Path, streams: StreamCount) -> Self {
+    pub fn locate(store: &Path, streams: StreamCount) -> Self {
         let root = store.join("jetstream").join(ACCOUNT).join("streams");
         let streams = streams.streams().into_iter();
         let staging = Self(
@@ -44,10 +44,11 @@ impl Staging {
 
     /// Links the directories to the memory file system until the children stop. The streams must exist.
     pub fn keep_in_memory(self, children: &mut Children) {
-        let (Some(broker), Ok(memory)) = (children.brokers().first(), Memory::new()) else {
+        let (Some(broker), Ok(memory)) = (children.brokers().first(), MemoryDirectory::new())
+        else {
             return;
         };
-        let (mut starts, screen) = (broker.starts(), children.screen());
+        let (mut starts, screen) = (broker.watch_restarts(), children.screen());
         children.start_task(|stop| async move {
             // The broker removes the links whenever it starts.
             loop {
@@ -83,7 +84,7 @@ impl Staging {
 }
 
 /// A private directory on the memory file system.
-struct Memory {
+struct MemoryDirectory {
     /// A path through the open handle. It avoids the directory's name, which another user could take if the
     /// directory were cleaned up.
     path: PathBuf,
@@ -91,12 +92,12 @@ struct Memory {
     _directory: TempDir,
 }
 
-impl Memory {
+impl MemoryDirectory {
     fn new() -> io::Result<Self> {
         let directory = tempfile::Builder::new()
             .prefix("control-plane-staging-")
             .permissions(Permissions::from_mode(0o700))
-            .tempdir_in(MEMORY)?;
+            .tempdir_in(TMPFS_PATH)?;
         let handle = File::open(directory.path())?;
         let path = fs::canonicalize("/proc/self")?.join(format!("fd/{}", handle.as_raw_fd()));
         Ok(Self {

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use lettre::message::Mailbox;
 use outbound::{
     Options, Secrets, Tls,
-    address::{Private, is_private_literal},
-    oauth::{OAuth, Tokens},
+    address::{PrivateAddressError, is_private_literal},
+    oauth::{OAuth, TokenProvider},
     secret,
 };
 use reqwest::{Client, Url};
@@ -69,7 +69,7 @@ pub enum Encryption {
 pub enum Authentication {
     Password(PathBuf),
     TokenFile(PathBuf),
-    OAuth(Tokens, Client),
+    OAuth(TokenProvider, Client),
 }
 
 impl Mail {
@@ -140,15 +140,15 @@ impl Mail {
 fn oauth(mut settings: OAuth, folder: &Path, private: bool) -> Result<Authentication, String> {
     settings.resolve_paths(folder);
     let in_token_url = |reason: String| format!("`oauth.tokenUrl`: {reason}");
-    let url = super::checked(&settings.token_url, private).map_err(in_token_url)?;
+    let url = super::parse_webhook_url(&settings.token_url, private).map_err(in_token_url)?;
     let options = Options {
-        private,
+        allow_private: private,
         ..Options::default()
     };
     let client = options
         .client(&url)
         .map_err(|error| in_token_url(error.to_string()))?;
-    let tokens = Tokens::new(settings, url, Secrets::default());
+    let tokens = TokenProvider::new(settings, url, Secrets::default());
     Ok(Authentication::OAuth(
         tokens.map_err(|error| error.to_string())?,
         client,
@@ -170,7 +170,7 @@ fn server(text: &str, private: bool) -> Result<(String, u16, Encryption), String
         .filter(|host| !host.is_empty())
         .ok_or_else(invalid)?;
     if !private && is_private_literal(host) {
-        return Err(Private.to_string());
+        return Err(PrivateAddressError.to_string());
     }
     Ok((host.to_owned(), url.port().unwrap_or(port), encryption))
 }

@@ -24,9 +24,9 @@ use crate::{
 
 /// The recipients to retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Pending {
+pub struct PendingRecipients {
     /// A fingerprint of `to`. If the list has changed, the retry goes to all recipients.
-    list: u64,
+    fingerprint: u64,
     /// One bit per position in `to`. Positions 64 and above wrap around and share bits with earlier ones.
     positions: u64,
 }
@@ -36,7 +36,7 @@ pub struct Pending {
 pub async fn send(
     target: &Mail,
     notice: &Notice,
-    pending: Option<Pending>,
+    pending: Option<PendingRecipients>,
 ) -> Result<(), SendError> {
     let message = compose(target, notice).map_err(SendError::Settings)?;
     let mut connection = connect(target).await?;
@@ -46,7 +46,7 @@ pub async fn send(
     };
     let result = result.await;
     // A server that is slow to close must not turn a delivery into a timeout.
-    tokio::spawn(tokio::time::timeout(super::WITHIN, async move {
+    tokio::spawn(tokio::time::timeout(super::DELIVERY_TIMEOUT, async move {
         connection.abort().await;
     }));
     result
@@ -115,7 +115,7 @@ async fn authenticate(
         // Gmail rejects a token with a challenge, which the library reports as a client error.
         Err(error) if error.status().is_some() || error.is_client() => {
             if let Authentication::OAuth(tokens, _) = authentication {
-                tokens.rejected(&secret);
+                tokens.invalidate(&secret);
             }
             let secrets = outbound::Secrets::default();
             secrets.register(&secret);
@@ -134,10 +134,10 @@ async fn transmit(
     connection: &mut AsyncSmtpConnection,
     target: &Mail,
     message: &[u8],
-    pending: Option<Pending>,
+    pending: Option<PendingRecipients>,
 ) -> Result<(), SendError> {
     let list = fingerprint(target);
-    let pending = pending.filter(|pending| pending.list == list);
+    let pending = pending.filter(|pending| pending.fingerprint == list);
     let mut parameters = Vec::new();
     // The message is ASCII unless an address is not.
     if !message.is_ascii()
@@ -184,8 +184,8 @@ async fn transmit(
     Err(SendError::Recipients {
         failed: errors.len(),
         total: target.to.len(),
-        pending: (deferred != 0).then_some(Pending {
-            list,
+        pending: (deferred != 0).then_some(PendingRecipients {
+            fingerprint: list,
             positions: deferred,
         }),
         source: errors.join("; ").into(),
@@ -239,19 +239,19 @@ impl From<smtp::Error> for SendError {
     }
 }
 
-impl fmt::Display for Pending {
+impl fmt::Display for PendingRecipients {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:x}-{:x}", self.list, self.positions)
+        write!(f, "{:x}-{:x}", self.fingerprint, self.positions)
     }
 }
 
-impl FromStr for Pending {
+impl FromStr for PendingRecipients {
     type Err = std::num::ParseIntError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (list, positions) = text.split_once('-').unwrap_or_default();
         Ok(Self {
-            list: u64::from_str_radix(list, 16)?,
+            fingerprint: u64::from_str_radix(list, 16)?,
             positions: u64::from_str_radix(positions, 16)?,
         })
     }

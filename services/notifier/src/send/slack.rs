@@ -17,18 +17,18 @@ pub async fn send(endpoint: &Endpoint, notice: &Notice) -> Result<(), SendError>
 }
 
 fn text(notice: &Notice) -> String {
-    let mut lines = vec![format!("*{}*", inert(&notice.title))];
+    let mut lines = vec![format!("*{}*", neutralize_markup(&notice.title))];
     let facts = notice.lines().into_iter();
-    lines.extend(facts.map(|(name, text)| format!("{name}: {}", inert(&text))));
+    lines.extend(facts.map(|(name, text)| format!("{name}: {}", neutralize_markup(&text))));
     if let Some(url) = &notice.url {
-        lines.push(format!("<{}|Open in the console>", escaped(url)));
+        lines.push(format!("<{}|Open in the console>", escape(url)));
     }
     lines.join("\n")
 }
 
 /// Neutralizes mentions, links and formatting in a string. Slack's mrkdwn and Mattermost's Markdown have no common
 /// escape character, but both treat code spans literally, so every word that is not plain text is wrapped in one.
-fn inert(text: &str) -> String {
+fn neutralize_markup(text: &str) -> String {
     let words = text.split_whitespace().map(|word| {
         let rest = word.trim_start_matches(['(', '"']);
         let core = rest.trim_end_matches(['.', ',', ':', ';', '!', '?', ')', '"']);
@@ -38,7 +38,7 @@ fn inert(text: &str) -> String {
         let (before, after) = word.split_once(core).unwrap_or_default();
         let quoted = core.strip_prefix('`').and_then(|it| it.strip_suffix('`'));
         let content = quoted.filter(|it| !it.is_empty()).unwrap_or(core);
-        format!("{before}`{}`{after}", escaped(&content.replace('`', "'")))
+        format!("{before}`{}`{after}", escape(&content.replace('`', "'")))
     });
     words.collect::<Vec<_>>().join(" ")
 }
@@ -55,7 +55,7 @@ fn is_plain(word: &str) -> bool {
 }
 
 /// Escapes Slack's control characters. Both servers interpret `<…>` even inside code spans.
-fn escaped(text: &str) -> String {
+fn escape(text: &str) -> String {
     let text = text.replace('&', "&amp;");
     text.replace('<', "&lt;").replace('>', "&gt;")
 }
@@ -71,7 +71,7 @@ mod tests {
             "Execution failed at step `look`: STEP_FAILED",
             "2026-03-02 14:05 UTC (a human's Größe)",
         ] {
-            assert_eq!(inert(text), text);
+            assert_eq!(neutralize_markup(text), text);
         }
     }
 
@@ -91,7 +91,7 @@ mod tests {
             ("` @all ``` x`@all`y \\", "`'` `@all` `'` `x'@all'y` `\\`"),
             ("a\n# b *c* _d_", "a `#` b `*c*` `_d_`"),
         ] {
-            assert_eq!(inert(text), expected);
+            assert_eq!(neutralize_markup(text), expected);
         }
     }
 }

@@ -80,7 +80,7 @@ impl Told {
     /// Waits until a destination is in the given state. There is no sleep between polls, because each one runs a
     /// command.
     pub fn until(&self, name: &str, state: &str) -> Value {
-        let until = Instant::now() + testkit::process::PATIENCE;
+        let until = Instant::now() + testkit::process::WAIT_TIMEOUT;
         loop {
             let stands = self.stands(name);
             if stands["state"] == state {

@@ -84,7 +84,7 @@ impl Reader {
 
 impl<T> Page<T> {
     /// Builds a page from items that were fetched with a limit of `limit + 1`.
-    fn cut(mut items: Vec<T>, limit: u32, total: i64, position: Positions) -> Self {
+    fn truncate_to_limit(mut items: Vec<T>, limit: u32, total: i64, position: Positions) -> Self {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let more = items.len() > limit;
         items.truncate(limit);
@@ -98,24 +98,24 @@ impl<T> Page<T> {
 }
 
 /// Builds the requester of an execution without its grants, which is enough to identify the person.
-fn asker(id: Option<String>, via: Option<String>) -> Result<Option<Actor>, ReadError> {
-    let Some(id) = optional(id)? else {
+fn build_requester(id: Option<String>, via: Option<String>) -> Result<Option<Actor>, ReadError> {
+    let Some(id) = parse_optional(id)? else {
         return Ok(None);
     };
     Ok(Some(Actor {
         kind: ActorType::User,
         id,
         grants: BTreeSet::new(),
-        via: optional(via)?,
+        via: parse_optional(via)?,
     }))
 }
 
-fn optional<T: DeserializeOwned>(text: Option<String>) -> Result<Option<T>, ReadError> {
-    text.map(word).transpose()
+fn parse_optional<T: DeserializeOwned>(text: Option<String>) -> Result<Option<T>, ReadError> {
+    text.map(parse_json_string).transpose()
 }
 
 /// Parses a value whose JSON form is a string.
-fn word<T: DeserializeOwned>(text: String) -> Result<T, ReadError> {
+fn parse_json_string<T: DeserializeOwned>(text: String) -> Result<T, ReadError> {
     let described = text.clone();
     serde_json::from_value(serde_json::Value::String(text))
         .map_err(|error| serde_json::Error::custom(format!("`{described}`: {error}")).into())

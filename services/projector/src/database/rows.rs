@@ -18,12 +18,12 @@ use contracts::{
     },
     plan::{RiskTier, Status},
     position::Position,
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::Subject,
     time::Timestamp,
 };
 use domain::{
-    execution::{Block, Known},
+    execution::{Block, ExecutionState},
     record::{self, review::Review},
     schedule::Schedule,
     skill::{self, Skill},
@@ -46,9 +46,9 @@ pub struct EventRow<'e> {
     /// The time the event was stored, according to the broker's clock.
     pub stored_at: Option<Timestamp>,
     pub hash: Digest,
-    pub fault: Option<String>,
+    pub error: Option<String>,
     /// The execution's state after this event, or `None` if the event does not belong to an execution.
-    pub standing: Option<Standing>,
+    pub execution_state: Option<StateAfterEvent>,
     /// The requester as JSON. It is stored only for events that may change who can vote, because queries do not
     /// need it for other events.
     pub requester: Option<Arc<str>>,
@@ -58,7 +58,7 @@ pub struct EventRow<'e> {
 
 /// The state of an execution after one of its events.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Standing {
+pub struct StateAfterEvent {
     pub status: Status,
     /// The requester, or `None` if the history is corrupt.
     pub requester: Option<Arc<Actor>>,
@@ -72,7 +72,7 @@ pub struct Requester {
 }
 
 impl Requester {
-    pub fn of(known: &Known) -> serde_json::Result<Self> {
+    pub fn of(known: &ExecutionState) -> serde_json::Result<Self> {
         let actor = known.requester();
         Ok(Self {
             json: serde_json::to_string(actor)?.into(),
@@ -81,8 +81,8 @@ impl Requester {
     }
 }
 
-impl Standing {
-    pub const fn broken() -> Self {
+impl StateAfterEvent {
+    pub const fn corrupt() -> Self {
         Self {
             status: Status::Corrupt,
             requester: None,
@@ -101,14 +101,14 @@ impl<'e> EventRow<'e> {
                 Some(recorded) => Some(Cow::Borrowed(&recorded.subject)),
                 None => entry.raw.subject.parse().ok().map(Cow::Owned),
             },
-            time: recorded.map(Recorded::time),
+            time: recorded.map(RecordedEvent::time),
             stored_at: entry.stored_at,
             hash: recorded.map_or_else(|| entry.raw.hash(), |recorded| recorded.hash),
-            fault: match &entry.recorded {
+            error: match &entry.recorded {
                 Ok(_) => None,
-                Err(error) => Some(journal::chain(error)),
+                Err(error) => Some(journal::format_error_chain(error)),
             },
-            standing: None,
+            execution_state: None,
             requester: None,
             step: recorded.and_then(|recorded| trace::step_of(&recorded.event)),
         }
@@ -128,9 +128,9 @@ pub struct ApprovalRow {
     pub step: String,
     pub tier: RiskTier,
     pub opened_at: Timestamp,
-    pub shown: OpenApproval,
+    pub open_approval: OpenApproval,
     /// `None` if the plan has no such step.
-    pub asked: Option<VoteSubject>,
+    pub subject: Option<VoteSubject>,
 }
 
 /// The details of a step awaiting approval, as shown in a list.
@@ -152,7 +152,7 @@ pub struct VoteSubject {
 }
 
 impl VoteSubject {
-    fn of(known: &Known, block: &Block) -> Option<Self> {
+    fn of(known: &ExecutionState, block: &Block) -> Option<Self> {
         let review = Review::of(known, block)?;
         let excerpt = review.inputs.as_ref().map(excerpt::of);
         Some(Self {
@@ -178,7 +178,7 @@ impl ExecutionRow {
         steps.map(|step| step.uses.key.clone()).collect()
     }
 
-    pub fn of(known: &Known) -> Self {
+    pub fn of(known: &ExecutionState) -> Self {
         let approvals = record::open_approvals(known);
         Self {
             workspace: known.workspace.clone(),
@@ -186,11 +186,11 @@ impl ExecutionRow {
             approvals: approvals
                 .into_iter()
                 .map(|(step, block)| ApprovalRow {
-                    asked: VoteSubject::of(known, block),
+                    subject: VoteSubject::of(known, block),
                     step: step.to_string(),
                     tier: block.tier,
                     opened_at: block.opened.blocked_at,
-                    shown: record::approval(known, block),
+                    open_approval: record::approval(known, block),
                 })
                 .collect(),
         }
@@ -240,14 +240,14 @@ impl SkillRow {
     pub fn all(workspace: &WorkspaceId, skill: &Skill) -> Vec<Self> {
         let version = skill.head.map_or(0, |head| head.version);
         let mut rows: Vec<Self> = Vec::new();
-        for installation in skill.in_order() {
+        for installation in skill.installations_in_order() {
             let request = &installation.request;
             let standing = skill.installed.get(request.version.as_str());
             let stands = standing.map(|it| it.installation) == Some(request.installation_id);
             if standing.is_some() && !stands {
                 continue;
             }
-            let (status, digest, at) = match &installation.answer {
+            let (status, digest, at) = match &installation.outcome {
                 None => (SkillStatus::Requested, None, None),
                 Some(skill::InstallOutcome::Rejected(it)) => {
                     (SkillStatus::Rejected, it.manifest_digest, None)
@@ -310,7 +310,7 @@ pub struct PolicyRow {
     pub request: Arc<PolicyActivationRequested>,
     pub status: BundleState,
     pub findings: Vec<BundleFinding>,
-    pub answered_at: Option<Timestamp>,
+    pub decided_at: Option<Timestamp>,
     pub replaced_at: Option<Timestamp>,
 }
 
@@ -320,7 +320,7 @@ impl PolicyRow {
         clippy::wildcard_enum_match_arm,
         reason = "a policy's subjects contain only these events; the broker rejects others"
     )]
-    pub fn all(workspace: &WorkspaceId, events: &[Recorded]) -> Vec<Self> {
+    pub fn all(workspace: &WorkspaceId, events: &[RecordedEvent]) -> Vec<Self> {
         let mut rows: Vec<Self> = Vec::new();
         for recorded in events {
             match &recorded.event {
@@ -330,7 +330,7 @@ impl PolicyRow {
                     request: Arc::clone(request),
                     status: BundleState::Requested,
                     findings: Vec::new(),
-                    answered_at: None,
+                    decided_at: None,
                     replaced_at: None,
                 }),
                 Event::PolicyActivated(it) => {
@@ -341,15 +341,15 @@ impl PolicyRow {
                         before.status = BundleState::Replaced;
                         before.replaced_at = Some(it.activated_at);
                     }
-                    if let Some(row) = asked_for(&mut rows, &it.hash) {
+                    if let Some(row) = find_latest_request(&mut rows, &it.hash) {
                         row.status = BundleState::Active;
-                        row.answered_at = Some(it.activated_at);
+                        row.decided_at = Some(it.activated_at);
                     }
                 }
                 Event::PolicyRefused(it) => {
-                    if let Some(row) = asked_for(&mut rows, &it.hash) {
+                    if let Some(row) = find_latest_request(&mut rows, &it.hash) {
                         row.status = BundleState::Refused;
-                        row.answered_at = Some(it.refused_at);
+                        row.decided_at = Some(it.refused_at);
                         row.findings.clone_from(&it.findings);
                     }
                 }
@@ -361,6 +361,6 @@ impl PolicyRow {
 }
 
 /// Returns the latest request for a bundle, which is the one that the verifier's result applies to.
-fn asked_for<'r>(rows: &'r mut [PolicyRow], hash: &Digest) -> Option<&'r mut PolicyRow> {
+fn find_latest_request<'r>(rows: &'r mut [PolicyRow], hash: &Digest) -> Option<&'r mut PolicyRow> {
     rows.iter_mut().rev().find(|row| row.request.hash == *hash)
 }

@@ -10,7 +10,7 @@ use super::write::signed;
 
 /// The height difference between stored levels. A stored subtree covers 256 stored subtrees below it, or 256
 /// events. One row per 256 events is negligible, and reading 256 hashes takes a fraction of a millisecond.
-const STORED_EVERY: u32 = 8;
+const STORED_LEVEL_STEP: u32 = 8;
 
 /// Stores the subtrees that were completed as a stream grew from `from` to `to` events. Stops if events are
 /// missing.
@@ -23,14 +23,14 @@ pub(super) async fn grow(
     let (mut from, mut to, mut height) = (from, to, 0);
     loop {
         let below = height;
-        height += STORED_EVERY;
-        (from, to) = (from >> STORED_EVERY, to >> STORED_EVERY);
+        height += STORED_LEVEL_STEP;
+        (from, to) = (from >> STORED_LEVEL_STEP, to >> STORED_LEVEL_STEP);
         if from == to {
             return Ok(());
         }
         for number in from..to {
             let node = Node { height, number };
-            let Some(hash) = worked_out(connection, stream, node, below).await? else {
+            let Some(hash) = compute_node_hash(connection, stream, node, below).await? else {
                 let stream = stream.name();
                 tracing::error!(
                     stream,
@@ -53,24 +53,24 @@ pub(super) async fn grow(
 }
 
 /// Returns the Merkle hash of a range of events, or `None` if some are missing.
-pub(super) async fn over(
+pub(super) async fn range_hash(
     connection: &mut SqliteConnection,
     stream: StreamId,
     events: Range<u64>,
 ) -> Result<Option<Digest>, sqlx::Error> {
     let mut hashes = Vec::new();
     for node in tree::nodes(events) {
-        let stored = node.height / STORED_EVERY * STORED_EVERY;
-        let Some(hash) = worked_out(connection, stream, node, stored).await? else {
+        let stored = node.height / STORED_LEVEL_STEP * STORED_LEVEL_STEP;
+        let Some(hash) = compute_node_hash(connection, stream, node, stored).await? else {
             return Ok(None);
         };
         hashes.push(hash);
     }
-    Ok(Some(tree::over(&hashes)))
+    Ok(Some(tree::combine_subtrees(&hashes)))
 }
 
 /// Computes the hash of a node from the hashes stored at height `below`, which may be the node's own height.
-async fn worked_out(
+async fn compute_node_hash(
     connection: &mut SqliteConnection,
     stream: StreamId,
     node: Node,
@@ -78,12 +78,12 @@ async fn worked_out(
 ) -> Result<Option<Digest>, sqlx::Error> {
     let many = 1 << (node.height - below);
     let first = node.number * many;
-    let hashes = stored(connection, stream, below, first..first + many).await?;
+    let hashes = load_hashes(connection, stream, below, first..first + many).await?;
     let is_whole = u64::try_from(hashes.len()).is_ok_and(|found| found == many);
-    Ok(tree::whole(hashes).filter(|_| is_whole))
+    Ok(tree::hash_subtree(hashes).filter(|_| is_whole))
 }
 
-async fn stored(
+async fn load_hashes(
     connection: &mut SqliteConnection,
     stream: StreamId,
     height: u32,
@@ -99,7 +99,7 @@ async fn stored(
             .bind(stream.name())
             .bind(signed(start))
             .bind(signed(end));
-        let events = read(events.fetch_one(connection).await?);
+        let events = parse_digests(events.fetch_one(connection).await?);
         let leaves = events.iter().map(|event| tree::leaf(event.bytes()));
         return Ok(leaves.collect());
     }
@@ -110,11 +110,11 @@ async fn stored(
         .bind(height)
         .bind(signed(start))
         .bind(signed(end));
-    Ok(read(subtrees.fetch_one(connection).await?))
+    Ok(parse_digests(subtrees.fetch_one(connection).await?))
 }
 
 /// Parses concatenated digests. `None` yields an empty list.
-fn read(digests: Option<String>) -> Vec<Digest> {
+fn parse_digests(digests: Option<String>) -> Vec<Digest> {
     let digests = digests.unwrap_or_default().into_bytes();
     let (digests, _) = digests.as_chunks::<64>();
     let digests = digests

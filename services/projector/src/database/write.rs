@@ -40,10 +40,10 @@ const CHUNKS: [usize; 9] = [256, 128, 64, 32, 16, 8, 4, 2, 1];
 /// The SQL of a statement for each size in [`CHUNKS`]. `OR FAIL` stops at an error and keeps the preceding rows.
 /// This is safe because the caller rolls back the whole transaction, and it saves SQLite from preparing a
 /// statement-level rollback.
-struct Chunked([String; CHUNKS.len()]);
+struct ChunkedStatement([String; CHUNKS.len()]);
 
-static INSERT_EVENTS: LazyLock<Chunked> = LazyLock::new(|| {
-    Chunked::new(
+static INSERT_EVENTS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
+    ChunkedStatement::new(
         "INSERT OR FAIL INTO events (ordinal, stream, sequence, subject, workspace, kind, aggregate, \
          version, event, time, stored_at, hash, headers, payload, fault, status, requester, step)",
         18,
@@ -51,8 +51,8 @@ static INSERT_EVENTS: LazyLock<Chunked> = LazyLock::new(|| {
     )
 });
 
-static UPSERT_EXECUTIONS: LazyLock<Chunked> = LazyLock::new(|| {
-    Chunked::new(
+static UPSERT_EXECUTIONS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
+    ChunkedStatement::new(
         "INSERT OR FAIL INTO executions (workspace, id, version, status, verdict, risk_tier, \
          requires_approval, waiting, waits, actor, via, channel, text, text_folded, plan_hash, \
          error_code, mode, created_at, updated_at, schedule, scheduled_at)",
@@ -79,8 +79,8 @@ const EVENTS_OF_OTHER: &str = "SELECT subject, headers, payload FROM events \
 
 /// Finds which of several executions already have events. A new execution has none, unless its first event was
 /// written twice.
-static FIND_AGGREGATES: LazyLock<Chunked> = LazyLock::new(|| {
-    Chunked::new(
+static FIND_AGGREGATES: LazyLock<ChunkedStatement> = LazyLock::new(|| {
+    ChunkedStatement::new(
         "WITH wanted (workspace, aggregate) AS (",
         2,
         ") SELECT workspace, aggregate FROM wanted WHERE EXISTS (SELECT 1 FROM events \
@@ -89,7 +89,7 @@ static FIND_AGGREGATES: LazyLock<Chunked> = LazyLock::new(|| {
     )
 });
 
-impl Chunked {
+impl ChunkedStatement {
     fn new(begin: &str, columns: usize, end: &str) -> Self {
         let row = format!("({})", vec!["?"; columns].join(", "));
         Self(CHUNKS.map(|rows| {
@@ -99,7 +99,7 @@ impl Chunked {
     }
 
     /// Returns the statement for a chunk of this many rows, which must be one of [`CHUNKS`].
-    fn of(&'static self, rows: usize) -> &'static str {
+    fn for_rows(&'static self, rows: usize) -> &'static str {
         let mut sizes = CHUNKS.iter().zip(&self.0);
         sizes
             .find(|(size, _)| **size == rows)
@@ -147,7 +147,7 @@ pub async fn positions(
     let rows: Vec<(String, i64)> = sqlx::query_as("SELECT stream, sequence FROM positions")
         .fetch_all(connection)
         .await?;
-    let mut positions = Positions::beginning();
+    let mut positions = Positions::start();
     for (name, sequence) in rows {
         let Some(&stream) = names.get(&name) else {
             return Err(WriteError::OtherLog(name));
@@ -232,14 +232,14 @@ impl Write<'_> {
     }
 
     /// Returns the aggregates that have no stored events yet.
-    pub async fn begun<'e>(
+    pub async fn new_aggregates<'e>(
         &mut self,
         mut aggregates: BTreeSet<&'e AggregateId>,
     ) -> Result<BTreeSet<&'e AggregateId>, WriteError> {
         let wanted: Vec<_> = aggregates.iter().copied().collect();
         let mut found = BTreeSet::new();
         for chunk in chunks(&wanted) {
-            let mut query = sqlx::query_as(FIND_AGGREGATES.of(chunk.len()));
+            let mut query = sqlx::query_as(FIND_AGGREGATES.for_rows(chunk.len()));
             for aggregate in chunk {
                 query = query
                     .bind(aggregate.workspace().as_str())
@@ -277,9 +277,9 @@ impl Write<'_> {
     }
 
     pub async fn events(&mut self, rows: &[EventRow<'_>]) -> Result<(), WriteError> {
-        let mut words = Words::default();
+        let mut words = StringInterner::default();
         for chunk in chunks(rows) {
-            let mut query = sqlx::query(INSERT_EVENTS.of(chunk.len()));
+            let mut query = sqlx::query(INSERT_EVENTS.for_rows(chunk.len()));
             for row in chunk {
                 let subject = row.subject.as_deref();
                 let aggregate = subject.map(|subject| &subject.aggregate);
@@ -288,18 +288,22 @@ impl Write<'_> {
                     .bind(words.stream(row.position.stream))
                     .bind(signed(row.position.sequence))
                     .bind(&row.raw.subject)
-                    .bind(aggregate.map(|it| words.of(it.workspace().as_str())))
-                    .bind(aggregate.map(|it| words.of(it.kind().as_str())))
-                    .bind(aggregate.map(|it| words.of(it.id())))
+                    .bind(aggregate.map(|it| words.intern(it.workspace().as_str())))
+                    .bind(aggregate.map(|it| words.intern(it.kind().as_str())))
+                    .bind(aggregate.map(|it| words.intern(it.id())))
                     .bind(subject.map(|it| signed(it.version)))
-                    .bind(subject.map(|it| words.of(it.event.as_str())))
+                    .bind(subject.map(|it| words.intern(it.event.as_str())))
                     .bind(row.time.map(Timestamp::as_millis))
                     .bind(row.stored_at.map(Timestamp::as_millis))
                     .bind(row.hash.bytes().to_vec())
-                    .bind(json(&row.raw.headers)?)
+                    .bind(encode_headers(&row.raw.headers)?)
                     .bind(row.raw.payload.as_ref())
-                    .bind(&row.fault)
-                    .bind(row.standing.as_ref().map(|it| words.of(it.status.as_str())))
+                    .bind(&row.error)
+                    .bind(
+                        row.execution_state
+                            .as_ref()
+                            .map(|it| words.intern(it.status.as_str())),
+                    )
                     .bind(row.requester.clone())
                     .bind(row.step.map(StepId::as_str));
             }
@@ -320,7 +324,7 @@ impl Write<'_> {
     /// Writes execution rows. A row is only ever updated to a later version of its aggregate.
     pub async fn executions(&mut self, rows: &[ExecutionRow]) -> Result<(), WriteError> {
         for chunk in chunks(rows) {
-            let mut query = sqlx::query(UPSERT_EXECUTIONS.of(chunk.len()));
+            let mut query = sqlx::query(UPSERT_EXECUTIONS.for_rows(chunk.len()));
             for row in chunk {
                 let record = &row.record;
                 query = query
@@ -332,7 +336,7 @@ impl Write<'_> {
                     .bind(record.risk_tier.map(RiskTier::as_str))
                     .bind(record.requires_approval)
                     .bind(i64::try_from(row.approvals.len()).unwrap_or(i64::MAX))
-                    .bind(waits(record))
+                    .bind(wait_mask(record))
                     .bind(record.actor.as_ref().map(|actor| actor.id.as_str()))
                     .bind(
                         record
@@ -343,7 +347,7 @@ impl Write<'_> {
                     )
                     .bind(&record.channel_key)
                     .bind(&record.text)
-                    .bind(record.text.as_deref().map(folded))
+                    .bind(record.text.as_deref().map(normalize_for_search))
                     .bind(record.plan_hash.map(|hash| hash.to_string()))
                     .bind(record.failure.as_ref().map(|failure| &failure.code))
                     .bind(record.mode.map(Mode::as_str))
@@ -400,7 +404,7 @@ impl Write<'_> {
             )
             .bind(row.status.as_str())
             .bind(serde_json::to_string(&row.findings)?)
-            .bind(row.answered_at.map(Timestamp::as_millis))
+            .bind(row.decided_at.map(Timestamp::as_millis))
             .bind(row.replaced_at.map(Timestamp::as_millis))
             .bind(row.workspace.as_str())
             .bind(signed(row.version))
@@ -422,7 +426,7 @@ impl Write<'_> {
             .bind(serde_json::to_string(&row.findings)?)
             .bind(row.request.requested_at.as_millis())
             .bind(row.request.by.id.as_str())
-            .bind(row.answered_at.map(Timestamp::as_millis))
+            .bind(row.decided_at.map(Timestamp::as_millis))
             .bind(row.replaced_at.map(Timestamp::as_millis))
             .execute(&mut *self.transaction)
             .await?;
@@ -468,24 +472,24 @@ impl Write<'_> {
 
 /// Strings that many rows of a batch share. Each is allocated once.
 #[derive(Default)]
-struct Words<'e> {
+struct StringInterner<'e> {
     streams: BTreeMap<StreamId, Arc<str>>,
-    words: HashMap<&'e str, Arc<str>>,
+    strings: HashMap<&'e str, Arc<str>>,
 }
 
-impl<'e> Words<'e> {
+impl<'e> StringInterner<'e> {
     fn stream(&mut self, stream: StreamId) -> Arc<str> {
         let name = self.streams.entry(stream);
         Arc::clone(name.or_insert_with(|| stream.name().into()))
     }
 
-    fn of(&mut self, word: &'e str) -> Arc<str> {
-        Arc::clone(self.words.entry(word).or_insert_with(|| word.into()))
+    fn intern(&mut self, word: &'e str) -> Arc<str> {
+        Arc::clone(self.strings.entry(word).or_insert_with(|| word.into()))
     }
 }
 
 /// Encodes headers as a JSON list of pairs. Almost no headers need escaping, so most bypass the general encoder.
-fn json(headers: &[(String, String)]) -> Result<String, WriteError> {
+fn encode_headers(headers: &[(String, String)]) -> Result<String, WriteError> {
     let push = |text: &str, json: &mut String| {
         // Checking every byte is faster than stopping at the first match.
         let escaped =
@@ -523,20 +527,20 @@ fn chunks<T>(mut rows: &[T]) -> impl Iterator<Item = &[T]> {
 }
 
 /// The bit for an execution that has a step with an unknown outcome, which an operator must resolve.
-pub(super) const IN_DOUBT: i64 = 1 << 32;
+pub(super) const OUTCOME_UNKNOWN_BIT: i64 = 1 << 32;
 
 /// Returns the scheduled time of a run, unless it was skipped.
 fn scheduled_at(run: &Occurrence) -> Option<i64> {
     run.after.is_none().then(|| run.at.as_millis())
 }
 
-fn waits(record: &ExecutionRecord) -> i64 {
+fn wait_mask(record: &ExecutionRecord) -> i64 {
     let in_doubt = record.may_have_been_done.is_some();
-    bits(record.waiting_for.iter().flatten()) | if in_doubt { IN_DOUBT } else { 0 }
+    wait_bits(record.waiting_for.iter().flatten()) | if in_doubt { OUTCOME_UNKNOWN_BIT } else { 0 }
 }
 
 /// Returns a bit mask with one bit for each kind of wait.
-pub(super) fn bits<'a>(waits: impl IntoIterator<Item = &'a WaitingFor>) -> i64 {
+pub(super) fn wait_bits<'a>(waits: impl IntoIterator<Item = &'a WaitingFor>) -> i64 {
     let bit = |wait: &WaitingFor| {
         let kinds = WaitingFor::ALL.iter();
         kinds
@@ -548,7 +552,7 @@ pub(super) fn bits<'a>(waits: impl IntoIterator<Item = &'a WaitingFor>) -> i64 {
 
 /// Normalizes text for searching. The search ignores case and Unicode composition, such as whether `ü` is one code
 /// point or two.
-pub(super) fn folded(text: &str) -> String {
+pub(super) fn normalize_for_search(text: &str) -> String {
     let lower = text.nfkc().collect::<String>().to_lowercase();
     lower.nfc().collect()
 }

@@ -10,7 +10,7 @@ use axum::http::{
     HeaderMap,
     header::{AUTHORIZATION, COOKIE},
 };
-use edge::http::door::Door;
+use edge::http::door::Authenticator;
 use tokio::time::Instant;
 
 use crate::api::Api;
@@ -20,13 +20,13 @@ pub const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// How long the result of a check is cached. A change to the principals files can take this long to be noticed.
 /// Each check verifies a signature, which is too expensive to do for every event.
-const STANDS_FOR: Duration = Duration::from_secs(1);
+const CHECK_TTL: Duration = Duration::from_secs(1);
 
 pub struct Credential {
-    door: Arc<Door>,
+    authenticator: Arc<Authenticator>,
     principal: Principal,
     headers: HeaderMap,
-    stood_at: Mutex<Instant>,
+    validated_at: Mutex<Instant>,
 }
 
 impl Credential {
@@ -34,28 +34,30 @@ impl Credential {
         let carried = [AUTHORIZATION, COOKIE].into_iter();
         let carried = carried.filter_map(|name| headers.get(&name).cloned().map(|own| (name, own)));
         Self {
-            door: Arc::clone(&api.door),
+            authenticator: Arc::clone(&api.authenticator),
             principal: principal.clone(),
             headers: carried.collect(),
-            stood_at: Mutex::new(Instant::now()),
+            validated_at: Mutex::new(Instant::now()),
         }
     }
 
     /// Returns whether the credential still identifies the same principal with the same grants.
-    pub async fn stands(&self) -> bool {
-        if self.stood_at().elapsed() < STANDS_FOR {
+    pub async fn is_valid(&self) -> bool {
+        if self.validated_at().elapsed() < CHECK_TTL {
             return true;
         }
-        let authenticated = self.door.authenticate(&self.headers).await;
+        let authenticated = self.authenticator.authenticate(&self.headers).await;
         let stands = authenticated.as_ref() == Ok(&self.principal);
         if stands {
-            *self.stood_at() = Instant::now();
+            *self.validated_at() = Instant::now();
         }
         stands
     }
 
-    fn stood_at(&self) -> MutexGuard<'_, Instant> {
+    fn validated_at(&self) -> MutexGuard<'_, Instant> {
         // A panic cannot leave an `Instant` half-written.
-        self.stood_at.lock().unwrap_or_else(PoisonError::into_inner)
+        self.validated_at
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }

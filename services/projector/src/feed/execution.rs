@@ -19,14 +19,14 @@ use contracts::{
     plan::Status,
     position::{Position, Positions},
     problem::{Code, Problem},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     registry::FeedName,
     subject::AggregateId,
 };
 use domain::trace::Payloads;
-use edge::http::Refused;
+use edge::http::HttpRejection;
 use futures::stream;
-use host::{aggregate::known, process::Host};
+use host::{aggregate::check_rules_version, process::Host};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -34,20 +34,20 @@ use super::{
     credential::{CHECK_EVERY, Credential},
     message,
     page::Page,
-    places::{Place, Turn},
+    places::{FeedSlot, PagePermit},
     progress::ProgressWatch,
     watch::{FellBehind, NewEvent, Watch},
 };
 use crate::{
-    api::{Api, unreadable},
+    api::{Api, read_model_error},
     database::read::Reader,
     log,
-    reached::Reached,
-    sight::Sight,
+    reached::ReadPosition,
+    sight::PayloadAccess,
 };
 
 /// The maximum time a page waits for the read model, which usually has its events within milliseconds.
-const STATUS_WITHIN: Duration = Duration::from_millis(500);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Streams an execution's events as complete `CloudEvents`, from the beginning or from `after`, until it finishes.
 /// A client that resumes after the end receives a 204, which tells a browser not to reconnect.
@@ -58,31 +58,31 @@ pub async fn watch(
     after: Option<Positions>,
     with_progress: bool,
     headers: &HeaderMap,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpRejection> {
     principal.require(FeedName::Execution.entry().grant)?;
     let after = after.unwrap_or_default();
-    api.reached.check(&after)?;
-    let place = api.feeds.places.take(principal, &api.host.metrics)?;
-    if !api.reached.covers(&after) {
-        log::is_reached(&api.host, &after).await?;
+    api.read_position.check(&after)?;
+    let place = api.feeds.slots.acquire(principal, &api.host.metrics)?;
+    if !api.read_position.covers(&after) {
+        log::ensure_reached(&api.host, &after).await?;
     }
-    let sight = Sight::of(principal);
+    let sight = PayloadAccess::of(principal);
     let mut feed = Feed {
         host: Arc::clone(&api.host),
         reader: api.reader.clone(),
-        reached: api.reached.clone(),
+        read_position: api.read_position.clone(),
         feeds: Arc::clone(&api.feeds),
         aggregate: AggregateId::execution(principal.workspace.clone(), execution),
         phase: Phase::Reading,
         after,
         unread: Page::empty(),
         head: None,
-        ended: false,
-        over: false,
+        finished: false,
+        closed: false,
         payloads: sight.payloads(None),
-        sight,
+        payload_access: sight,
         credential: Credential::of(api, principal, headers),
-        place,
+        slot: place,
         progress: None,
     };
     let shutdown = feed.host.shutdown.clone();
@@ -93,10 +93,10 @@ pub async fn watch(
     if feed.head.is_none() {
         return Err(Problem::of(Code::ExecutionNotFound).into());
     }
-    if feed.unread.is_empty() && feed.ended {
+    if feed.unread.is_empty() && feed.finished {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
-    if with_progress && feed.payloads == Payloads::Whole {
+    if with_progress && feed.payloads == Payloads::Full {
         feed.progress = Some(api.feeds.progress.watch(&feed.aggregate));
     }
     let events = stream::unfold(feed, async |mut feed| {
@@ -111,25 +111,25 @@ pub async fn watch(
 struct Feed {
     host: Arc<Host>,
     reader: Reader,
-    reached: Reached,
+    read_position: ReadPosition,
     feeds: Arc<Feeds>,
     aggregate: AggregateId,
     /// The position up to which the client has received all events.
     after: Positions,
     phase: Phase,
     /// The events of the last page that have not been sent yet.
-    unread: Page<(Position, Recorded, Option<Status>)>,
+    unread: Page<(Position, RecordedEvent, Option<Status>)>,
     /// The head of the last event that was read.
     head: Option<Head>,
     /// Whether that event finished the execution.
-    ended: bool,
+    finished: bool,
     /// Whether the feed is closed.
-    over: bool,
-    sight: Sight,
+    closed: bool,
+    payload_access: PayloadAccess,
     /// How much of the payloads the client may see. It depends on the requester, which is initially unknown.
     payloads: Payloads,
     credential: Credential,
-    place: Place,
+    slot: FeedSlot,
     progress: Option<ProgressWatch>,
 }
 
@@ -148,37 +148,37 @@ impl Feed {
     /// Reads up to the first event that the client has not seen. The feed has not started yet, so a failure is
     /// returned as an ordinary error response.
     async fn begin(&mut self) -> Result<(), Problem> {
-        let mut turn = self.place.first_turn().await?;
-        self.head = self.told_before().await?;
+        let mut turn = self.slot.acquire_first_permit().await?;
+        self.head = self.resume_head().await?;
         if self.head.is_some() {
             // The first event identifies the requester, but it is not read again.
             let requester = self.reader.requester(&self.aggregate).await;
-            let requester = requester.map_err(|error| unreadable(&error))?;
-            self.payloads = self.sight.payloads(requester.as_ref());
+            let requester = requester.map_err(|error| read_model_error(&error))?;
+            self.payloads = self.payload_access.payloads(requester.as_ref());
         }
         loop {
             self.read(turn).await?;
             if !self.unread.is_empty() || !self.is_reading() {
                 return Ok(());
             }
-            turn = self.place.first_turn().await?;
+            turn = self.slot.acquire_first_permit().await?;
         }
     }
 
     /// Returns the predecessor of the last event that the client received, so that reading the log can start there.
     /// The last event is reread, because it may be the one that finishes the execution.
-    async fn told_before(&mut self) -> Result<Option<Head>, Problem> {
+    async fn resume_head(&mut self) -> Result<Option<Head>, Problem> {
         let stream = self.host.journal.stream_count().stream_of(&self.aggregate);
         let sequence = self.after.get(stream);
         let told = Position { stream, sequence };
         let before = self.reader.head_before(&self.aggregate, told).await;
-        before.map_err(|error| unreadable(&error))
+        before.map_err(|error| read_model_error(&error))
     }
 
     /// Returns the next message, or `None` if the feed is closed or the client's credential is no longer valid.
     async fn next(&mut self) -> Option<Message> {
         loop {
-            if self.over || !self.credential.stands().await {
+            if self.closed || !self.credential.is_valid().await {
                 return None;
             }
             // Send progress first, so that the step's completion does not overtake it.
@@ -188,29 +188,29 @@ impl Feed {
             match self.unread.pop() {
                 Ok(None) => {}
                 Ok(Some((position, recorded, status))) => {
-                    return Some(self.shown(position, &recorded, status));
+                    return Some(self.render_event(position, &recorded, status));
                 }
-                Err(FellBehind) => return Some(self.over(TOO_SLOW)),
+                Err(FellBehind) => return Some(self.close(TOO_SLOW)),
             }
             let shutdown = self.host.shutdown.clone();
             let received = match &mut self.phase {
                 Phase::Reading => {
                     let read = tokio::select! {
-                        read = self.read_on() => read,
+                        read = self.read_next_page() => read,
                         () = shutdown.cancelled() => return None,
                     };
                     if let Err(problem) = read {
                         tracing::warn!(code = %problem.code, "failed to read the next page of a feed");
-                        return Some(self.over(UNREADABLE));
+                        return Some(self.close(UNREADABLE));
                     }
                     continue;
                 }
-                Phase::Live(_) if self.ended => return None,
+                Phase::Live(_) if self.finished => return None,
                 Phase::Live(live) => tokio::select! {
                     biased;
                     () = shutdown.cancelled() => return None,
                     message = ProgressWatch::next(self.progress.as_mut()) => {
-                        return self.credential.stands().await.then_some(message);
+                        return self.credential.is_valid().await.then_some(message);
                     }
                     received = live.next() => received,
                     // The loop then checks the credential again.
@@ -218,49 +218,52 @@ impl Feed {
                 },
             };
             // The credential may have been revoked while the feed was idle.
-            if !self.credential.stands().await {
+            if !self.credential.is_valid().await {
                 return None;
             }
             match received {
                 Ok(item) => {
-                    if let Some(shown) = self.told(&item) {
+                    if let Some(shown) = self.render_new_event(&item) {
                         return Some(shown);
                     }
                 }
-                Err(FellBehind) => return Some(self.over(TOO_SLOW)),
+                Err(FellBehind) => return Some(self.close(TOO_SLOW)),
             }
         }
     }
 
-    fn over(&mut self, why: &str) -> Message {
-        self.over = true;
+    fn close(&mut self, why: &str) -> Message {
+        self.closed = true;
         Message::default().comment(why)
     }
 
     /// Waits for this client's turn and then reads the next page.
-    async fn read_on(&mut self) -> Result<(), Problem> {
-        match self.place.next_turn().await {
+    async fn read_next_page(&mut self) -> Result<(), Problem> {
+        match self.slot.acquire_next_permit().await {
             Some(turn) => self.read(turn).await,
             None => Ok(()),
         }
     }
 
     /// Reads the next page of the history.
-    async fn read(&mut self, turn: Turn) -> Result<(), Problem> {
+    async fn read(&mut self, turn: PagePermit) -> Result<(), Problem> {
         // Subscribe before reading the page, so that no event is lost in between.
-        let live = self.feeds.watches.of_execution(&self.aggregate);
+        let live = self.feeds.watches.watch_execution(&self.aggregate);
         let page = self.host.journal.page(&self.aggregate, self.head.as_ref());
-        let page = page.await.map_err(log::refusal)?;
-        let understood = page.events.iter().try_for_each(|(_, event)| known(event));
-        understood.map_err(log::refusal)?;
+        let page = page.await.map_err(log::load_error)?;
+        let understood = page
+            .events
+            .iter()
+            .try_for_each(|(_, event)| check_rules_version(event));
+        understood.map_err(log::load_error)?;
         if let Some((_, first)) = page.events.first()
             && let Event::IntentReceived(intent) = &first.event
         {
-            self.payloads = self.sight.payloads(Some(&intent.actor));
+            self.payloads = self.payload_access.payloads(Some(&intent.actor));
         }
         if let Some((_, last)) = page.events.last() {
             self.head = Some(last.head());
-            self.ended = ends(&last.event);
+            self.finished = finishes_execution(&last.event);
         }
         let mut statuses = self.statuses(&page.events).await.into_iter();
         let after = &self.after;
@@ -270,7 +273,7 @@ impl Feed {
         let untold = events.filter(|(position, _, _)| is_untold(position));
         self.unread = Page::new(untold.collect(), turn);
         if page.is_last {
-            self.ended |= self.is_corrupt().await?;
+            self.finished |= self.is_corrupt().await?;
             self.phase = Phase::Live(live);
         }
         Ok(())
@@ -278,12 +281,12 @@ impl Feed {
 
     /// Returns the execution's status after each of these events. The result is empty if the read model is lagging,
     /// so that the events are not delayed.
-    async fn statuses(&self, events: &[(Position, Recorded)]) -> Vec<Status> {
+    async fn statuses(&self, events: &[(Position, RecordedEvent)]) -> Vec<Status> {
         let (Some((_, first)), Some((last, _))) = (events.first(), events.last()) else {
             return Vec::new();
         };
         let last = Positions::from(*last);
-        let reached = timeout(STATUS_WITHIN, self.reached.at_least(Some(&last))).await;
+        let reached = timeout(STATUS_TIMEOUT, self.read_position.wait_for(Some(&last))).await;
         if !matches!(reached, Ok(Ok(()))) {
             return Vec::new();
         }
@@ -295,13 +298,13 @@ impl Feed {
     /// Returns whether the read model has found the history to be corrupt, in which case no more events follow.
     async fn is_corrupt(&self) -> Result<bool, Problem> {
         let found = self.reader.status(&self.aggregate).await;
-        let status = found.map_err(|error| unreadable(&error))?;
+        let status = found.map_err(|error| read_model_error(&error))?;
         Ok(status == Some(Status::Corrupt))
     }
 
     /// Returns the message for a new event. An event that was already read is not resent, but it may be the one
     /// that finishes the execution. If there is a gap before this event, the missing events are read from the log.
-    fn told(&mut self, item: &NewEvent) -> Option<Message> {
+    fn render_new_event(&mut self, item: &NewEvent) -> Option<Message> {
         let status = item.standing.as_ref().map(|standing| standing.status);
         let head = item.recorded.head();
         let read = self.head.as_ref().map_or(0, |head| head.version);
@@ -313,24 +316,29 @@ impl Feed {
             self.phase = Phase::Reading;
             return None;
         }
-        self.ended = status.is_none_or(Status::is_terminal);
+        self.finished = status.is_none_or(Status::is_terminal);
         if head.version == read {
             return None;
         }
         self.head = Some(head);
-        Some(self.shown(item.position, &item.recorded, status))
+        Some(self.render_event(item.position, &item.recorded, status))
     }
 
     /// Formats an event as a message. An execution is stored in one stream, so the event's own position is enough
     /// to resume.
-    fn shown(&self, position: Position, recorded: &Recorded, status: Option<Status>) -> Message {
+    fn render_event(
+        &self,
+        position: Position,
+        recorded: &RecordedEvent,
+        status: Option<Status>,
+    ) -> Message {
         let reached = position.into();
         message(&reached, position, recorded, self.payloads, status)
     }
 }
 
 /// Returns whether an event in an intact history finishes the execution, so that only a retry can follow.
-fn ends(event: &Event) -> bool {
+fn finishes_execution(event: &Event) -> bool {
     if let Event::PlanRejected(rejected) = event {
         return rejected.is_final;
     }

@@ -18,15 +18,15 @@ use contracts::{
     plan::{Finding, Status},
     position::Positions,
     problem::{Code, Problem},
-    record::Recorded,
-    registry::{Feed, Grant, Place},
+    record::RecordedEvent,
+    registry::{Feed, Grant, ParameterLocation},
     subject::{AggregateKind, ROOT},
 };
-use edge::http::single;
+use edge::http::single_header;
 use serde_json::Value;
 
 use super::workspace::Filter;
-use crate::database::{read::events::Wanted, rows::Standing};
+use crate::database::{read::events::EventFilter, rows::StateAfterEvent};
 
 const LAST_EVENT_ID: &str = "Last-Event-ID";
 
@@ -35,7 +35,7 @@ const CHARS_MAX: usize = 4096;
 
 /// The unparsed parameters of a feed request.
 pub struct FeedParameters {
-    given: BTreeMap<String, Vec<String>>,
+    values: BTreeMap<String, Vec<String>>,
     findings: Vec<Finding>,
 }
 
@@ -45,34 +45,34 @@ impl FeedParameters {
         let Query(pairs) = Query::<Vec<(String, String)>>::try_from_uri(uri)
             .map_err(|_| Problem::new(Code::InvalidInput, "invalid query string"))?;
         let mut asked = Self {
-            given: BTreeMap::new(),
+            values: BTreeMap::new(),
             findings: Vec::new(),
         };
         for (name, text) in pairs {
             let known = feed
                 .parameters
                 .iter()
-                .any(|it| it.place == Place::Query && it.name == name);
+                .any(|it| it.location == ParameterLocation::Query && it.name == name);
             if !known {
-                asked.wrong(&name, UNKNOWN_MEMBER, "unknown parameter");
+                asked.add_finding(&name, UNKNOWN_MEMBER, "unknown parameter");
             } else if text.len() > CHARS_MAX {
                 let message = format!("use at most {CHARS_MAX} characters");
-                asked.wrong(&name, INVALID_VALUE, &message);
+                asked.add_finding(&name, INVALID_VALUE, &message);
             } else {
-                asked.given.entry(name).or_default().push(text);
+                asked.values.entry(name).or_default().push(text);
             }
         }
         Ok(asked)
     }
 
-    fn wrong(&mut self, name: &str, code: &str, message: &str) {
+    fn add_finding(&mut self, name: &str, code: &str, message: &str) {
         let path = compiler::schema::join("", name);
         self.findings.push(finding(path, code, message.to_owned()));
     }
 
     /// Returns all values of a parameter that may be repeated or contain comma-separated values.
-    fn several(&mut self, name: &str) -> Vec<String> {
-        let given = self.given.remove(name).unwrap_or_default();
+    fn take_all(&mut self, name: &str) -> Vec<String> {
+        let given = self.values.remove(name).unwrap_or_default();
         given
             .iter()
             .flat_map(|text| text.split(','))
@@ -80,10 +80,10 @@ impl FeedParameters {
             .collect()
     }
 
-    fn one(&mut self, name: &str) -> Option<String> {
-        let mut given = self.given.remove(name)?;
+    fn take_one(&mut self, name: &str) -> Option<String> {
+        let mut given = self.values.remove(name)?;
         if given.len() > 1 {
-            self.wrong(
+            self.add_finding(
                 name,
                 DUPLICATE_MEMBER,
                 "duplicate parameter; specify it only once",
@@ -93,17 +93,17 @@ impl FeedParameters {
     }
 
     /// Returns the position from which the client resumes, if any.
-    pub fn after(&mut self, headers: &HeaderMap) -> Option<Positions> {
-        let asked = self.one("after");
+    pub fn resume_position(&mut self, headers: &HeaderMap) -> Option<Positions> {
+        let asked = self.take_one("after");
         let header = LAST_EVENT_ID.to_ascii_lowercase();
         if headers.contains_key(&header) {
-            let id = single(headers, &header).and_then(|value| value.to_str().ok());
+            let id = single_header(headers, &header).and_then(|value| value.to_str().ok());
             match id.map(str::trim) {
                 // A client that has not received an event yet sends an empty ID.
                 Some("") => {}
                 Some(id) => return self.position(LAST_EVENT_ID, id),
                 None => {
-                    self.wrong(LAST_EVENT_ID, INVALID_VALUE, "send this header only once");
+                    self.add_finding(LAST_EVENT_ID, INVALID_VALUE, "send this header only once");
                     return None;
                 }
             }
@@ -113,39 +113,39 @@ impl FeedParameters {
 
     fn position(&mut self, name: &str, text: &str) -> Option<Positions> {
         text.parse()
-            .inspect_err(|error| self.wrong(name, INVALID_VALUE, &format!("{error}")))
+            .inspect_err(|error| self.add_finding(name, INVALID_VALUE, &format!("{error}")))
             .ok()
     }
 
     /// Returns the number of events by which to rewind the start of the feed.
-    pub fn back(&mut self) -> Option<u32> {
-        let text = self.one("back")?;
+    pub fn rewind_count(&mut self) -> Option<u32> {
+        let text = self.take_one("back")?;
         let number = text.parse();
         if number.is_err() {
-            self.wrong("back", INVALID_VALUE, "use a whole number of events");
+            self.add_finding("back", INVALID_VALUE, "use a whole number of events");
         }
         number.ok()
     }
 
     /// Returns whether a boolean parameter is `true`.
     pub fn flag(&mut self, name: &str) -> bool {
-        let parsed = self.one(name).map_or(Ok(false), |text| text.parse());
+        let parsed = self.take_one(name).map_or(Ok(false), |text| text.parse());
         parsed.unwrap_or_else(|_| {
-            self.wrong(name, INVALID_VALUE, "use `true` or `false`");
+            self.add_finding(name, INVALID_VALUE, "use `true` or `false`");
             false
         })
     }
 
     /// Builds the filter for the workspace feed.
     pub fn filter(&mut self, principal: &Principal) -> Filter {
-        let named = self.several("type");
+        let named = self.take_all("type");
         let mut events = BTreeSet::new();
         for name in &named {
-            let found = matching(name);
+            let found = matching_events(name);
             if found.is_empty() {
                 let shown: String = name.chars().take(100).collect();
                 let message = format!("unknown event `{shown}`");
-                self.wrong("type", INVALID_VALUE, &message);
+                self.add_finding("type", INVALID_VALUE, &message);
             }
             events.extend(found);
         }
@@ -153,7 +153,7 @@ impl FeedParameters {
             events.extend(EventName::ALL);
         }
         events.retain(|event| may_read(principal, *event));
-        let words = self.several("status");
+        let words = self.take_all("status");
         let mut statuses = BTreeSet::new();
         for word in &words {
             if let Ok(status) = serde_json::from_value::<Status>(Value::String(word.clone())) {
@@ -161,18 +161,18 @@ impl FeedParameters {
             } else {
                 let shown: String = word.chars().take(100).collect();
                 let message = format!("unknown execution status `{shown}`");
-                self.wrong("status", INVALID_VALUE, &message);
+                self.add_finding("status", INVALID_VALUE, &message);
             }
         }
-        let execution = self.one("executionId").and_then(|text| {
+        let execution = self.take_one("executionId").and_then(|text| {
             text.parse::<ExecutionId>()
                 .inspect_err(|error| {
-                    self.wrong("executionId", INVALID_VALUE, &error.to_string());
+                    self.add_finding("executionId", INVALID_VALUE, &error.to_string());
                 })
                 .ok()
         });
         Filter {
-            wanted: Wanted {
+            event_filter: EventFilter {
                 workspace: principal.workspace.clone(),
                 events,
                 aggregate: execution.map(|id| id.to_string()),
@@ -183,7 +183,7 @@ impl FeedParameters {
     }
 
     /// Returns an error that lists all problems with the request, if there are any.
-    pub fn end(self) -> Result<(), Problem> {
+    pub fn finish(self) -> Result<(), Problem> {
         if self.findings.is_empty() {
             Ok(())
         } else {
@@ -193,7 +193,7 @@ impl FeedParameters {
 }
 
 /// Returns the events that match a name or a prefix, with or without a leading `controlPlane.`.
-fn matching(name: &str) -> Vec<EventName> {
+fn matching_events(name: &str) -> Vec<EventName> {
     let short = name
         .strip_prefix(ROOT)
         .and_then(|rest| rest.strip_prefix('.'))
@@ -222,7 +222,7 @@ fn may_read(principal: &Principal, event: EventName) -> bool {
 }
 
 /// The events that open an approval request, vote on it, or close it.
-pub const OF_APPROVALS: [EventName; 6] = [
+pub const APPROVAL_EVENTS: [EventName; 6] = [
     EventName::StepBlocked,
     EventName::ExecutionApproved,
     EventName::ExecutionRejected,
@@ -232,15 +232,15 @@ pub const OF_APPROVALS: [EventName; 6] = [
 ];
 
 /// Builds the filter for events that change what `principal` may vote on.
-pub fn of_approvals(principal: &Principal) -> Filter {
+pub fn approval_filter(principal: &Principal) -> Filter {
     let votes = Grant::ExecutionApprove.is_held_by(&principal.actor);
     let events = if votes {
-        OF_APPROVALS.into()
+        APPROVAL_EVENTS.into()
     } else {
         BTreeSet::new()
     };
     Filter {
-        wanted: Wanted {
+        event_filter: EventFilter {
             workspace: principal.workspace.clone(),
             events,
             aggregate: None,
@@ -252,13 +252,19 @@ pub fn of_approvals(principal: &Principal) -> Filter {
 
 /// Returns whether an event may change what `voter` can vote on. The voter's own requests are excluded. Votes and
 /// closing events are reported for every other approval request, even if `voter` is not eligible to vote on it.
-pub(super) fn concerns(voter: &Actor, recorded: &Recorded, standing: Option<&Standing>) -> bool {
+pub(super) fn affects_voter(
+    voter: &Actor,
+    recorded: &RecordedEvent,
+    standing: Option<&StateAfterEvent>,
+) -> bool {
     let Some(requester) = standing.and_then(|it| it.requester.as_ref()) else {
         return false;
     };
     if let Event::StepBlocked(blocked) = &recorded.event {
-        blocked.approval.names(voter, requester, blocked.blocked_at)
+        blocked
+            .approval
+            .is_ever_eligible(voter, requester, blocked.blocked_at)
     } else {
-        !voter.shares_a_person_with(requester)
+        !voter.shares_principal_with(requester)
     }
 }

@@ -13,7 +13,7 @@ use contracts::{
     subject::{AggregateId, PROGRESS_ROOT},
 };
 use host::process::Host;
-use journal::chain;
+use journal::format_error_chain;
 use tokio::sync::broadcast::{
     self,
     error::{RecvError, TryRecvError},
@@ -59,7 +59,7 @@ impl ProgressReports {
         let mut reports = match host.journal.serve(&subject, &queue).await {
             Ok(reports) => reports,
             Err(error) => {
-                let reason = chain(&error);
+                let reason = format_error_chain(&error);
                 return tracing::warn!(reason, "cannot subscribe to progress reports");
             }
         };

@@ -15,57 +15,57 @@ use std::{
 use contracts::{
     ids::WorkspaceId,
     position::{Position, Positions},
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use tokio::sync::Notify;
 
-use crate::database::rows::Standing;
+use crate::database::rows::StateAfterEvent;
 
 /// The maximum number of events queued for one client, which is more than one batch can contain.
-const WAITING_MAX: usize = 1024;
+const QUEUED_EVENTS_MAX: usize = 1024;
 
 /// The maximum stored size of the events queued for one client. Decoded events take a few times more memory. A
 /// typical batch is one or two megabytes, and as much again can arrive while a client on a slow connection consumes
 /// it.
-const WAITING_BYTES_MAX: usize = 8 * 1024 * 1024;
+const QUEUED_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The maximum total size of queued events. Each event counts once, regardless of how many queues contain it.
 /// Without this limit, hundreds of clients watching different executions could hold gigabytes.
-const ALL_WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
+const TOTAL_QUEUED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// A newly stored event.
 pub struct NewEvent {
     pub position: Position,
-    pub recorded: Recorded,
-    pub standing: Option<Standing>,
+    pub recorded: RecordedEvent,
+    pub standing: Option<StateAfterEvent>,
     /// The positions that were stored before the event's batch.
     pub before: Arc<Positions>,
-    pub weight: Weight,
+    pub reservation: SizeReservation,
 }
 
 /// The size of an event, which counts toward the total while the event is in any queue.
-pub struct Weight {
+pub struct SizeReservation {
     bytes: usize,
-    all: Arc<AtomicUsize>,
+    total: Arc<AtomicUsize>,
 }
 
-impl Drop for Weight {
+impl Drop for SizeReservation {
     fn drop(&mut self) {
-        self.all.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.total.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 
 /// The queues of all clients, grouped by what they watch.
 #[derive(Default)]
 pub struct Watches {
-    open: Mutex<Open>,
+    open: Mutex<OpenQueues>,
     /// The total size of all queued events.
-    waiting: Arc<AtomicUsize>,
+    queued_bytes: Arc<AtomicUsize>,
 }
 
 #[derive(Default)]
-struct Open {
+struct OpenQueues {
     executions: BTreeMap<AggregateId, Vec<Weak<Queue>>>,
     workspaces: BTreeMap<WorkspaceId, Vec<Weak<Queue>>>,
 }
@@ -91,11 +91,11 @@ struct Unread {
 }
 
 impl Watches {
-    pub fn of_execution(&self, aggregate: &AggregateId) -> Watch {
+    pub fn watch_execution(&self, aggregate: &AggregateId) -> Watch {
         watch(&mut self.open().executions, aggregate)
     }
 
-    pub fn of_workspace(&self, workspace: &WorkspaceId) -> Watch {
+    pub fn watch_workspace(&self, workspace: &WorkspaceId) -> Watch {
         watch(&mut self.open().workspaces, workspace)
     }
 
@@ -114,51 +114,51 @@ impl Watches {
     }
 
     /// Adds an event's size to the total until the returned value is dropped.
-    pub fn weight(&self, bytes: usize) -> Weight {
-        self.waiting.fetch_add(bytes, Ordering::Relaxed);
-        let all = Arc::clone(&self.waiting);
-        Weight { bytes, all }
+    pub fn reserve(&self, bytes: usize) -> SizeReservation {
+        self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let all = Arc::clone(&self.queued_bytes);
+        SizeReservation { bytes, total: all }
     }
 
     pub fn send(&self, item: &Arc<NewEvent>) {
         let mut open = self.open();
         let aggregate = &item.recorded.subject.aggregate;
-        hand_on(&mut open.executions, aggregate, item);
-        hand_on(&mut open.workspaces, aggregate.workspace(), item);
+        fan_out(&mut open.executions, aggregate, item);
+        fan_out(&mut open.workspaces, aggregate.workspace(), item);
         if Arc::strong_count(item) == 1 {
             // No queue holds the event, so it is about to be dropped regardless of its size.
             return;
         }
-        while self.waiting.load(Ordering::Relaxed) > ALL_WAITING_BYTES_MAX {
+        while self.queued_bytes.load(Ordering::Relaxed) > TOTAL_QUEUED_BYTES_MAX {
             // The remaining bytes belong to events that clients have already dequeued.
-            if !open.let_go_of_the_last() {
+            if !open.disconnect_slowest() {
                 break;
             }
         }
     }
 
-    fn open(&self) -> MutexGuard<'_, Open> {
+    fn open(&self) -> MutexGuard<'_, OpenQueues> {
         // A panic cannot leave the queue maps in an inconsistent state.
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Open {
+impl OpenQueues {
     /// Disconnects the client with the most unread bytes. Returns false if all queues are empty.
-    fn let_go_of_the_last(&self) -> bool {
+    fn disconnect_slowest(&self) -> bool {
         let executions = self.executions.values().flatten();
         let all = executions.chain(self.workspaces.values().flatten());
         let waiting = all.filter_map(Weak::upgrade);
         let waiting = waiting.filter(|queue| queue.unread().bytes > 0);
         let last = waiting.max_by_key(|queue| queue.unread().bytes);
         last.is_some_and(|queue| {
-            queue.let_go();
+            queue.disconnect();
             true
         })
     }
 }
 
-fn hand_on<K: Ord>(open: &mut BTreeMap<K, Vec<Weak<Queue>>>, key: &K, item: &Arc<NewEvent>) {
+fn fan_out<K: Ord>(open: &mut BTreeMap<K, Vec<Weak<Queue>>>, key: &K, item: &Arc<NewEvent>) {
     let Some(queues) = open.get_mut(key) else {
         return;
     };
@@ -188,16 +188,16 @@ fn watch<K: Ord + Clone>(open: &mut BTreeMap<K, Vec<Weak<Queue>>>, key: &K) -> W
 
 impl Queue {
     fn push(&self, item: &Arc<NewEvent>) {
-        let bytes = item.weight.bytes;
+        let bytes = item.reservation.bytes;
         let mut unread = self.unread();
         if unread.fell_behind {
             return;
         }
-        let is_full = unread.items.len() >= WAITING_MAX
-            || (!unread.items.is_empty() && unread.bytes + bytes > WAITING_BYTES_MAX);
+        let is_full = unread.items.len() >= QUEUED_EVENTS_MAX
+            || (!unread.items.is_empty() && unread.bytes + bytes > QUEUED_BYTES_MAX);
         if is_full {
             drop(unread);
-            return self.let_go();
+            return self.disconnect();
         }
         unread.items.push_back(Arc::clone(item));
         unread.bytes += bytes;
@@ -205,7 +205,7 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    fn let_go(&self) {
+    fn disconnect(&self) {
         *self.unread() = Unread {
             fell_behind: true,
             ..Unread::default()
@@ -230,7 +230,7 @@ impl Watch {
                 }
                 let taken = unread.items.pop_front();
                 if let Some(item) = &taken {
-                    unread.bytes = unread.bytes.saturating_sub(item.weight.bytes);
+                    unread.bytes = unread.bytes.saturating_sub(item.reservation.bytes);
                 }
                 taken
             };

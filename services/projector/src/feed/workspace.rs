@@ -20,12 +20,12 @@ use axum::{
 use contracts::{
     facts::Actor,
     position::{Position, Positions},
-    record::Recorded,
+    record::RecordedEvent,
     registry::Feed as Described,
 };
-use edge::http::Refused;
+use edge::http::HttpRejection;
 use futures::stream;
-use journal::chain;
+use journal::format_error_chain;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -34,45 +34,45 @@ use super::{
     credential::{CHECK_EVERY, Credential},
     message,
     page::Page,
-    places::{Place, Turn},
+    places::{FeedSlot, PagePermit},
     watch::{FellBehind, Watch},
 };
 use crate::{
-    api::{Api, unreadable},
+    api::{Api, read_model_error},
     database::{
         read::{
             ReadError, Reader,
-            events::{EventPage, Place as Stands, Stored, Wanted},
+            events::{EventCursor as Stands, EventFilter, EventPage, StoredEventRow},
         },
-        rows::Standing,
+        rows::StateAfterEvent,
     },
     log,
-    sight::Sight,
+    sight::PayloadAccess,
 };
 
 /// A filter that selects which workspace events a feed sends.
 pub struct Filter {
-    pub wanted: Wanted,
+    pub event_filter: EventFilter,
     /// Limits the feed to events that change what this person may vote on.
     pub voter: Option<Actor>,
 }
 
 impl Filter {
-    fn admits(&self, recorded: &Recorded, standing: Option<&Standing>) -> bool {
+    fn matches(&self, recorded: &RecordedEvent, standing: Option<&StateAfterEvent>) -> bool {
         let name = recorded.event.name();
-        let aggregate = self.wanted.aggregate.as_deref();
+        let aggregate = self.event_filter.aggregate.as_deref();
         let status = standing.map(|standing| standing.status);
-        self.wanted.events.contains(&name)
+        self.event_filter.events.contains(&name)
             && aggregate.is_none_or(|id| id == recorded.subject.aggregate.id())
             && self
-                .wanted
+                .event_filter
                 .statuses
                 .as_ref()
                 .is_none_or(|wanted| status.is_some_and(|status| wanted.contains(&status)))
             && self
                 .voter
                 .as_ref()
-                .is_none_or(|voter| super::parameters::concerns(voter, recorded, standing))
+                .is_none_or(|voter| super::parameters::affects_voter(voter, recorded, standing))
     }
 }
 
@@ -84,24 +84,34 @@ pub async fn watch(
     filter: Filter,
     after: Option<Positions>,
     headers: &HeaderMap,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpRejection> {
     principal.require(described.grant)?;
-    let place = api.feeds.places.take(principal, &api.host.metrics)?;
-    if let Some(after) = after.as_ref().filter(|after| !api.reached.covers(after)) {
+    let place = api.feeds.slots.acquire(principal, &api.host.metrics)?;
+    if let Some(after) = after
+        .as_ref()
+        .filter(|after| !api.read_position.covers(after))
+    {
         // Do not wait for a position that the log itself has not reached.
-        api.reached.check(after)?;
-        log::is_reached(&api.host, after).await?;
+        api.read_position.check(after)?;
+        log::ensure_reached(&api.host, after).await?;
     }
-    api.reached.at_least(after.as_ref()).await?;
+    api.read_position.wait_for(after.as_ref()).await?;
     // Subscribe before reading the end of the read model, so that no event is lost in between.
-    let live = api.feeds.watches.of_workspace(&filter.wanted.workspace);
-    let (_, end) = api.reader.end().await.map_err(|error| unreadable(&error))?;
+    let live = api
+        .feeds
+        .watches
+        .watch_workspace(&filter.event_filter.workspace);
+    let (_, end) = api
+        .reader
+        .end()
+        .await
+        .map_err(|error| read_model_error(&error))?;
     let (phase, turn, reached) = match after {
         Some(after) if !after.covers(&end) => {
             drop(live);
-            let turn = place.first_turn().await?;
-            let stands = api.reader.place_after(&after).await;
-            let stands = stands.map_err(|error| unreadable(&error))?;
+            let turn = place.acquire_first_permit().await?;
+            let stands = api.reader.cursor_after(&after).await;
+            let stands = stands.map_err(|error| read_model_error(&error))?;
             (Phase::Reading { stands }, Some(turn), after)
         }
         // No stored events are left to read.
@@ -116,16 +126,16 @@ pub async fn watch(
         filter,
         reached,
         phase,
-        turn,
+        permit: turn,
         unread: Page::empty(),
-        looked_at: None,
-        greeted: false,
-        over: false,
+        scanned_to: None,
+        greeting_sent: false,
+        closed: false,
         heartbeat: Instant::now() + HEARTBEAT,
-        sight: Sight::of(principal),
+        payload_access: PayloadAccess::of(principal),
         credential: Credential::of(api, principal, headers),
         shutdown: api.host.shutdown.clone(),
-        place,
+        slot: place,
     };
     let events = stream::unfold(feed, async |mut feed| {
         let event = feed.next().await?;
@@ -147,18 +157,18 @@ struct Feed {
     reached: Positions,
     phase: Phase,
     /// The turn for the first page.
-    turn: Option<Turn>,
+    permit: Option<PagePermit>,
     /// The events of the last page that have not been sent yet.
-    unread: Page<Stored>,
+    unread: Page<StoredEventRow>,
     /// The position up to which the last page scanned. It is sent to the client after the page's events.
-    looked_at: Option<Position>,
-    greeted: bool,
-    over: bool,
+    scanned_to: Option<Position>,
+    greeting_sent: bool,
+    closed: bool,
     heartbeat: Instant,
-    sight: Sight,
+    payload_access: PayloadAccess,
     credential: Credential,
     shutdown: CancellationToken,
-    place: Place,
+    slot: FeedSlot,
 }
 
 enum Phase {
@@ -174,34 +184,35 @@ enum Phase {
 impl Feed {
     /// Returns the next message, or `None` if the feed is closed or the client's credential is no longer valid.
     async fn next(&mut self) -> Option<Event> {
-        if self.over || !self.credential.stands().await {
+        if self.closed || !self.credential.is_valid().await {
             return None;
         }
-        if !self.greeted {
+        if !self.greeting_sent {
             // Send the client its position, in case it disconnects before the first event.
-            self.greeted = true;
-            return Some(self.here("starting position"));
+            self.greeting_sent = true;
+            return Some(self.position_message("starting position"));
         }
         loop {
             match self.unread.pop() {
                 Ok(None) => {}
                 Ok(Some(it)) => {
-                    let (standing, requester) = (it.standing.as_ref(), it.requester.as_ref());
-                    let told = self.told(it.position, &it.recorded, standing, requester);
+                    let (standing, requester) =
+                        (it.execution_state.as_ref(), it.requester.as_ref());
+                    let told = self.render_event(it.position, &it.recorded, standing, requester);
                     if told.is_some() {
                         return told;
                     }
                     continue;
                 }
-                Err(FellBehind) => return Some(self.over(TOO_SLOW)),
+                Err(FellBehind) => return Some(self.close(TOO_SLOW)),
             }
-            if let Some(position) = self.looked_at.take() {
+            if let Some(position) = self.scanned_to.take() {
                 self.reached.advance(position);
-                return Some(self.here("heartbeat"));
+                return Some(self.position_message("heartbeat"));
             }
             // A heartbeat is also due if many events were read but none matched.
             if Instant::now() >= self.heartbeat {
-                return Some(self.here("heartbeat"));
+                return Some(self.position_message("heartbeat"));
             }
             match &mut self.phase {
                 Phase::Reading { stands } => {
@@ -210,7 +221,7 @@ impl Feed {
                         return Some(said);
                     }
                     // The credential may have been revoked while waiting for a turn.
-                    if !self.credential.stands().await {
+                    if !self.credential.is_valid().await {
                         return None;
                     }
                 }
@@ -224,7 +235,7 @@ impl Feed {
                         () = sleep_until(look) => None,
                         () = self.shutdown.cancelled() => return None,
                     };
-                    if !self.credential.stands().await {
+                    if !self.credential.is_valid().await {
                         return None;
                     }
                     let Some(received) = received else {
@@ -232,13 +243,14 @@ impl Feed {
                     };
                     let item = match received {
                         Ok(item) => item,
-                        Err(FellBehind) => return Some(self.over(TOO_SLOW)),
+                        Err(FellBehind) => return Some(self.close(TOO_SLOW)),
                     };
                     // Everything stored before this event's batch has already been delivered.
                     self.reached.advance_to(&item.before);
                     let standing = item.standing.as_ref();
                     let requester = standing.and_then(|it| it.requester.as_deref());
-                    let told = self.told(item.position, &item.recorded, standing, requester);
+                    let told =
+                        self.render_event(item.position, &item.recorded, standing, requester);
                     if told.is_some() {
                         return told;
                     }
@@ -255,24 +267,24 @@ impl Feed {
             () = shutdown.cancelled() => None,
         };
         let Some((live, turn, page)) = read else {
-            return Some(self.over(STOPPING));
+            return Some(self.close(STOPPING));
         };
         match page {
             Ok(page) => {
                 self.unread = Page::new(page.events.into(), turn);
                 match (page.end, &mut self.phase) {
-                    (None, Phase::Reading { stands }) => *stands = page.place,
+                    (None, Phase::Reading { stands }) => *stands = page.cursor,
                     (end, _) => self.phase = Phase::Live { live, read: end },
                 }
-                self.looked_at = page.looked_at;
+                self.scanned_to = page.scanned_to;
                 None
             }
             Err(error) => {
                 tracing::warn!(
-                    reason = chain(&error),
+                    reason = format_error_chain(&error),
                     "failed to read the next page of a feed"
                 );
-                Some(self.over(UNREADABLE))
+                Some(self.close(UNREADABLE))
             }
         }
     }
@@ -281,46 +293,46 @@ impl Feed {
     async fn page(
         &mut self,
         stands: Stands,
-    ) -> Option<(Watch, Turn, Result<EventPage, ReadError>)> {
-        let turn = match self.turn.take() {
+    ) -> Option<(Watch, PagePermit, Result<EventPage, ReadError>)> {
+        let turn = match self.permit.take() {
             Some(first) => first,
-            None => self.place.next_turn().await?,
+            None => self.slot.acquire_next_permit().await?,
         };
         // Subscribe before reading the page, so that no event is lost in between.
         let watches = &self.feeds.watches;
-        let live = watches.of_workspace(&self.filter.wanted.workspace);
-        let page = self.reader.events(&self.filter.wanted, stands).await;
+        let live = watches.watch_workspace(&self.filter.event_filter.workspace);
+        let page = self.reader.events(&self.filter.event_filter, stands).await;
         Some((live, turn, page))
     }
 
-    fn over(&mut self, why: &str) -> Event {
-        self.over = true;
+    fn close(&mut self, why: &str) -> Event {
+        self.closed = true;
         Event::default().comment(why)
     }
 
-    fn told(
+    fn render_event(
         &mut self,
         position: Position,
-        recorded: &Recorded,
-        standing: Option<&Standing>,
+        recorded: &RecordedEvent,
+        standing: Option<&StateAfterEvent>,
         requester: Option<&Actor>,
     ) -> Option<Event> {
         if position.sequence <= self.reached.get(position.stream) {
             return None;
         }
         self.reached.advance(position);
-        if !self.filter.admits(recorded, standing) {
+        if !self.filter.matches(recorded, standing) {
             return None;
         }
         self.heartbeat = Instant::now() + HEARTBEAT;
-        let payloads = self.sight.payloads(requester);
+        let payloads = self.payload_access.payloads(requester);
         let status = standing.map(|standing| standing.status);
         let reached = &self.reached;
         Some(message(reached, position, recorded, payloads, status))
     }
 
     /// Returns a message that reports the client's position without an event.
-    fn here(&mut self, comment: &str) -> Event {
+    fn position_message(&mut self, comment: &str) -> Event {
         self.heartbeat = Instant::now() + HEARTBEAT;
         Event::default()
             .id(self.reached.to_string())

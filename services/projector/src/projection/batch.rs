@@ -9,7 +9,7 @@ use std::{
 use contracts::{
     ids::WorkspaceId,
     position::Positions,
-    record::Recorded,
+    record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
 };
 use domain::{
@@ -20,18 +20,20 @@ use domain::{
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use host::incident::Incident;
-use journal::{history::Fault, stored::Entry};
+use journal::{history::HistoryError, stored::Entry};
 
-use super::{Model, Stored, incidents};
+use super::{Model, StoreOutcome, incidents};
 use crate::{
     database::{
-        rows::{EventRow, ExecutionRow, PolicyRow, Requester, ScheduleRow, SkillRow, Standing},
+        rows::{
+            EventRow, ExecutionRow, PolicyRow, Requester, ScheduleRow, SkillRow, StateAfterEvent,
+        },
         write::{self, Write, WriteError},
     },
     effects::Effects,
-    feed::parameters::OF_APPROVALS,
-    folds::{Fold, Folds, Tale, held},
-    history::{self, Break},
+    feed::parameters::APPROVAL_EVENTS,
+    folds::{Fold, FoldState, Folds, retained_size},
+    history::{self, HistoryBreak},
 };
 
 impl Model {
@@ -40,7 +42,7 @@ impl Model {
     pub(super) async fn store_once(
         &mut self,
         entries: &[Entry],
-    ) -> Result<Option<Vec<Option<Standing>>>, WriteError> {
+    ) -> Result<Option<Vec<Option<StateAfterEvent>>>, WriteError> {
         let mut reached = self.reached.clone();
         let mut ordinal = self.ordinal;
         for entry in entries {
@@ -49,14 +51,16 @@ impl Model {
         let mut write = write::begin(&mut self.writer.connection).await?;
         // Do this first, to ensure that everything read below was stored by this process.
         write.advance(&self.reached, &reached).await?;
-        let begun = write.begun(first_events(entries, &self.folds)).await?;
+        let begun = write
+            .new_aggregates(first_events(entries, &self.folds))
+            .await?;
         let mut batch = Batch {
             write,
             folds: &mut self.folds,
-            begun,
+            new_executions: begun,
             events: Vec::with_capacity(entries.len()),
             executions: Vec::new(),
-            places: HashMap::new(),
+            indexes: HashMap::new(),
             others: BTreeSet::new(),
             versions: BTreeSet::new(),
             incidents: Vec::new(),
@@ -64,10 +68,10 @@ impl Model {
         };
         for entry in entries {
             ordinal += 1;
-            batch.take(entry, ordinal).await?;
+            batch.apply(entry, ordinal).await?;
         }
         for incident in &batch.incidents {
-            if let Stored::Stopped = incidents::raise(&self.host, incident).await {
+            if let StoreOutcome::Stopped = incidents::raise(&self.host, incident).await {
                 return Ok(None);
             }
         }
@@ -83,11 +87,11 @@ struct Batch<'w, 'e> {
     write: Write<'w>,
     folds: &'w mut Folds,
     /// Executions that have no stored events before this batch.
-    begun: BTreeSet<&'e AggregateId>,
+    new_executions: BTreeSet<&'e AggregateId>,
     events: Vec<EventRow<'e>>,
     executions: Vec<(AggregateId, Fold)>,
     /// The index of each execution in `executions`.
-    places: HashMap<AggregateId, usize>,
+    indexes: HashMap<AggregateId, usize>,
     /// The affected skills, policies and schedules. They are folded from the database after this batch's events
     /// have been stored.
     others: BTreeSet<AggregateId>,
@@ -96,19 +100,19 @@ struct Batch<'w, 'e> {
     /// Incidents detected in this batch.
     incidents: Vec<Incident>,
     /// Events of incidents that were already raised.
-    reported: Vec<&'e Recorded>,
+    reported: Vec<&'e RecordedEvent>,
 }
 
 impl<'e> Batch<'_, 'e> {
-    async fn take(&mut self, entry: &'e Entry, ordinal: i64) -> Result<(), WriteError> {
+    async fn apply(&mut self, entry: &'e Entry, ordinal: i64) -> Result<(), WriteError> {
         let row = EventRow::of(entry, ordinal);
         let recorded = match &entry.recorded {
             Ok(recorded) => recorded,
             Err(error) => {
                 self.incidents
-                    .push(incidents::unreadable(&entry.raw.subject, error));
+                    .push(incidents::unreadable_incident(&entry.raw.subject, error));
                 if let Some(subject) = &row.subject {
-                    self.take_unreadable(&subject.aggregate).await?;
+                    self.apply_unreadable(&subject.aggregate).await?;
                 }
                 self.events.push(row);
                 return Ok(());
@@ -118,7 +122,7 @@ impl<'e> Batch<'_, 'e> {
         let aggregate = &recorded.subject.aggregate;
         match aggregate.kind() {
             AggregateKind::Execution => {
-                return self.take_execution(entry, recorded).await;
+                return self.apply_execution_event(entry, recorded).await;
             }
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Schedule => {
                 self.others.insert(aggregate.clone());
@@ -130,52 +134,54 @@ impl<'e> Batch<'_, 'e> {
         let twice = !self.versions.insert((aggregate.clone(), version))
             || self.write.has_version(aggregate, version).await?;
         if twice {
-            let broken = Break::fault(recorded, &Fault::Forked { version });
-            self.incidents.push(incidents::broken(recorded, &broken));
+            let broken = HistoryBreak::fault(recorded, &HistoryError::Forked { version });
+            self.incidents
+                .push(incidents::break_incident(recorded, &broken));
         }
         Ok(())
     }
 
-    async fn take_execution(
+    async fn apply_execution_event(
         &mut self,
         entry: &Entry,
-        recorded: &Recorded,
+        recorded: &RecordedEvent,
     ) -> Result<(), WriteError> {
         let Some(fold) = self.fold_of(&recorded.subject.aggregate).await? else {
             return Ok(());
         };
         let bytes = entry.raw.payload.len();
         fold.bytes += bytes;
-        fold.held += held(&recorded.event, bytes);
+        fold.retained_bytes += retained_size(&recorded.event, bytes);
         fold.sequence = entry.position.sequence;
-        let (tale, broken) = match mem::replace(&mut fold.tale, Tale::Broken) {
-            Tale::Sound(state) => next(state, recorded),
-            Tale::Broken => (Tale::Broken, None),
+        let (tale, broken) = match mem::replace(&mut fold.state, FoldState::Corrupt) {
+            FoldState::Intact(state) => apply_event(state, recorded),
+            FoldState::Corrupt => (FoldState::Corrupt, None),
         };
-        if let Tale::Sound(_) = &tale {
-            fold.effects.take(&recorded.event);
-            fold.progress.take(&recorded.event);
+        if let FoldState::Intact(_) = &tale {
+            fold.effects.apply(&recorded.event);
+            fold.progress.apply(&recorded.event);
         }
-        fold.tale = tale;
-        let standing = standing(fold)?;
-        let asks = OF_APPROVALS.contains(&recorded.event.name());
+        fold.state = tale;
+        let standing = state_after_event(fold)?;
+        let asks = APPROVAL_EVENTS.contains(&recorded.event.name());
         let requester = fold.requester.as_ref().filter(|_| asks);
         let requester = requester.map(|requester| Arc::clone(&requester.json));
         if let Some(row) = self.events.last_mut() {
-            row.requester = requester.filter(|_| standing.as_ref().is_some_and(is_asked_for));
-            row.standing = standing;
+            row.requester = requester.filter(|_| standing.as_ref().is_some_and(has_requester));
+            row.execution_state = standing;
         }
         if let Some(broken) = broken {
-            self.incidents.push(incidents::broken(recorded, &broken));
+            self.incidents
+                .push(incidents::break_incident(recorded, &broken));
         }
         Ok(())
     }
 
-    async fn take_unreadable(&mut self, aggregate: &AggregateId) -> Result<(), WriteError> {
+    async fn apply_unreadable(&mut self, aggregate: &AggregateId) -> Result<(), WriteError> {
         match aggregate.kind() {
             AggregateKind::Execution => {
                 if let Some(fold) = self.fold_of(aggregate).await? {
-                    fold.tale = Tale::Broken;
+                    fold.state = FoldState::Corrupt;
                 }
             }
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Schedule => {
@@ -188,16 +194,16 @@ impl<'e> Batch<'_, 'e> {
 
     /// Returns the fold up to the preceding event, from this batch, the cache, or the stored events.
     async fn fold_of(&mut self, aggregate: &AggregateId) -> Result<Option<&mut Fold>, WriteError> {
-        let place = if let Some(place) = self.places.get(aggregate) {
+        let place = if let Some(place) = self.indexes.get(aggregate) {
             *place
         } else {
             let fold = match self.folds.take(aggregate) {
                 Some(fold) => fold,
-                None if self.begun.remove(aggregate) => Fold::of_nothing(),
+                None if self.new_executions.remove(aggregate) => Fold::empty(),
                 None => self.stored_fold(aggregate).await?,
             };
             let place = self.executions.len();
-            self.places.insert(aggregate.clone(), place);
+            self.indexes.insert(aggregate.clone(), place);
             self.executions.push((aggregate.clone(), fold));
             place
         };
@@ -205,36 +211,36 @@ impl<'e> Batch<'_, 'e> {
     }
 
     async fn stored_fold(&mut self, aggregate: &AggregateId) -> Result<Fold, WriteError> {
-        let (mut tale, mut bytes, mut kept) = (Tale::Sound(Execution::NeverReceived), 0, 0);
+        let (mut tale, mut bytes, mut kept) = (FoldState::Intact(Execution::NeverReceived), 0, 0);
         let (mut effects, mut progress) = (Effects::default(), Progress::default());
         // Read events one at a time, because an execution's history may not fit in memory.
         let mut stored = self.write.events_of(aggregate);
         while let Some(raw) = stored.try_next().await? {
             bytes += raw.payload.len();
             tale = match (tale, raw.decode()) {
-                (Tale::Sound(state), Ok(recorded)) => {
-                    kept += held(&recorded.event, raw.payload.len());
-                    let tale = next(state, &recorded).0;
-                    if let Tale::Sound(_) = &tale {
-                        effects.take(&recorded.event);
-                        progress.take(&recorded.event);
+                (FoldState::Intact(state), Ok(recorded)) => {
+                    kept += retained_size(&recorded.event, raw.payload.len());
+                    let tale = apply_event(state, &recorded).0;
+                    if let FoldState::Intact(_) = &tale {
+                        effects.apply(&recorded.event);
+                        progress.apply(&recorded.event);
                     }
                     tale
                 }
-                (Tale::Sound(_), Err(_)) | (Tale::Broken, _) => Tale::Broken,
+                (FoldState::Intact(_), Err(_)) | (FoldState::Corrupt, _) => FoldState::Corrupt,
             };
         }
         drop(stored);
         // The changes so far are already stored.
-        let _ = effects.changes();
+        let _ = effects.take_changes();
         let row = row(&tale);
         Ok(Fold {
             bytes,
-            held: kept,
+            retained_bytes: kept,
             sequence: 0,
             waiting: row.as_ref().is_some_and(|row| !row.approvals.is_empty()),
             skills: row.map(|row| row.skills()).unwrap_or_default(),
-            tale,
+            state: tale,
             requester: None,
             effects,
             progress,
@@ -245,7 +251,7 @@ impl<'e> Batch<'_, 'e> {
         self,
         before: &Positions,
         reached: &Positions,
-    ) -> Result<Vec<Option<Standing>>, WriteError> {
+    ) -> Result<Vec<Option<StateAfterEvent>>, WriteError> {
         let Self {
             mut write,
             folds,
@@ -268,53 +274,61 @@ impl<'e> Batch<'_, 'e> {
         }
         write.commit().await?;
         for (aggregate, fold) in executions {
-            if is_under_way(&fold.tale) {
-                folds.keep(aggregate, fold);
+            if is_in_flight(&fold.state) {
+                folds.insert(aggregate, fold);
             }
         }
-        Ok(events.into_iter().map(|row| row.standing).collect())
+        Ok(events.into_iter().map(|row| row.execution_state).collect())
     }
 }
 
 /// Applies an event to the fold. If the event breaks the history, also returns the reason.
-fn next(state: Execution, recorded: &Recorded) -> (Tale, Option<Break>) {
-    if let Err(fault) = history::follows(state.head(), recorded) {
-        return (Tale::Broken, Some(Break::fault(recorded, &fault)));
+fn apply_event(state: Execution, recorded: &RecordedEvent) -> (FoldState, Option<HistoryBreak>) {
+    if let Err(fault) = history::check_follows(state.head(), recorded) {
+        return (
+            FoldState::Corrupt,
+            Some(HistoryBreak::fault(recorded, &fault)),
+        );
     }
     match state.evolve(recorded) {
         Execution::Corrupt(corruption) => {
-            let broken = Break::illegal(recorded, &corruption);
-            (Tale::Broken, Some(broken))
+            let broken = HistoryBreak::illegal(recorded, &corruption);
+            (FoldState::Corrupt, Some(broken))
         }
-        sound @ (Execution::NeverReceived | Execution::Known(_)) => (Tale::Sound(sound), None),
+        sound @ (Execution::NeverReceived | Execution::Valid(_)) => {
+            (FoldState::Intact(sound), None)
+        }
     }
 }
 
 /// Builds the row of an execution whose history is intact.
-fn row(tale: &Tale) -> Option<ExecutionRow> {
+fn row(tale: &FoldState) -> Option<ExecutionRow> {
     match tale {
-        Tale::Sound(Execution::Known(known)) => Some(ExecutionRow::of(known)),
-        Tale::Sound(Execution::NeverReceived | Execution::Corrupt(_)) | Tale::Broken => None,
+        FoldState::Intact(Execution::Valid(known)) => Some(ExecutionRow::of(known)),
+        FoldState::Intact(Execution::NeverReceived | Execution::Corrupt(_))
+        | FoldState::Corrupt => None,
     }
 }
 
-fn standing(fold: &mut Fold) -> Result<Option<Standing>, WriteError> {
-    let known = match &fold.tale {
-        Tale::Sound(Execution::Known(known)) => known,
-        Tale::Sound(Execution::NeverReceived) => return Ok(None),
-        Tale::Sound(Execution::Corrupt(_)) | Tale::Broken => return Ok(Some(Standing::broken())),
+fn state_after_event(fold: &mut Fold) -> Result<Option<StateAfterEvent>, WriteError> {
+    let known = match &fold.state {
+        FoldState::Intact(Execution::Valid(known)) => known,
+        FoldState::Intact(Execution::NeverReceived) => return Ok(None),
+        FoldState::Intact(Execution::Corrupt(_)) | FoldState::Corrupt => {
+            return Ok(Some(StateAfterEvent::corrupt()));
+        }
     };
     let requester = match &mut fold.requester {
         Some(requester) => requester,
         none @ None => none.insert(Requester::of(known)?),
     };
-    Ok(Some(Standing {
+    Ok(Some(StateAfterEvent {
         status: known.status(),
         requester: Some(Arc::clone(&requester.actor)),
     }))
 }
 
-fn is_asked_for(standing: &Standing) -> bool {
+fn has_requester(standing: &StateAfterEvent) -> bool {
     standing.requester.is_some()
 }
 
@@ -329,10 +343,11 @@ fn first_events<'e>(entries: &'e [Entry], folds: &Folds) -> BTreeSet<&'e Aggrega
 }
 
 /// Returns whether more events are expected. Once an execution has finished, only a retry can follow.
-fn is_under_way(tale: &Tale) -> bool {
+fn is_in_flight(tale: &FoldState) -> bool {
     match tale {
-        Tale::Sound(Execution::Known(known)) => !known.is_ended(),
-        Tale::Sound(Execution::NeverReceived | Execution::Corrupt(_)) | Tale::Broken => false,
+        FoldState::Intact(Execution::Valid(known)) => !known.is_finished(),
+        FoldState::Intact(Execution::NeverReceived | Execution::Corrupt(_))
+        | FoldState::Corrupt => false,
     }
 }
 
@@ -346,27 +361,27 @@ async fn execution_rows(
     let mut skills = Vec::new();
     let mut effects = Vec::new();
     for (aggregate, fold) in touched {
-        let (row, is_sound) = match &fold.tale {
-            Tale::Sound(_) => (row(&fold.tale), true),
-            Tale::Broken => (broken(write, aggregate).await?, false),
+        let (row, is_sound) = match &fold.state {
+            FoldState::Intact(_) => (row(&fold.state), true),
+            FoldState::Corrupt => (corrupt_execution_row(write, aggregate).await?, false),
         };
         let Some(mut row) = row else {
             continue;
         };
         if !is_sound {
-            fold.effects.end(row.record.updated_at);
-            write.no_record(aggregate).await?;
+            fold.effects.close_all(row.record.updated_at);
+            write.delete_record(aggregate).await?;
         }
-        if let Some(head) = fold.long() {
-            fold.progress.tell(&mut row.record);
+        if let Some(head) = fold.head_if_long() {
+            fold.progress.annotate(&mut row.record);
             write
                 .record(aggregate, head, fold.sequence, &row.record)
                 .await?;
         }
-        for (step, stands) in fold.effects.changes() {
+        for (step, stands) in fold.effects.take_changes() {
             match stands {
                 Some(stands) => effects.push((&*aggregate, step, stands)),
-                None => write.no_effect(aggregate, &step).await?,
+                None => write.delete_effect(aggregate, &step).await?,
             }
         }
         let waiting = !row.approvals.is_empty();
@@ -378,7 +393,7 @@ async fn execution_rows(
         if used != fold.skills {
             // The stored skills of a corrupt history are unknown, so always remove them.
             if !fold.skills.is_empty() || !is_sound {
-                write.no_execution_skills(aggregate).await?;
+                write.delete_execution_skills(aggregate).await?;
             }
             skills.extend(used.iter().map(|skill| (&*aggregate, skill.clone())));
         }
@@ -399,11 +414,11 @@ async fn execution_rows(
 
 /// Builds the row of an execution from the intact prefix of its corrupt history. Returns `None` if the first event
 /// is already invalid. The history may not fit in memory, so events are streamed, which requires two passes.
-async fn broken(
+async fn corrupt_execution_row(
     write: &mut Write<'_>,
     aggregate: &AggregateId,
 ) -> Result<Option<ExecutionRow>, WriteError> {
-    let (count, broken) = sound_events(write, aggregate).await?;
+    let (count, broken) = count_intact_events(write, aggregate).await?;
     let mut sound = Execution::NeverReceived;
     let mut stored = write.events_of(aggregate).take(count);
     while let Some(raw) = stored.try_next().await? {
@@ -411,16 +426,16 @@ async fn broken(
             sound = sound.evolve(&recorded);
         }
     }
-    Ok(sound.known().map(|known| {
+    Ok(sound.valid_state().map(|known| {
         let row = ExecutionRow::of(known);
         match broken {
             None => row,
-            Some(Break {
+            Some(HistoryBreak {
                 version, at, cause, ..
             }) => {
                 let at = at.unwrap_or(row.record.updated_at);
                 ExecutionRow {
-                    record: record::broken(row.record, version, at, cause),
+                    record: record::corrupt_record(row.record, version, at, cause),
                     approvals: Vec::new(),
                     ..row
                 }
@@ -430,21 +445,24 @@ async fn broken(
 }
 
 /// Returns the number of intact events at the start of a history, and the cause of the break.
-async fn sound_events(
+async fn count_intact_events(
     write: &mut Write<'_>,
     aggregate: &AggregateId,
-) -> Result<(usize, Option<Break>), WriteError> {
+) -> Result<(usize, Option<HistoryBreak>), WriteError> {
     let (mut count, mut sound) = (0, Execution::NeverReceived);
     let mut stored = write.events_of(aggregate);
     while let Some(raw) = stored.try_next().await? {
         let due = sound.head().map_or(1, |head| head.version + 1);
         let followed = match raw.decode() {
-            Ok(recorded) => next(sound, &recorded),
-            Err(error) => (Tale::Broken, Some(Break::unreadable(due, &error))),
+            Ok(recorded) => apply_event(sound, &recorded),
+            Err(error) => (
+                FoldState::Corrupt,
+                Some(HistoryBreak::unreadable(due, &error)),
+            ),
         };
         match followed {
-            (Tale::Sound(state), _) => sound = state,
-            (Tale::Broken, broken) => return Ok((count, broken)),
+            (FoldState::Intact(state), _) => sound = state,
+            (FoldState::Corrupt, broken) => return Ok((count, broken)),
         }
         count += 1;
     }
@@ -455,7 +473,7 @@ async fn sound_events(
 /// change.
 async fn other_rows(write: &mut Write<'_>, aggregate: &AggregateId) -> Result<(), WriteError> {
     let stored = write.history(aggregate).await?;
-    let (events, _) = history::sound(&stored);
+    let (events, _) = history::intact_prefix(&stored);
     let workspace: &WorkspaceId = aggregate.workspace();
     match aggregate.kind() {
         AggregateKind::Skill => {

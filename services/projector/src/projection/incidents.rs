@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use contracts::{canonical::Digest, ids::WorkspaceId, record::Recorded};
+use contracts::{canonical::Digest, ids::WorkspaceId, record::RecordedEvent};
 use host::{
-    health::Why,
+    health::UnreadyReason,
     incident::{self, Incident, RaiseError},
     process::Host,
     write::WriteError,
 };
-use journal::chain;
+use journal::format_error_chain;
 use journal::{append::AppendError, history::LoadError, stored::Unreadable};
 
-use super::Stored;
-use crate::history::{Break, POISON};
+use super::StoreOutcome;
+use crate::history::{HistoryBreak, POISON};
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Builds the incident for a message that this binary cannot decode. The other services raise the same incident.
-pub fn unreadable(subject: &str, error: &Unreadable) -> Incident {
+pub fn unreadable_incident(subject: &str, error: &Unreadable) -> Incident {
     let workspace = subject
         .split('.')
         .nth(1)
@@ -27,14 +27,14 @@ pub fn unreadable(subject: &str, error: &Unreadable) -> Incident {
         workspace: workspace.unwrap_or_else(WorkspaceId::global),
         subject_id: Digest::of(subject.as_bytes()).to_string(),
         code: POISON,
-        cause: chain(error),
+        cause: format_error_chain(error),
         about: subject.to_owned(),
         event: None,
     }
 }
 
 /// Builds the incident for a history that breaks at an event.
-pub fn broken(recorded: &Recorded, broken: &Break) -> Incident {
+pub fn break_incident(recorded: &RecordedEvent, broken: &HistoryBreak) -> Incident {
     let aggregate = &recorded.subject.aggregate;
     Incident {
         workspace: aggregate.workspace().clone(),
@@ -48,37 +48,37 @@ pub fn broken(recorded: &Recorded, broken: &Break) -> Incident {
 
 /// Stores an incident before the faulty event is skipped. Blocks while the broker is unreachable, since nothing
 /// else could be read then either. A permanent failure to store the incident does not block the projection.
-pub async fn raise(host: &Host, incident: &Incident) -> Stored {
+pub async fn raise(host: &Host, incident: &Incident) -> StoreOutcome {
     loop {
         let raised = incident::raise(host, incident).await;
         let Err(error) = raised else {
             host.health.ready("incidents");
-            return Stored::Yes;
+            return StoreOutcome::Stored;
         };
-        let reason = chain(&error);
-        if !passes(&error) {
+        let reason = format_error_chain(&error);
+        if !is_transient(&error) {
             tracing::error!(
                 reason,
                 about = incident.about,
                 "failed to store an incident, giving up"
             );
-            return Stored::Yes;
+            return StoreOutcome::Stored;
         }
         tracing::warn!(
             reason,
             about = incident.about,
             "failed to store an incident, will retry"
         );
-        let why = Why::of("cannot store an incident: see the process logs");
+        let why = UnreadyReason::new("cannot store an incident: see the process logs");
         host.health.unready("incidents", why);
         tokio::select! {
             () = tokio::time::sleep(RETRY_AFTER) => {}
-            () = host.shutdown.cancelled() => return Stored::Stopped,
+            () = host.shutdown.cancelled() => return StoreOutcome::Stopped,
         }
     }
 }
 
-fn passes(error: &RaiseError) -> bool {
+fn is_transient(error: &RaiseError) -> bool {
     match error {
         RaiseError::Load(error) => matches!(error, LoadError::Unavailable(_)),
         RaiseError::Write(error) => matches!(

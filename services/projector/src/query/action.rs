@@ -22,14 +22,14 @@ use domain::catalogue::Catalogue;
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::{Findings, cursor::List, skill::unconfirmed};
+use super::{Findings, cursor::ListId, skill::catalogue_error};
 use crate::{api::Api, log};
 
 /// An action of an installed skill.
-struct Offered<'c> {
+struct AvailableAction<'c> {
     skill: &'c InstalledSkill,
     name: &'c ActionName,
-    action: &'c ActionDefinition,
+    definition: &'c ActionDefinition,
 }
 
 /// Lists the actions of the skills that plans currently compile against.
@@ -39,44 +39,46 @@ pub async fn list(
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
     let workspace = &principal.workspace;
-    let pages = List::of(OperationName::ActionList, workspace, &input);
+    let pages = ListId::of(OperationName::ActionList, workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let after = pages.read(input.cursor.as_deref(), after, &mut findings);
+    let after = pages.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     if let Some(text) = &input.text
         && !(1..=SEARCH_CHARS_MAX).contains(&text.chars().count())
     {
         let message = format!("use 1 to {SEARCH_CHARS_MAX} characters");
         findings.add("/text", INVALID_VALUE, message);
     }
-    findings.none()?;
+    findings.finish()?;
     if let Some(wanted) = &input.at_least {
-        api.reached.check(wanted)?;
-        log::is_reached(&api.host, wanted).await?;
+        api.read_position.check(wanted)?;
+        log::ensure_reached(&api.host, wanted).await?;
     }
-    let catalogue = api.host.catalogue.confirmed_since(Instant::now()).await;
-    let catalogue = catalogue.map_err(|error| unconfirmed(&error))?;
-    let _turn = api.turns.take(principal).await?;
+    let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
+    let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
+    let _turn = api.limiter.acquire(principal).await?;
     let text = input.text.map(|text| text.to_lowercase());
-    let is_wanted = |offered: &Offered<'_>| {
+    let is_wanted = |offered: &AvailableAction<'_>| {
         let key = &offered.skill.pin.key;
         input.skill_key.as_ref().is_none_or(|wanted| wanted == key)
-            && text.as_deref().is_none_or(|text| offered.says(text))
+            && text
+                .as_deref()
+                .is_none_or(|text| offered.contains_text(text))
     };
-    let mut found = offered(&catalogue, workspace);
+    let mut found = available_actions(&catalogue, workspace);
     found.retain(is_wanted);
     let total = found.len() as u64;
     if let Some(after) = after {
-        found.retain(|offered| offered.place() > (&after.0, &after.1));
+        found.retain(|offered| offered.sort_key() > (&after.0, &after.1));
     }
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let more = found.len() > limit;
     found.truncate(limit);
     let last = found.last().filter(|_| more);
     let next_cursor =
-        last.map(|last| pages.after(&format!("{} {}", last.skill.pin.key, last.name)));
-    let served = served(api, workspace, &found).await;
-    let summary = |offered: &Offered<'_>| offered.summary(&served);
+        last.map(|last| pages.cursor_after(&format!("{} {}", last.skill.pin.key, last.name)));
+    let served = check_workers(api, workspace, &found).await;
+    let summary = |offered: &AvailableAction<'_>| offered.summary(&served);
     let skills: BTreeMap<_, _> = found
         .iter()
         .map(|it| (&it.skill.pin.key, it.skill))
@@ -97,28 +99,31 @@ pub async fn list(
 }
 
 /// Returns all actions that a plan may use, ordered by skill and then by name.
-fn offered<'c>(catalogue: &'c Catalogue, workspace: &'c WorkspaceId) -> Vec<Offered<'c>> {
-    let usable = catalogue.usable(workspace);
+fn available_actions<'c>(
+    catalogue: &'c Catalogue,
+    workspace: &'c WorkspaceId,
+) -> Vec<AvailableAction<'c>> {
+    let usable = catalogue.available_skills(workspace);
     let keys: BTreeSet<&SkillKey> = usable.map(|skill| &skill.pin.key).collect();
     let skills = keys
         .into_iter()
         .filter_map(|key| catalogue.resolve(workspace, key, None));
     let actions = skills.flat_map(|skill| {
         let actions = skill.metadata.actions.iter();
-        actions.map(move |(name, action)| Offered {
+        actions.map(move |(name, action)| AvailableAction {
             skill,
             name,
-            action,
+            definition: action,
         })
     });
     actions.collect()
 }
 
 /// Checks whether a worker is connected for each entry point. Each entry point is queried only once.
-async fn served<'c>(
+async fn check_workers<'c>(
     api: &Api,
     workspace: &WorkspaceId,
-    offered: &[Offered<'c>],
+    offered: &[AvailableAction<'c>],
 ) -> BTreeMap<&'c str, Option<bool>> {
     let names: BTreeSet<&str> = offered
         .iter()
@@ -129,35 +134,41 @@ async fn served<'c>(
         .collect();
     let asked = names.into_iter().map(async |name| {
         let journal = api.host.journal.as_ref();
-        (name, api.workers.serve(journal, workspace, name).await)
+        (
+            name,
+            api.workers.is_connected(journal, workspace, name).await,
+        )
     });
     join_all(asked).await.into_iter().collect()
 }
 
-impl Offered<'_> {
-    fn place(&self) -> (&SkillKey, &ActionName) {
+impl AvailableAction<'_> {
+    fn sort_key(&self) -> (&SkillKey, &ActionName) {
         (&self.skill.pin.key, self.name)
     }
 
-    fn uses(&self) -> String {
+    fn qualified_name(&self) -> String {
         format!("{}/{}", self.skill.pin.key, self.name)
     }
 
     /// Returns whether the name, a description or a label contains `text`, which must be lowercase.
-    fn says(&self, text: &str) -> bool {
-        let descriptions = [&self.action.description, &self.skill.metadata.description];
+    fn contains_text(&self, text: &str) -> bool {
+        let descriptions = [
+            &self.definition.description,
+            &self.skill.metadata.description,
+        ];
         let descriptions = descriptions.into_iter().flatten();
-        let words = descriptions.chain(&self.action.labels);
-        self.uses().to_lowercase().contains(text)
+        let words = descriptions.chain(&self.definition.labels);
+        self.qualified_name().to_lowercase().contains(text)
             || words
                 .into_iter()
                 .any(|words| words.to_lowercase().contains(text))
     }
 
     fn summary(&self, served: &BTreeMap<&str, Option<bool>>) -> ActionSummary {
-        let action = self.action;
+        let action = self.definition;
         ActionSummary {
-            uses: self.uses(),
+            uses: self.qualified_name(),
             skill_key: self.skill.pin.key.clone(),
             version: self.skill.pin.version.clone(),
             action: self.name.clone(),
@@ -178,7 +189,7 @@ impl Offered<'_> {
 }
 
 /// Parses the last action of the previous page from its cursor.
-fn after(key: &str) -> Option<(SkillKey, ActionName)> {
+fn parse_cursor(key: &str) -> Option<(SkillKey, ActionName)> {
     let (skill, action) = key.split_once(' ')?;
     Some((skill.parse().ok()?, action.parse().ok()?))
 }

@@ -8,11 +8,11 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::{Findings, cursor::List};
+use super::{Findings, cursor::ListId};
 use crate::{
-    api::{Api, unreadable},
-    database::read::approvals::{After, Waiting, Wanted},
-    sight::Sight,
+    api::{Api, read_model_error},
+    database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
+    sight::PayloadAccess,
 };
 
 /// Lists pending approvals. A caller who may not vote at all sees them only with `all`.
@@ -21,14 +21,14 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = List::of(OperationName::ApprovalList, &principal.workspace, &input);
+    let pages = ListId::of(OperationName::ApprovalList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let after = pages.read(input.cursor.as_deref(), after, &mut findings);
-    findings.none()?;
-    api.reached.at_least(input.at_least.as_ref()).await?;
+    let after = pages.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    findings.finish()?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
     let votes = Grant::ExecutionApprove.is_held_by(&principal.actor);
-    let wanted = Wanted {
+    let wanted = ApprovalFilter {
         workspace: principal.workspace.clone(),
         execution: input.execution_id,
         voter: votes.then(|| principal.actor.clone()),
@@ -36,24 +36,28 @@ pub async fn list(
         now: api.host.now(),
     };
     let found = api.reader.approvals(&wanted, after.as_ref(), limit).await;
-    let page = found.map_err(|error| unreadable(&error))?;
+    let page = found.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
-    let sight = Sight::of(principal);
+    let sight = PayloadAccess::of(principal);
     Ok(ListOutput {
-        next_cursor: last.map(|last| pages.after(&key(&last.summary))),
-        items: page.items.into_iter().map(|it| seen(&sight, it)).collect(),
+        next_cursor: last.map(|last| pages.cursor_after(&key(&last.summary))),
+        items: page
+            .items
+            .into_iter()
+            .map(|it| redact_for_caller(&sight, it))
+            .collect(),
         total: page.total,
         position: Some(page.position),
     })
 }
 
 /// Returns the entry as shown to the caller, omitting the inputs if the caller may not see them.
-fn seen(sight: &Sight, item: Waiting) -> ApprovalSummary {
-    let Waiting {
+fn redact_for_caller(sight: &PayloadAccess, item: PendingApproval) -> ApprovalSummary {
+    let PendingApproval {
         mut summary,
         requester,
     } = item;
-    if !sight.holds(requester.as_ref()) {
+    if !sight.allows(requester.as_ref()) {
         summary.inputs = None;
         summary.inputs_are_cut = None;
         for change in summary.changes.iter_mut().flatten() {
@@ -68,9 +72,9 @@ fn key(item: &ApprovalSummary) -> String {
     format!("{expires} {} {}", item.execution_id, item.step_id)
 }
 
-fn after(key: &str) -> Option<After> {
+fn parse_cursor(key: &str) -> Option<ApprovalCursor> {
     let mut parts = key.splitn(3, ' ');
-    Some(After {
+    Some(ApprovalCursor {
         expires: Timestamp::from_millis(parts.next()?.parse().ok()?),
         execution: parts.next()?.parse().ok()?,
         step: parts.next()?.parse().ok()?,

@@ -19,16 +19,16 @@ const CHARS_MAX: usize = 1024;
 const LIST_BYTES: usize = 8;
 
 /// The input fields that select a page without changing which list it belongs to.
-const PART: [&str; 4] = ["limit", "offset", "cursor", "atLeast"];
+const PAGINATION_FIELDS: [&str; 4] = ["limit", "offset", "cursor", "atLeast"];
 
 /// A list, identified by its operation, workspace and filters.
-pub struct List([u8; LIST_BYTES]);
+pub struct ListId([u8; LIST_BYTES]);
 
-impl List {
+impl ListId {
     pub fn of(operation: OperationName, workspace: &WorkspaceId, input: &impl Serialize) -> Self {
         let mut filters = serde_json::to_value(input).unwrap_or_default();
         if let Value::Object(members) = &mut filters {
-            members.retain(|member, _| !PART.contains(&member.as_str()));
+            members.retain(|member, _| !PAGINATION_FIELDS.contains(&member.as_str()));
         }
         let named = format!("{}\n{workspace}\n{filters}", operation.entry().key);
         let digest = Digest::of(named.as_bytes());
@@ -40,7 +40,7 @@ impl List {
     }
 
     /// Returns the cursor for the items after the one with this key.
-    pub fn after(&self, key: &str) -> String {
+    pub fn cursor_after(&self, key: &str) -> String {
         let mut bytes = self.0.to_vec();
         bytes.extend_from_slice(key.as_bytes());
         URL_SAFE_NO_PAD.encode(bytes)

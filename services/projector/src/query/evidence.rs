@@ -12,15 +12,15 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::evidence::{
-    checkpoint::{Checkpoint, Name, Signatory},
+    checkpoint::{Checkpoint, CheckpointSigner, Name},
     growth::Proofs,
-    shown::{DecidedOn, Shown},
+    shown::{CatalogueBound, CompletenessClaim},
 };
 use edge::config::Checkpoints;
 
 use crate::{
-    api::{Api, unreadable},
-    database::read::evidence::{Found, Moment},
+    api::{Api, read_model_error},
+    database::read::evidence::{EvidenceEvent, LogSnapshot},
     log,
 };
 
@@ -29,7 +29,7 @@ use crate::{
 const BYTES_MAX: usize = 96 * 1024 * 1024;
 
 /// Loads the signer of this log's checkpoints, if one is configured.
-pub fn signatory(settings: &Checkpoints) -> anyhow::Result<Option<Signatory>> {
+pub fn load_signer(settings: &Checkpoints) -> anyhow::Result<Option<CheckpointSigner>> {
     let Some(file) = &settings.key_file else {
         return Ok(None);
     };
@@ -37,7 +37,7 @@ pub fn signatory(settings: &Checkpoints) -> anyhow::Result<Option<Signatory>> {
     let unusable = || format!("cannot use the key `{}`", file.display());
     let pem = std::fs::read_to_string(file).with_context(unusable)?;
     let key = skills::key::private_key_from_pem(&pem).with_context(unusable)?;
-    Ok(Some(Signatory::new(name, key)))
+    Ok(Some(CheckpointSigner::new(name, key)))
 }
 
 pub async fn checkpoint(
@@ -45,12 +45,16 @@ pub async fn checkpoint(
     principal: &Principal,
     input: CheckpointInput,
 ) -> Result<CheckpointOutput, Problem> {
-    let signatory = signs(api)?;
-    is_current(api, input.at_least.as_ref()).await?;
-    let _turn = api.turns.take(principal).await?;
-    let mut moment = api.reader.moment().await.map_err(|it| unreadable(&it))?;
+    let signatory = require_signer(api)?;
+    wait_until_current(api, input.at_least.as_ref()).await?;
+    let _turn = api.limiter.acquire(principal).await?;
+    let mut moment = api
+        .reader
+        .log_snapshot()
+        .await
+        .map_err(|it| read_model_error(&it))?;
     let checkpoint = moment.checkpoint(api.host.now()).await;
-    let checkpoint = checkpoint.map_err(|error| unreadable(&error))?;
+    let checkpoint = checkpoint.map_err(|error| read_model_error(&error))?;
     Ok(CheckpointOutput {
         checkpoint: signatory.sign(&checkpoint),
         verifier: signatory.verifier().to_string(),
@@ -60,22 +64,33 @@ pub async fn checkpoint(
 }
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    let signatory = signs(api)?;
-    is_current(api, input.at_least.as_ref()).await?;
-    let _turn = api.turns.take(principal).await?;
-    let mut moment = api.reader.moment().await.map_err(|it| unreadable(&it))?;
+    let signatory = require_signer(api)?;
+    wait_until_current(api, input.at_least.as_ref()).await?;
+    let _turn = api.limiter.acquire(principal).await?;
+    let mut moment = api
+        .reader
+        .log_snapshot()
+        .await
+        .map_err(|it| read_model_error(&it))?;
     let (workspace, execution) = (principal.workspace.clone(), input.execution_id);
-    let found = found(&mut moment, &workspace, execution).await?;
+    let found = collect_events(&mut moment, &workspace, execution).await?;
     let (mut entries, mut hashes) = (Vec::new(), Vec::new());
     for found in found {
         hashes.push(found.hash);
-        let proof = moment.includes(found.position).await;
-        entries.push(proved(found, proof.map_err(|error| unreadable(&error))?));
+        let proof = moment.inclusion_proof(found.position).await;
+        entries.push(attach_proof(
+            found,
+            proof.map_err(|error| read_model_error(&error))?,
+        ));
     }
     let checkpoint = moment.checkpoint(api.host.now()).await;
     let checkpoint = Checkpoint {
-        shown: Some(Shown::new(workspace.clone(), execution, &hashes)),
-        ..checkpoint.map_err(|error| unreadable(&error))?
+        claim: Some(CompletenessClaim::new(
+            workspace.clone(),
+            execution,
+            &hashes,
+        )),
+        ..checkpoint.map_err(|error| read_model_error(&error))?
     };
     Ok(GetOutput {
         workspace_id: workspace,
@@ -90,16 +105,16 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
 
 /// Waits until the read model has caught up with the log. The signature must cover the log's contents, not just
 /// what the read model has read so far.
-async fn is_current(api: &Api, at_least: Option<&Positions>) -> Result<(), Problem> {
-    api.reached.at_least(at_least).await?;
-    let end = log::end(&api.host, api.host.journal.streams()).await?;
-    api.reached.at_least(Some(&end)).await
+async fn wait_until_current(api: &Api, at_least: Option<&Positions>) -> Result<(), Problem> {
+    api.read_position.wait_for(at_least).await?;
+    let end = log::end_positions(&api.host, api.host.journal.streams()).await?;
+    api.read_position.wait_for(Some(&end)).await
 }
 
 /// Returns a consistency proof for each stream that is at least as long as in `since`. A shorter stream needs no
 /// proof, because its size already shows that events are missing.
 async fn consistency(
-    moment: &mut Moment,
+    moment: &mut LogSnapshot,
     since: Option<&Positions>,
 ) -> Result<Option<Proofs>, Problem> {
     let Some(since) = since else {
@@ -108,8 +123,8 @@ async fn consistency(
     let mut proofs = Proofs::new();
     for position in since.iter() {
         if moment.position().get(position.stream) >= position.sequence {
-            let proof = moment.grew(position).await;
-            let proof = proof.map_err(|error| unreadable(&error))?;
+            let proof = moment.consistency_proof(position).await;
+            let proof = proof.map_err(|error| read_model_error(&error))?;
             proofs.insert(position.stream.name(), proof);
         }
     }
@@ -117,33 +132,33 @@ async fn consistency(
 }
 
 /// Returns the skill and policy events that an execution's decisions were based on, followed by its own events.
-async fn found(
-    moment: &mut Moment,
+async fn collect_events(
+    moment: &mut LogSnapshot,
     workspace: &WorkspaceId,
     execution: ExecutionId,
-) -> Result<Vec<Found>, Problem> {
+) -> Result<Vec<EvidenceEvent>, Problem> {
     let aggregate = AggregateId::execution(workspace.clone(), execution);
     let mut bytes_max = BYTES_MAX;
     let execution = moment.execution(&aggregate, &mut bytes_max).await;
-    let execution = bounded(execution.map_err(|error| unreadable(&error))?)?;
+    let execution = require_within_limit(execution.map_err(|error| read_model_error(&error))?)?;
     if execution.is_empty() {
         let position = moment.position().clone();
         return Err(Problem::of(Code::ExecutionNotFound).with_position(position));
     }
-    let mut decided_on = DecidedOn::nothing();
+    let mut decided_on = CatalogueBound::empty();
     for recorded in execution.iter().flat_map(|it| it.raw.decode()) {
         decided_on.add(&recorded);
     }
     let catalogue = moment
         .catalogue(workspace, decided_on, &mut bytes_max)
         .await;
-    let mut found = bounded(catalogue.map_err(|error| unreadable(&error))?)?;
+    let mut found = require_within_limit(catalogue.map_err(|error| read_model_error(&error))?)?;
     found.extend(execution);
     Ok(found)
 }
 
-fn proved(found: Found, proof: Vec<Digest>) -> Proved {
-    let Found {
+fn attach_proof(found: EvidenceEvent, proof: Vec<Digest>) -> Proved {
+    let EvidenceEvent {
         position,
         stored_at,
         raw,
@@ -160,12 +175,12 @@ fn proved(found: Found, proof: Vec<Digest>) -> Proved {
     }
 }
 
-fn signs(api: &Api) -> Result<&Signatory, Problem> {
-    let signatory = api.signatory.as_ref();
+fn require_signer(api: &Api) -> Result<&CheckpointSigner, Problem> {
+    let signatory = api.signer.as_ref();
     signatory.ok_or_else(|| Problem::of(Code::NotSigned))
 }
 
-fn bounded(found: Option<Vec<Found>>) -> Result<Vec<Found>, Problem> {
+fn require_within_limit(found: Option<Vec<EvidenceEvent>>) -> Result<Vec<EvidenceEvent>, Problem> {
     found.ok_or_else(|| {
         let detail = format!(
             "the evidence exceeds {BYTES_MAX} bytes: export the log with `events export` and verify it \

@@ -20,38 +20,38 @@ use domain::{
     record::{self, explained, progress::Progress},
 };
 
-use super::{Findings, cursor::List, trace, values};
+use super::{Findings, cursor::ListId, trace, values};
 use crate::{
-    api::{Api, unreadable},
-    database::read::executions::{From, Place, Span, Wanted},
+    api::{Api, read_model_error},
+    database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
     log,
-    sight::Sight,
+    sight::PayloadAccess,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     let at_least = input.at_least.as_ref();
     if input.include_payloads != Some(true)
-        && let Some(found) = folded(api, principal, input.execution_id, at_least).await?
+        && let Some(found) = get_from_record(api, principal, input.execution_id, at_least).await?
     {
         return Ok(found);
     }
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
     // Without a valid first event there is nothing to show.
     let mut execution =
-        record::of(&history.events).ok_or_else(|| Problem::of(Code::ExecutionCorrupt))?;
-    Progress::of(&history.events).tell(&mut execution);
+        record::from_events(&history.events).ok_or_else(|| Problem::of(Code::ExecutionCorrupt))?;
+    Progress::of(&history.events).annotate(&mut execution);
     let values = if input.include_payloads == Some(true) {
-        Sight::of(principal).require(trace::requester(&history.events))?;
+        PayloadAccess::of(principal).require(trace::requester(&history.events))?;
         // A corrupt history has no values to show.
         let state = Execution::fold(&history.events);
         state
-            .known()
+            .valid_state()
             .map(|known| values::of(known, &history.events))
     } else {
         None
     };
     Ok(GetOutput {
-        explanation: Some(explained::of(&execution)),
+        explanation: Some(explained::explain_execution(&execution)),
         execution,
         values,
         position: Some(history.position),
@@ -60,7 +60,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
 
 /// Responds from the read model's record of a long history, once that record has caught up with the log. Returns
 /// `None` if the history is short or corrupt, in which case it is read from the log.
-async fn folded(
+async fn get_from_record(
     api: &Api,
     principal: &Principal,
     id: ExecutionId,
@@ -69,18 +69,23 @@ async fn folded(
     let aggregate = AggregateId::execution(principal.workspace.clone(), id);
     let record = async || {
         let found = api.reader.record(&aggregate).await;
-        found.map_err(|error| unreadable(&error))
+        found.map_err(|error| read_model_error(&error))
     };
     let Some(mut found) = record().await? else {
         return Ok(None);
     };
-    let mut position = log::wanted(api, at_least).await?;
+    let mut position = log::required_position(api, at_least).await?;
     // On failure, the caller reads the whole history and reports any error from the log.
     let Ok(Some((last, head))) = api.host.journal.head(&aggregate).await else {
         return Ok(None);
     };
     if found.head.version < head.version {
-        if api.reached.at_least(Some(&last.into())).await.is_err() {
+        if api
+            .read_position
+            .wait_for(Some(&last.into()))
+            .await
+            .is_err()
+        {
             return Ok(None);
         }
         match record().await? {
@@ -97,7 +102,7 @@ async fn folded(
         sequence: found.sequence,
     });
     Ok(Some(GetOutput {
-        explanation: Some(explained::of(&found.record)),
+        explanation: Some(explained::explain_execution(&found.record)),
         execution: found.record,
         values: None,
         position: Some(position),
@@ -116,28 +121,28 @@ pub async fn list(
     {
         return Err(Problem::of(Code::WorkspaceMismatch));
     }
-    let pages = List::of(OperationName::ExecutionList, &principal.workspace, &input);
+    let pages = ListId::of(OperationName::ExecutionList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let from = from(&pages, &input, &mut findings);
+    let from = parse_page_start(&pages, &input, &mut findings);
     if let Some(text) = &input.text
         && !(1..=SEARCH_CHARS_MAX).contains(&text.chars().count())
     {
         let message = format!("use 1 to {SEARCH_CHARS_MAX} characters");
         findings.add("/text", INVALID_VALUE, message);
     }
-    findings.none()?;
+    findings.finish()?;
     let at_least = input.at_least.clone();
     let is_counted = input.count_by_status == Some(true);
-    let wanted = wanted(principal, input);
-    api.reached.at_least(at_least.as_ref()).await?;
-    let _turn = api.turns.take(principal).await?;
+    let wanted = build_filter(principal, input);
+    api.read_position.wait_for(at_least.as_ref()).await?;
+    let _turn = api.limiter.acquire(principal).await?;
     let found = api.reader.executions(&wanted, from, limit, is_counted);
-    let (page, counts) = found.await.map_err(|error| unreadable(&error))?;
+    let (page, counts) = found.await.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
     let last = last.and_then(|last| key(last, wanted.sort));
     Ok(ListOutput {
-        next_cursor: last.map(|key| pages.after(&key)),
+        next_cursor: last.map(|key| pages.cursor_after(&key)),
         counts,
         items: page.items,
         total: page.total,
@@ -145,37 +150,37 @@ pub async fn list(
     })
 }
 
-fn wanted(principal: &Principal, input: ListInput) -> Wanted {
-    Wanted {
+fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
+    ExecutionFilter {
         statuses: {
             let more = input.statuses.iter().flat_map(Several::iter);
             input.status.iter().chain(more).copied().collect()
         },
-        verdicts: all(input.verdict.as_ref()),
-        tiers: all(input.risk_tier.as_ref()),
-        waits: all(input.waiting_for.as_ref()),
-        modes: all(input.mode.as_ref()),
-        ids: all(input.execution_id.as_ref()),
-        errors: all(input.error_code.as_ref()),
+        verdicts: collect_values(input.verdict.as_ref()),
+        tiers: collect_values(input.risk_tier.as_ref()),
+        waits: collect_values(input.waiting_for.as_ref()),
+        modes: collect_values(input.mode.as_ref()),
+        ids: collect_values(input.execution_id.as_ref()),
+        errors: collect_values(input.error_code.as_ref()),
         sort: input.sort.unwrap_or_default(),
         skill: input.skill_key,
         actor: input.actor_id,
         channel: input.channel_key,
         schedule: input.schedule_id,
         text: input.text,
-        created: Span {
+        created: TimeRange {
             from: input.created_from,
             to: input.created_to,
         },
-        updated: Span {
+        updated: TimeRange {
             from: input.updated_from,
             to: input.updated_to,
         },
-        ..Wanted::all(principal.workspace.clone())
+        ..ExecutionFilter::all(principal.workspace.clone())
     }
 }
 
-fn all<T: Ord + Clone>(values: Option<&Several<T>>) -> Vec<T> {
+fn collect_values<T: Ord + Clone>(values: Option<&Several<T>>) -> Vec<T> {
     values
         .into_iter()
         .flat_map(Several::iter)
@@ -183,7 +188,7 @@ fn all<T: Ord + Clone>(values: Option<&Several<T>>) -> Vec<T> {
         .collect()
 }
 
-fn from(list: &List, input: &ListInput, findings: &mut Findings) -> From {
+fn parse_page_start(list: &ListId, input: &ListInput, findings: &mut Findings) -> PageStart {
     if input.cursor.is_some() && input.offset.is_some() {
         findings.add(
             "/offset",
@@ -191,8 +196,11 @@ fn from(list: &List, input: &ListInput, findings: &mut Findings) -> From {
             "`offset` cannot be combined with `cursor`: remove one of them",
         );
     }
-    let after = list.read(input.cursor.as_deref(), place, findings);
-    after.map_or(From::Offset(input.offset.unwrap_or(0)), From::After)
+    let after = list.read(input.cursor.as_deref(), parse_cursor, findings);
+    after.map_or(
+        PageStart::Offset(input.offset.unwrap_or(0)),
+        PageStart::After,
+    )
 }
 
 fn key(item: &ExecutionSummary, sort: Sort) -> Option<String> {
@@ -201,17 +209,17 @@ fn key(item: &ExecutionSummary, sort: Sort) -> Option<String> {
         Sort::UpdatedAt => item.updated_at,
     };
     let id = item.execution_id;
-    Some(key_of(Place { at, id }))
+    Some(key_of(ExecutionCursor { at, id }))
 }
 
 /// Returns an execution's cursor key.
-pub(super) fn key_of(Place { at, id }: Place) -> String {
+pub(super) fn key_of(ExecutionCursor { at, id }: ExecutionCursor) -> String {
     format!("{} {id}", at.as_millis())
 }
 
-pub(super) fn place(key: &str) -> Option<Place> {
+pub(super) fn parse_cursor(key: &str) -> Option<ExecutionCursor> {
     let (at, id) = key.split_once(' ')?;
-    Some(Place {
+    Some(ExecutionCursor {
         at: Timestamp::from_millis(at.parse().ok()?),
         id: id.parse().ok()?,
     })

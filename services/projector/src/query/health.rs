@@ -9,40 +9,47 @@ use contracts::{
     position::Positions,
     problem::Problem,
 };
-use host::health::Why;
-use journal::{Unavailable, chain, fault::Fault, presence::Presence};
+use host::health::UnreadyReason;
+use journal::{Unavailable, fault::HealthError, format_error_chain, presence::Presence};
 use tokio::time::Instant;
 
-use crate::api::{Api, unreadable};
+use crate::api::{Api, read_model_error};
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    api.reached.at_least(input.at_least.as_ref()).await?;
-    let _turn = api.turns.take(principal).await?;
-    let (_, read) = api.reader.end().await.map_err(|error| unreadable(&error))?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let _turn = api.limiter.acquire(principal).await?;
+    let (_, read) = api
+        .reader
+        .end()
+        .await
+        .map_err(|error| read_model_error(&error))?;
     let journal = &api.host.journal;
-    let (told, behind, fault) =
-        futures::join!(journal.presence(), behind(api, &read), journal.fault());
+    let (told, behind, fault) = futures::join!(
+        journal.service_status(),
+        read_model_lag(api, &read),
+        journal.health_error()
+    );
     let behind = behind.inspect_err(|error| {
         tracing::debug!(
-            reason = chain(error),
+            reason = format_error_chain(error),
             "cannot determine the read model's lag"
         );
     });
-    let is_told = tells_people(api, principal).await;
+    let is_told = has_notification_rules(api, principal).await;
     let services = Service::ALL.into_iter().filter_map(|service| {
         let told = told.get(&service).copied().unwrap_or_default();
         // The notifier is optional.
         if service == Service::Notifier && !is_told && told.connections == Some(0) {
             return None;
         }
-        let health = of(service, told);
+        let health = service_health(service, told);
         if service != api.host.service {
             return Some(health);
         }
         Some(ServiceHealth {
             state: ServiceState::Running,
             behind: behind.as_ref().ok().copied(),
-            reasons: Some(reasons(api, fault)),
+            reasons: Some(unready_reasons(api, fault)),
             ..health
         })
     });
@@ -53,8 +60,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
 }
 
 /// Returns whether the caller's workspace has notification rules.
-async fn tells_people(api: &Api, principal: &Principal) -> bool {
-    let catalogue = api.host.catalogue.confirmed_since(Instant::now()).await;
+async fn has_notification_rules(api: &Api, principal: &Principal) -> bool {
+    let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
     catalogue.is_ok_and(|catalogue| {
         let notices = catalogue.notices(&principal.workspace);
         let set = notices.and_then(|notices| notices.set.as_ref());
@@ -63,16 +70,16 @@ async fn tells_people(api: &Api, principal: &Principal) -> bool {
 }
 
 /// Returns the reasons this process is not ready, as reported by its `/readyz`.
-fn reasons(api: &Api, fault: Option<Fault>) -> BTreeMap<String, String> {
-    let fault = fault.map(|fault| ("log", Why::from(fault)));
-    let reasons = api.host.health.standing().into_iter().chain(fault);
+fn unready_reasons(api: &Api, fault: Option<HealthError>) -> BTreeMap<String, String> {
+    let fault = fault.map(|fault| ("log", UnreadyReason::from(fault)));
+    let reasons = api.host.health.current_reasons().into_iter().chain(fault);
     reasons
         .map(|(topic, why)| (topic.to_owned(), why.to_string()))
         .collect()
 }
 
 /// Returns the number of events that the read model has not read yet.
-async fn behind(api: &Api, read: &Positions) -> Result<u64, Unavailable> {
+async fn read_model_lag(api: &Api, read: &Positions) -> Result<u64, Unavailable> {
     let mut behind = 0;
     for stream in api.host.journal.streams() {
         let last = api.host.journal.last_sequence(stream).await?;
@@ -81,7 +88,7 @@ async fn behind(api: &Api, read: &Positions) -> Result<u64, Unavailable> {
     Ok(behind)
 }
 
-fn of(service: Service, told: Presence) -> ServiceHealth {
+fn service_health(service: Service, told: Presence) -> ServiceHealth {
     ServiceHealth {
         service: service.to_string(),
         state: match told.connections {
@@ -90,8 +97,8 @@ fn of(service: Service, told: Presence) -> ServiceHealth {
             None => ServiceState::Unknown,
         },
         connections: told.connections,
-        waiting: told.waiting,
-        under_way: told.under_way,
+        waiting: told.pending,
+        under_way: told.in_flight,
         behind: None,
         reasons: None,
     }

@@ -9,13 +9,13 @@ use contracts::{
 };
 use tokio::time::Instant;
 
-use super::skill::unconfirmed;
+use super::skill::catalogue_error;
 use crate::api::Api;
 
 /// Returns the active holds, as confirmed by the catalog's leader.
 pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<ListOutput, Problem> {
-    let catalogue = api.host.catalogue.confirmed_since(Instant::now()).await;
-    let catalogue = catalogue.map_err(|error| unconfirmed(&error))?;
+    let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
+    let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
     let holds = catalogue.holds(&principal.workspace);
     Ok(ListOutput {
         holds: holds.map(|hold| Hold::clone(hold)).collect(),

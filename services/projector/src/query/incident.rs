@@ -12,10 +12,10 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::{Findings, cursor::List};
+use super::{Findings, cursor::ListId};
 use crate::{
-    api::{Api, unreadable},
-    database::read::incidents::{Place, Wanted},
+    api::{Api, read_model_error},
+    database::read::incidents::{IncidentCursor, IncidentFilter},
 };
 
 pub async fn list(
@@ -23,23 +23,23 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = List::of(OperationName::IncidentList, &principal.workspace, &input);
+    let pages = ListId::of(OperationName::IncidentList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let after = pages.read(input.cursor.as_deref(), place, &mut findings);
-    findings.none()?;
-    api.reached.at_least(input.at_least.as_ref()).await?;
-    let wanted = Wanted {
+    let after = pages.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    findings.finish()?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let wanted = IncidentFilter {
         workspace: principal.workspace.clone(),
         status: input.status,
         execution: input.execution_id,
         codes: input.code.iter().flat_map(Several::iter).cloned().collect(),
     };
     let found = api.reader.incidents(&wanted, after.as_ref(), limit).await;
-    let (page, open) = found.map_err(|error| unreadable(&error))?;
+    let (page, open) = found.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
     Ok(ListOutput {
-        next_cursor: last.map(|last| pages.after(&key(last))),
+        next_cursor: last.map(|last| pages.cursor_after(&key(last))),
         items: page.items,
         total: page.total,
         open,
@@ -51,9 +51,9 @@ fn key(item: &IncidentSummary) -> String {
     format!("{} {}", item.raised_at.as_millis(), item.incident_id)
 }
 
-fn place(key: &str) -> Option<Place> {
+fn parse_cursor(key: &str) -> Option<IncidentCursor> {
     let (at, id) = key.split_once(' ')?;
-    Some(Place {
+    Some(IncidentCursor {
         at: Timestamp::from_millis(at.parse().ok()?),
         id: id.parse::<IncidentId>().ok()?,
     })

@@ -8,18 +8,22 @@ use contracts::{
 };
 use tokio::time::Instant;
 
-use super::skill::unconfirmed;
+use super::skill::catalogue_error;
 use crate::api::Api;
 
 /// Returns the notification rules and their destinations, as confirmed by the catalog's leader.
 pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<ListOutput, Problem> {
-    let catalogue = api.host.catalogue.confirmed_since(Instant::now()).await;
-    let catalogue = catalogue.map_err(|error| unconfirmed(&error))?;
+    let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
+    let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
     let notices = catalogue.notices(&principal.workspace);
     let set = notices.and_then(|notices| notices.set.as_ref());
     let named = notices.map(|notices| {
         let known = |name| notices.destinations.get(name).cloned();
-        notices.named().into_iter().filter_map(known).collect()
+        notices
+            .referenced_destinations()
+            .into_iter()
+            .filter_map(known)
+            .collect()
     });
     Ok(ListOutput {
         rules: set.map(|set| set.notices.clone()).unwrap_or_default(),

@@ -24,7 +24,7 @@ use contracts::{
     operations::policy::{DecidingPolicy, ExplainInput, ExplainOutput},
     position::{Position, Positions, StreamId},
     problem::{Code, Problem},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 use policy::{
@@ -36,7 +36,7 @@ use serde_json::{Map, Value};
 
 use self::{again::Basis, engines::Bundle};
 use crate::{
-    api::{Api, unreadable},
+    api::{Api, read_model_error},
     log::{self, History},
 };
 
@@ -46,9 +46,10 @@ pub async fn explain(
     input: ExplainInput,
 ) -> Result<ExplainOutput, Problem> {
     let at_least = input.at_least.as_ref();
-    let turn = api.engines.turn(principal).await?;
+    let turn = api.engines.acquire_for_explanation(principal).await?;
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
-    let Question { hash, catalogue } = question(&history.events, input.step_id.as_ref())?;
+    let VerdictSource { hash, catalogue } =
+        find_verdict_source(&history.events, input.step_id.as_ref())?;
     let bundle = match hash {
         None => None,
         Some(hash) => Some(bundle(api, principal, hash, catalogue).await?),
@@ -56,37 +57,40 @@ pub async fn explain(
     let History {
         events,
         position,
-        turn: _turn,
+        permit: _turn,
     } = history;
     let judge = move |engine: Option<&Engine>| {
         let basis = Basis::of(hash, engine);
-        explained(&events, input.step_id, engine, &basis)
+        build_explanation(&events, input.step_id, engine, &basis)
     };
     Ok(ExplainOutput {
         position: Some(position),
-        ..api.engines.judge(turn, bundle, judge).await??
+        ..api.engines.evaluate(turn, bundle, judge).await??
     })
 }
 
 /// The bundle that produced a verdict, and the catalog position at which it was active. The hash is `None` if no
 /// policy was active.
-struct Question {
+struct VerdictSource {
     hash: Option<Digest>,
     catalogue: u64,
 }
 
-fn question(events: &[Recorded], step: Option<&StepId>) -> Result<Question, Problem> {
+fn find_verdict_source(
+    events: &[RecordedEvent],
+    step: Option<&StepId>,
+) -> Result<VerdictSource, Problem> {
     let verified = last_verdict(events).ok_or_else(|| Problem::of(Code::NotVerified))?;
-    let judged = step.and_then(|step| second_verdicts(events).remove(step));
+    let judged = step.and_then(|step| latest_reevaluations(events).remove(step));
     let (hash, catalogue) = match judged {
         Some(judged) => (judged.policy_version, judged.catalogue),
         None => (verified.policy_version, verified.catalogue),
     };
-    Ok(Question { hash, catalogue })
+    Ok(VerdictSource { hash, catalogue })
 }
 
-fn explained(
-    events: &[Recorded],
+fn build_explanation(
+    events: &[RecordedEvent],
     step: Option<StepId>,
     engine: Option<&Engine>,
     basis: &Basis<'_>,
@@ -96,19 +100,19 @@ fn explained(
     let Some(step) = step else {
         return Ok(ExplainOutput {
             reevaluation: Some(again::plan(basis, plan, verified)),
-            ..of_plan(engine, verified)
+            ..build_plan_explanation(engine, verified)
         });
     };
-    let judged = second_verdicts(events).remove(&step);
+    let judged = latest_reevaluations(events).remove(&step);
     let reevaluation = again::step(basis, plan, verified, judged, &step);
-    let explained = of_step(engine, verified, judged, step);
+    let explained = build_step_explanation(engine, verified, judged, step);
     Ok(ExplainOutput {
         reevaluation: Some(reevaluation),
         ..explained.ok_or_else(|| Problem::of(Code::StepNotFound))?
     })
 }
 
-fn last_verdict(events: &[Recorded]) -> Option<&PlanVerified> {
+fn last_verdict(events: &[RecordedEvent]) -> Option<&PlanVerified> {
     events.iter().rev().find_map(|recorded| {
         let Event::PlanVerified(event) = &recorded.event else {
             return None;
@@ -118,7 +122,7 @@ fn last_verdict(events: &[Recorded]) -> Option<&PlanVerified> {
 }
 
 /// Returns each step's latest re-evaluation since the plan was verified, which is the one for its latest proposal.
-fn second_verdicts(events: &[Recorded]) -> BTreeMap<&StepId, &StepJudged> {
+fn latest_reevaluations(events: &[RecordedEvent]) -> BTreeMap<&StepId, &StepJudged> {
     let mut last: BTreeMap<&StepId, &StepJudged> = BTreeMap::new();
     for recorded in events {
         if let Event::PlanVerified(_) = &recorded.event {
@@ -142,12 +146,12 @@ fn evaluated_at(
     started_at: Option<Timestamp>,
 ) -> Timestamp {
     started_at
-        .filter(|_| !facts.are_momentary())
+        .filter(|_| !facts.are_time_dependent())
         .unwrap_or(judged_at)
 }
 
 /// Returns the time each step first started since the plan was verified.
-fn starts(events: &[Recorded]) -> BTreeMap<&StepId, Timestamp> {
+fn step_start_times(events: &[RecordedEvent]) -> BTreeMap<&StepId, Timestamp> {
     let mut first = BTreeMap::new();
     for recorded in events {
         if let Event::PlanVerified(_) = &recorded.event {
@@ -159,7 +163,7 @@ fn starts(events: &[Recorded]) -> BTreeMap<&StepId, Timestamp> {
     first
 }
 
-fn of_plan(engine: Option<&Engine>, verified: &PlanVerified) -> ExplainOutput {
+fn build_plan_explanation(engine: Option<&Engine>, verified: &PlanVerified) -> ExplainOutput {
     let explanation = explain_plan(engine, &verified.facts, &verified.steps);
     let mut policies: BTreeMap<String, DecidingPolicy> = BTreeMap::new();
     let mut reasons = Vec::new();
@@ -172,7 +176,7 @@ fn of_plan(engine: Option<&Engine>, verified: &PlanVerified) -> ExplainOutput {
         for policy in &step.policies {
             let deciding = policies
                 .entry(policy.id.clone())
-                .or_insert_with(|| deciding(policy));
+                .or_insert_with(|| deciding_policy(policy));
             deciding.steps.get_or_insert_default().push(id.clone());
         }
     }
@@ -196,7 +200,7 @@ fn of_plan(engine: Option<&Engine>, verified: &PlanVerified) -> ExplainOutput {
         reasons: Some(reasons),
         step_id: None,
         policies: Some(policies.into_values().collect()),
-        facts: Some(members(&verified.facts)),
+        facts: Some(fact_fields(&verified.facts)),
         approvals: not_empty(rules.collect()),
         reevaluation: None,
         engine_version: Some(verified.engine_version.clone()),
@@ -205,7 +209,7 @@ fn of_plan(engine: Option<&Engine>, verified: &PlanVerified) -> ExplainOutput {
     }
 }
 
-fn of_step(
+fn build_step_explanation(
     engine: Option<&Engine>,
     verified: &PlanVerified,
     judged: Option<&StepJudged>,
@@ -242,8 +246,8 @@ fn of_step(
             Some(explanation) => reasons(explanation),
             None => verdict.reasons.clone(),
         }),
-        policies: explanation.map(|it| it.policies.iter().map(deciding).collect()),
-        facts: Some(members(&seen)),
+        policies: explanation.map(|it| it.policies.iter().map(deciding_policy).collect()),
+        facts: Some(fact_fields(&seen)),
         approvals: not_empty(rule.map(|rule| (id.clone(), rule)).into_iter().collect()),
         step_id: Some(id),
         reevaluation: None,
@@ -264,7 +268,7 @@ fn reasons(step: &StepExplanation) -> Vec<String> {
     step.verdict.reasons.iter().cloned().chain(tiers).collect()
 }
 
-fn deciding(policy: &PolicyExplanation) -> DecidingPolicy {
+fn deciding_policy(policy: &PolicyExplanation) -> DecidingPolicy {
     let known = policy.policy.as_ref();
     DecidingPolicy {
         id: policy.id.clone(),
@@ -303,7 +307,7 @@ fn version(policy: Option<Digest>) -> String {
     policy.map_or_else(|| "none".to_owned(), |hash| hash.to_string())
 }
 
-fn members(facts: &Facts) -> Map<String, Value> {
+fn fact_fields(facts: &Facts) -> Map<String, Value> {
     match serde_json::to_value(facts) {
         Ok(Value::Object(members)) => members,
         // Unreachable: the facts are a struct of integers, strings and enums.
@@ -318,7 +322,7 @@ async fn bundle(
     hash: Digest,
     catalogue: u64,
 ) -> Result<Bundle, Problem> {
-    if let Some(engine) = api.engines.kept(&hash) {
+    if let Some(engine) = api.engines.cached(&hash) {
         return Ok(Bundle::Loaded(engine));
     }
     // The read model keeps every bundle, but may not have read this one yet.
@@ -326,8 +330,8 @@ async fn bundle(
         stream: StreamId::Catalogue,
         sequence: catalogue,
     });
-    api.reached.at_least(Some(&activated)).await?;
+    api.read_position.wait_for(Some(&activated)).await?;
     let found = api.reader.bundle(&principal.workspace, &hash).await;
-    let json = found.map_err(|error| unreadable(&error))?;
+    let json = found.map_err(|error| read_model_error(&error))?;
     Ok(Bundle::Recorded { hash, json })
 }

@@ -10,11 +10,11 @@ use contracts::{
 };
 use domain::schedule::shown::summary;
 
-use super::{Findings, cursor::List};
+use super::{Findings, cursor::ListId};
 use crate::{
-    api::{Api, unreadable},
-    database::read::schedules::{Found, Wanted},
-    sight::Sight,
+    api::{Api, read_model_error},
+    database::read::schedules::{ScheduleFilter, StoredSchedule},
+    sight::PayloadAccess,
 };
 
 pub async fn list(
@@ -22,26 +22,26 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = List::of(OperationName::ScheduleList, &principal.workspace, &input);
+    let pages = ListId::of(OperationName::ScheduleList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     let parse = |key: &str| key.parse::<ScheduleId>().ok();
     let after = pages.read(input.cursor.as_deref(), parse, &mut findings);
-    findings.none()?;
-    api.reached.at_least(input.at_least.as_ref()).await?;
-    let wanted = Wanted {
+    findings.finish()?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let wanted = ScheduleFilter {
         workspace: principal.workspace.clone(),
         id: input.schedule_id,
         with_disabled: input.include_disabled == Some(true),
     };
     let found = api.reader.schedules(&wanted, after.as_ref(), limit).await;
-    let page = found.map_err(|error| unreadable(&error))?;
+    let page = found.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
-    let next_cursor = last.map(|last| pages.after(last.created.schedule_id.as_str()));
-    let sight = (input.include_payloads == Some(true)).then(|| Sight::of(principal));
+    let next_cursor = last.map(|last| pages.cursor_after(last.created.schedule_id.as_str()));
+    let sight = (input.include_payloads == Some(true)).then(|| PayloadAccess::of(principal));
     let now = api.host.now();
     let items = page.items.into_iter();
-    let items = items.map(|found| shown(found, sight.as_ref(), now));
+    let items = items.map(|found| build_summary(found, sight.as_ref(), now));
     Ok(ListOutput {
         next_cursor,
         items: items.collect::<Result<_, _>>()?,
@@ -51,8 +51,12 @@ pub async fn list(
 }
 
 /// Builds a schedule's summary, including its draft and metadata if the caller requested them.
-fn shown(found: Found, sight: Option<&Sight>, now: Timestamp) -> Result<ScheduleSummary, Problem> {
-    let Found {
+fn build_summary(
+    found: StoredSchedule,
+    sight: Option<&PayloadAccess>,
+    now: Timestamp,
+) -> Result<ScheduleSummary, Problem> {
+    let StoredSchedule {
         created,
         disabled,
         last_run,

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use auth::principals::Principal;
 use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
-    events::RULES,
+    events::RULES_VERSION,
     operations::skill::{ListInput, ListOutput, SkillStatus, VerifyInput, VerifyOutput},
     position::{Position, Positions, StreamId},
     problem::{Code, Problem},
@@ -13,18 +13,18 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::skill::Skill;
-use host::{aggregate::confirmed, catalogue::FollowError};
-use journal::chain;
+use host::{aggregate::load_confirmed, catalogue::FollowError};
+use journal::format_error_chain;
 use policy::verifier::check_skill;
 use semver::Version;
 use skills::verify::Request;
 use tokio::time::Instant;
 
-use super::{Findings, cursor::List};
+use super::{Findings, cursor::ListId};
 use crate::{
-    api::{Api, unreadable},
-    database::read::catalogue::Listed,
-    log::{refusal, unavailable},
+    api::{Api, read_model_error},
+    database::read::catalogue::ListedSkill,
+    log::{load_error, unavailable},
 };
 
 /// Lists the skills that the workspace may use: its own, shared and built-in skills. They are ordered by key, then
@@ -34,7 +34,7 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = List::of(OperationName::SkillList, &principal.workspace, &input);
+    let pages = ListId::of(OperationName::SkillList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     if input.cursor.is_some() && input.offset.is_some() {
@@ -44,18 +44,18 @@ pub async fn list(
             "specify either `cursor` or `offset`, not both",
         );
     }
-    let after = pages.read(input.cursor.as_deref(), after, &mut findings);
-    findings.none()?;
-    api.reached.at_least(input.at_least.as_ref()).await?;
+    let after = pages.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    findings.finish()?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
     let found = api.reader.skills(&principal.workspace).await;
-    let (mut skills, position) = found.map_err(|error| unreadable(&error))?;
+    let (mut skills, position) = found.map_err(|error| read_model_error(&error))?;
     if input.include_disabled != Some(true) {
         skills.retain(|listed| listed.skill.status == SkillStatus::Installed);
     }
-    skills.sort_by_cached_key(order);
+    skills.sort_by_cached_key(sort_key_of);
     let total = skills.len() as u64;
     if let Some(after) = after {
-        skills.retain(|listed| order(listed) > after);
+        skills.retain(|listed| sort_key_of(listed) > after);
     }
     let offset = usize::try_from(input.offset.unwrap_or(0)).unwrap_or(usize::MAX);
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
@@ -63,7 +63,7 @@ pub async fn list(
     let items: Vec<_> = following.by_ref().take(limit).collect();
     let last = items.last().filter(|_| following.next().is_some());
     Ok(ListOutput {
-        next_cursor: last.map(|last| pages.after(&key(last))),
+        next_cursor: last.map(|last| pages.cursor_after(&key(last))),
         items: items.into_iter().map(|listed| listed.skill).collect(),
         total,
         position: Some(position),
@@ -73,18 +73,18 @@ pub async fn list(
 /// The sort key of a skill: its key, its version, and whether it is shared. These parts identify a row and never
 /// change, so the order is unique and stable. The version is also included as a string, in case it cannot be
 /// parsed. A shared skill may have the same key and version as one of the workspace's own.
-type Order = (String, Reverse<Option<Version>>, String, bool);
+type SortKey = (String, Reverse<Option<Version>>, String, bool);
 
-fn order(Listed { skill, is_shared }: &Listed) -> Order {
-    placed(skill.skill_key.as_str(), skill.version.as_str(), *is_shared)
+fn sort_key_of(ListedSkill { skill, is_shared }: &ListedSkill) -> SortKey {
+    build_sort_key(skill.skill_key.as_str(), skill.version.as_str(), *is_shared)
 }
 
-fn placed(key: &str, version: &str, is_shared: bool) -> Order {
+fn build_sort_key(key: &str, version: &str, is_shared: bool) -> SortKey {
     let compared = Reverse(Version::parse(version).ok());
     (key.to_owned(), compared, version.to_owned(), is_shared)
 }
 
-fn key(Listed { skill, is_shared }: &Listed) -> String {
+fn key(ListedSkill { skill, is_shared }: &ListedSkill) -> String {
     let whose = if *is_shared { SHARED } else { OWN };
     format!("{} {} {whose}", skill.skill_key, skill.version)
 }
@@ -92,7 +92,7 @@ fn key(Listed { skill, is_shared }: &Listed) -> String {
 const OWN: &str = "own";
 const SHARED: &str = "shared";
 
-fn after(text: &str) -> Option<Order> {
+fn parse_cursor(text: &str) -> Option<SortKey> {
     let mut parts = text.split(' ');
     let (key, version, whose) = (parts.next()?, parts.next()?, parts.next()?);
     let is_shared = match whose {
@@ -103,7 +103,7 @@ fn after(text: &str) -> Option<Order> {
     parts
         .next()
         .is_none()
-        .then(|| placed(key, version, is_shared))
+        .then(|| build_sort_key(key, version, is_shared))
 }
 
 /// Verifies a skill against the active bundle's trust document and the installed skills. Nothing is recorded.
@@ -113,22 +113,22 @@ pub async fn verify(
     input: VerifyInput,
 ) -> Result<VerifyOutput, Problem> {
     let workspace = &principal.workspace;
-    let catalogue = api.host.catalogue.confirmed_since(Instant::now()).await;
-    let catalogue = catalogue.map_err(|error| unconfirmed(&error))?;
+    let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
+    let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
     let aggregate = AggregateId::skill(workspace.clone(), &input.skill_key);
-    let loaded = confirmed::<Skill>(&*api.host.journal, &aggregate).await;
-    let skill = loaded.map_err(refusal)?;
+    let loaded = load_confirmed::<Skill>(&*api.host.journal, &aggregate).await;
+    let skill = loaded.map_err(load_error)?;
     let (now, workspace) = (api.host.now(), workspace.clone());
-    let turn = api.turns.take(principal).await?;
+    let turn = api.limiter.acquire(principal).await?;
     // The check compiles the skill's schemas, which can be slow.
-    let checking = turn.work(move || {
+    let checking = turn.run_blocking(move || {
         let request = Request {
             skill_key: &input.skill_key,
             version: &input.version,
             artifact_digest: &input.artifact_digest,
             manifest: &input.manifest,
         };
-        let mut checked = check_skill(&workspace, &skill, &request, RULES, &catalogue, now);
+        let mut checked = check_skill(&workspace, &skill, &request, RULES_VERSION, &catalogue, now);
         // An installed version may be reinstalled unchanged, so it is not reviewed.
         if !skill.installed.contains_key(request.version.as_str()) {
             let issues = skills::review::issues(request.manifest);
@@ -160,11 +160,16 @@ pub async fn verify(
     })
 }
 
-pub(super) fn unconfirmed(error: &FollowError) -> Problem {
+pub(super) fn catalogue_error(error: &FollowError) -> Problem {
     match error {
         FollowError::Unavailable(error) => unavailable(error),
-        FollowError::Newer(_) | FollowError::Unreadable { .. } | FollowError::CutBack { .. } => {
-            tracing::error!(reason = chain(error), "cannot read the catalog");
+        FollowError::Newer(_)
+        | FollowError::Unreadable { .. }
+        | FollowError::LogTruncated { .. } => {
+            tracing::error!(
+                reason = format_error_chain(error),
+                "cannot read the catalog"
+            );
             Problem::new(Code::LogUnavailable, error.to_string())
         }
     }

@@ -13,22 +13,22 @@ use contracts::{
     },
     plan::Status,
     problem::Problem,
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use domain::trace::{Payloads, entries};
 
 use super::Findings;
 use crate::{
-    api::{Api, unreadable},
-    database::read::traces::Wanted,
+    api::{Api, read_model_error},
+    database::read::traces::TraceFilter,
     log,
-    sight::Sight,
+    sight::PayloadAccess,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     let is_part = input.step_id.is_some() || input.after.is_some() || input.limit.is_some();
-    if is_part && let Some(part) = part(api, principal, &input).await? {
+    if is_part && let Some(part) = get_page(api, principal, &input).await? {
         return Ok(part);
     }
     let at_least = input.at_least.as_ref();
@@ -53,7 +53,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
 
 /// Returns part of a trace from the read model, which avoids reading a long history. Returns `None` if the history
 /// is unknown or corrupt, so that the caller reads the log and reports the error.
-async fn part(
+async fn get_page(
     api: &Api,
     principal: &Principal,
     input: &GetInput,
@@ -65,30 +65,30 @@ async fn part(
         let mut findings = Findings::default();
         let message = format!("must be between 1 and {LIMIT_MAX}: use `after` to get more entries");
         findings.add("/limit", INVALID_VALUE, message);
-        findings.none()?;
+        findings.finish()?;
     }
     let aggregate = AggregateId::execution(principal.workspace.clone(), input.execution_id);
-    let mut position = log::wanted(api, input.at_least.as_ref()).await?;
+    let mut position = log::required_position(api, input.at_least.as_ref()).await?;
     let Ok(Some((last, _))) = api.host.journal.head(&aggregate).await else {
         return Ok(None);
     };
-    api.reached.at_least(Some(&last.into())).await?;
+    api.read_position.wait_for(Some(&last.into())).await?;
     let asked_for_by = api.reader.requester(&aggregate).await;
-    let asked_for_by = asked_for_by.map_err(|error| unreadable(&error))?;
+    let asked_for_by = asked_for_by.map_err(|error| read_model_error(&error))?;
     let payloads = payloads(principal, input, asked_for_by.as_ref())?;
-    let _turn = api.turns.take(principal).await?;
-    let wanted = Wanted {
+    let _turn = api.limiter.acquire(principal).await?;
+    let wanted = TraceFilter {
         aggregate: &aggregate,
         step: input.step_id.as_ref(),
         after: input.after.map_or(0, u64::from),
         limit: input.limit,
     };
     let status = api.reader.status(&aggregate).await;
-    if status.map_err(|error| unreadable(&error))? == Some(Status::Corrupt) {
+    if status.map_err(|error| read_model_error(&error))? == Some(Status::Corrupt) {
         return Ok(None);
     }
     let found = api.reader.trace(wanted).await;
-    let found = found.map_err(|error| unreadable(&error))?;
+    let found = found.map_err(|error| read_model_error(&error))?;
     let events = found.events.iter();
     let entries: Vec<TraceEntry> = events
         .filter_map(|(event, status)| entry(event, *status, payloads))
@@ -103,7 +103,7 @@ async fn part(
 }
 
 /// Builds the entry for a single event. The status is passed in, because it depends on earlier events.
-fn entry(event: &Recorded, status: Status, payloads: Payloads) -> Option<TraceEntry> {
+fn entry(event: &RecordedEvent, status: Status, payloads: Payloads) -> Option<TraceEntry> {
     let entry = entries(slice::from_ref(event), payloads).pop()?;
     Some(TraceEntry { status, ..entry })
 }
@@ -120,12 +120,12 @@ fn payloads(
     if input.include_payloads != Some(true) {
         return Ok(Payloads::Masked);
     }
-    Sight::of(principal).require(requester)?;
-    Ok(Payloads::Whole)
+    PayloadAccess::of(principal).require(requester)?;
+    Ok(Payloads::Full)
 }
 
 /// Returns the requester of an execution, which is recorded in its first event.
-pub fn requester(events: &[Recorded]) -> Option<&Actor> {
+pub fn requester(events: &[RecordedEvent]) -> Option<&Actor> {
     let Event::IntentReceived(intent) = &events.first()?.event else {
         return None;
     };

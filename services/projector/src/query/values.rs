@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use contracts::{
     event::Event, events::intake::Resolution, ids::StepId, operations::trace::StepValues,
-    plan::Finding, record::Recorded,
+    plan::Finding, record::RecordedEvent,
 };
-use domain::execution::{Known, Step};
+use domain::execution::{ExecutionState, Step};
 use serde_json::Value;
 
 /// Returns the inputs and outputs of each step in the plan. `known` is the fold of `events`.
-pub fn of(known: &Known, events: &[Recorded]) -> Vec<StepValues> {
+pub fn of(known: &ExecutionState, events: &[RecordedEvent]) -> Vec<StepValues> {
     let mut replies = replies(events);
     let values = known.effective_steps().map(|step| {
         let (native, deviations) = replies.remove(&step.planned.id).unwrap_or_default();
@@ -31,7 +31,7 @@ pub fn of(known: &Known, events: &[Recorded]) -> Vec<StepValues> {
     clippy::wildcard_enum_match_arm,
     reason = "no other event ends or resets an attempt"
 )]
-fn replies(events: &[Recorded]) -> BTreeMap<&StepId, (Option<&Value>, &[Finding])> {
+fn replies(events: &[RecordedEvent]) -> BTreeMap<&StepId, (Option<&Value>, &[Finding])> {
     let mut replies = BTreeMap::new();
     for recorded in events {
         match &recorded.event {

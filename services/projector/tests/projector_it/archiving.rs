@@ -13,8 +13,8 @@ use contracts::{
 use edge::config::names;
 use journal::{
     archive::WindowSize,
-    delivery::{ConsumerSpec, Deliveries, on_executions},
-    history::Read,
+    delivery::{ConsumerSpec, Deliveries, execution_consumers},
+    history::ReadConsistency,
     jetstream::InstallOptions,
     layout::StreamCount,
     stored::Entry,
@@ -79,7 +79,7 @@ impl World {
         story.approve(all[0], "say").await;
         story.finish(all[0]).await;
         let mut unseen = Vec::new();
-        for (service, purpose, event) in on_executions() {
+        for (service, purpose, event) in execution_consumers() {
             let spec = ConsumerSpec::events(service, purpose, [event]);
             unseen.push((event, broker.journal.consume(spec).await.unwrap()));
         }
@@ -164,7 +164,11 @@ impl World {
         let mut histories = Vec::new();
         for id in &self.all {
             let aggregate = self.story.aggregate(*id);
-            let history = self.broker.journal.load(&aggregate, Read::Confirmed).await;
+            let history = self
+                .broker
+                .journal
+                .load(&aggregate, ReadConsistency::Confirmed)
+                .await;
             let history = history.unwrap().into_iter();
             histories.push(history.map(|(position, _)| position).collect());
         }
@@ -334,7 +338,7 @@ async fn archive_mismatch_raises_an_incident_and_stops_only_archiving() {
     let said = projector.line("purging is suspended for this stream").await;
     assert!(said.contains(&format!("{part}.1")), "{said}");
     let incidents = AggregateId::incident(aggregate.workspace().clone(), aggregate.id());
-    let (beginning, scope) = (Positions::beginning(), Scope::Aggregate(incidents));
+    let (beginning, scope) = (Positions::start(), Scope::Aggregate(incidents));
     let mut tail = world.broker.journal.tail(&beginning, scope).await.unwrap();
     let raised = tokio::time::timeout(Duration::from_secs(30), tail.next()).await;
     let Entry {

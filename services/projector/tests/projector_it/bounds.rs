@@ -6,24 +6,24 @@ use contracts::{
     event::{EventName, Service},
     plan::Mode,
     position::{Positions, StreamId},
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
     time::Timestamp,
 };
-use journal::{Aggregates as _, Streams as _, history::Read};
+use journal::{Aggregates as _, Streams as _, history::ReadConsistency};
 use policy::shipped::default_bundle;
 use projector::{
     database::{
         Database,
         read::{
             Reader,
-            events::{LOOKED_AT_MAX, Wanted},
+            events::{EventFilter, SCAN_LIMIT},
         },
     },
     feed::{
         Feeds,
         page::Page,
-        places::Places,
+        places::FeedSlots,
         watch::{FellBehind, NewEvent, Watches},
     },
 };
@@ -41,7 +41,7 @@ use super::{
 const MIB: usize = 1024 * 1024;
 
 /// Creates executions that have one event each.
-async fn received(story: &Story, executions: usize) -> Vec<(AggregateId, Recorded)> {
+async fn received(story: &Story, executions: usize) -> Vec<(AggregateId, RecordedEvent)> {
     let mut received = Vec::new();
     for _ in 0..executions {
         let (id, _) = story.received(Mode::Autonomous, &echo()).await;
@@ -52,7 +52,7 @@ async fn received(story: &Story, executions: usize) -> Vec<(AggregateId, Recorde
     received
 }
 
-fn send(watches: &Watches, recorded: &Recorded, bytes: usize) {
+fn send(watches: &Watches, recorded: &RecordedEvent, bytes: usize) {
     watches.send(&Arc::new(NewEvent {
         position: contracts::position::Position {
             stream: StreamId::Log(0),
@@ -60,8 +60,8 @@ fn send(watches: &Watches, recorded: &Recorded, bytes: usize) {
         },
         recorded: recorded.clone(),
         standing: None,
-        before: Arc::new(Positions::beginning()),
-        weight: watches.weight(bytes),
+        before: Arc::new(Positions::start()),
+        reservation: watches.reserve(bytes),
     }));
 }
 
@@ -70,8 +70,8 @@ async fn slow_reader_is_dropped_when_its_buffer_exceeds_the_limit() {
     let world = World::new();
     let (aggregate, recorded) = received(&world.story, 1).await.remove(0);
     let watches = Watches::default();
-    let mut reads = watches.of_execution(&aggregate);
-    let mut does_not = watches.of_execution(&aggregate);
+    let mut reads = watches.watch_execution(&aggregate);
+    let mut does_not = watches.watch_execution(&aggregate);
     for _ in 0..9 {
         send(&watches, &recorded, MIB);
         assert!(reads.next().await.is_ok());
@@ -94,7 +94,7 @@ async fn total_buffer_is_bounded_and_the_reader_furthest_behind_is_dropped_first
     let watches = Watches::default();
     let mut readers: Vec<_> = executions
         .iter()
-        .map(|(aggregate, _)| watches.of_execution(aggregate))
+        .map(|(aggregate, _)| watches.watch_execution(aggregate))
         .collect();
     // All executions are in one workspace. An event buffered for two readers counts once.
     for (index, (_, recorded)) in executions.iter().enumerate() {
@@ -117,9 +117,9 @@ async fn event_buffered_for_several_readers_counts_once() {
     let (aggregate, recorded) = received(&world.story, 1).await.remove(0);
     let watches = Watches::default();
     let mut readers: Vec<_> = (0..100)
-        .map(|_| watches.of_workspace(&workspace()))
+        .map(|_| watches.watch_workspace(&workspace()))
         .collect();
-    readers.push(watches.of_execution(&aggregate));
+    readers.push(watches.watch_execution(&aggregate));
     for _ in 0..5 {
         send(&watches, &recorded, MIB);
     }
@@ -134,7 +134,7 @@ async fn event_without_readers_does_not_count_toward_the_limit() {
     let executions = received(&world.story, 2).await;
     let (read, unread) = (&executions[0], &executions[1]);
     let watches = Watches::default();
-    let mut reader = watches.of_execution(&read.0);
+    let mut reader = watches.watch_execution(&read.0);
     send(&watches, &read.1, MIB);
     send(&watches, &unread.1, 100 * MIB);
     assert!(reader.next().await.is_ok());
@@ -146,7 +146,7 @@ async fn large_event_after_a_small_one_does_not_drop_an_active_reader() {
     let world = World::new();
     let (aggregate, recorded) = received(&world.story, 1).await.remove(0);
     let feeds = Feeds::default();
-    let mut reader = feeds.watches.of_execution(&aggregate);
+    let mut reader = feeds.watches.watch_execution(&aggregate);
     let reading = tokio::spawn(async move {
         for _ in 0..3 {
             reader.next().await?;
@@ -163,7 +163,7 @@ async fn large_event_after_a_small_one_does_not_drop_an_active_reader() {
     assert_eq!(entries[0].recorded.as_ref().unwrap().id(), recorded.id());
     entries[1].raw.payload = vec![0; 9 * MIB].into();
     feeds
-        .publish(entries, vec![None; 3], Positions::beginning())
+        .publish(entries, vec![None; 3], Positions::start())
         .await;
     assert_eq!(reading.await.unwrap(), Ok(()));
 }
@@ -197,30 +197,30 @@ async fn page_scans_a_bounded_number_of_events_and_reports_its_progress() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     world.story.submitted(Mode::Autonomous, &echo()).await;
-    padded(&world, StreamId::Log(0), 2 * LOOKED_AT_MAX + 5).await;
+    padded(&world, StreamId::Log(0), 2 * SCAN_LIMIT + 5).await;
 
     let url = format!("sqlite://{}", world.database().display());
     let readers = Database::open(&url).await.unwrap().readers;
     let reader = Reader::new(readers, world.story.journal.streams());
     for aggregate in [None, Some("none".to_owned())] {
-        let wanted = Wanted {
+        let wanted = EventFilter {
             workspace: workspace(),
             events: [EventName::HoldPlaced].into(),
             aggregate,
             statuses: None,
         };
-        let mut place = reader.place_after(&Positions::beginning()).await.unwrap();
+        let mut place = reader.cursor_after(&Positions::start()).await.unwrap();
         let mut looked_at = Vec::new();
         let pages = loop {
             let page = reader.events(&wanted, place).await.unwrap();
             assert!(page.events.is_empty());
-            assert!(page.place > place);
-            place = page.place;
+            assert!(page.cursor > place);
+            place = page.cursor;
             if page.end.is_some() {
-                assert_eq!(page.looked_at, None);
+                assert_eq!(page.scanned_to, None);
                 break looked_at.len() + 1;
             }
-            looked_at.push(page.looked_at.unwrap().sequence);
+            looked_at.push(page.scanned_to.unwrap().sequence);
         };
         assert_eq!(pages, 3, "{looked_at:?}");
         assert!(looked_at[0] < looked_at[1], "{looked_at:?}");
@@ -232,27 +232,27 @@ async fn page_scans_a_bounded_number_of_events_and_reports_its_progress() {
 async fn scan_range_is_kept_across_pages_until_it_is_exhausted() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
-    padded(&world, StreamId::Log(0), 2 * LOOKED_AT_MAX + 5).await;
+    padded(&world, StreamId::Log(0), 2 * SCAN_LIMIT + 5).await;
     let url = format!("sqlite://{}", world.database().display());
     let readers = Database::open(&url).await.unwrap().readers;
     let reader = Reader::new(readers, world.story.journal.streams());
-    let wanted = Wanted {
+    let wanted = EventFilter {
         workspace: workspace(),
         events: [EventName::StepStarted].into(),
         aggregate: Some("none".to_owned()),
         statuses: None,
     };
-    let mut place = reader.place_after(&Positions::beginning()).await.unwrap();
+    let mut place = reader.cursor_after(&Positions::start()).await.unwrap();
     let mut looked_at = Vec::new();
     loop {
         let page = reader.events(&wanted, place).await.unwrap();
-        place = page.place;
-        looked_at.extend(page.looked_at.map(|position| position.sequence));
+        place = page.cursor;
+        looked_at.extend(page.scanned_to.map(|position| position.sequence));
         if page.end.is_some() {
             break;
         }
     }
-    let portion = u64::from(LOOKED_AT_MAX);
+    let portion = u64::from(SCAN_LIMIT);
     assert_eq!(looked_at, [1_000_000 + portion, 1_000_000 + 2 * portion]);
 }
 
@@ -267,7 +267,7 @@ async fn feed_with_a_selective_filter_reports_its_progress() {
         .stream_count()
         .stream_of(&world.story.aggregate(id));
     let other = u8::from(own == StreamId::Log(0));
-    padded(&world, StreamId::Log(other), 2 * LOOKED_AT_MAX + 5).await;
+    padded(&world, StreamId::Log(other), 2 * SCAN_LIMIT + 5).await;
     let projector = world.projector().await;
     let path = format!("/v1/events?after={before}&type=execution.cancel.requested");
     let mut stream = slow_reader(&projector, &path).await;
@@ -407,7 +407,7 @@ async fn read_model_returns_the_head_before_each_event() {
     let url = format!("sqlite://{}", world.database().display());
     let readers = Database::open(&url).await.unwrap().readers;
     let reader = Reader::new(readers, world.story.journal.streams());
-    let history = world.journal.load(&aggregate, Read::Confirmed);
+    let history = world.journal.load(&aggregate, ReadConsistency::Confirmed);
     let (mut before, history) = (None, history.await.unwrap());
     assert!(history.len() > 2);
     for (position, recorded) in history {
@@ -422,32 +422,32 @@ async fn read_model_returns_the_head_before_each_event() {
 
 #[tokio::test(start_paused = true)]
 async fn unconsumed_page_expires_and_releases_its_turn() {
-    let places = Arc::new(Places::default());
+    let places = Arc::new(FeedSlots::default());
     let metrics = Metrics::new(Service::Projector, Timestamp::from_millis(0));
-    let Ok(place) = places.take(&principal("ann"), &metrics) else {
+    let Ok(place) = places.acquire(&principal("ann"), &metrics) else {
         panic!("a slot should be free");
     };
     let mut pages = Vec::new();
     for _ in 0..16 {
-        let turn = place.first_turn().await.ok().unwrap();
+        let turn = place.acquire_first_permit().await.ok().unwrap();
         pages.push(Page::new([1, 2].into(), turn));
     }
-    assert!(place.first_turn().await.is_err());
+    assert!(place.acquire_first_permit().await.is_err());
     // A turn is released once the whole page is consumed.
     let mut told = pages.remove(0);
     for next in [Some(1), Some(2)] {
         assert_eq!(told.pop(), Ok(next));
-        assert!(place.first_turn().await.is_err());
+        assert!(place.acquire_first_permit().await.is_err());
     }
     assert_eq!(told.pop(), Ok(None));
-    drop(place.first_turn().await.ok().unwrap());
+    drop(place.acquire_first_permit().await.ok().unwrap());
     // The other turns are released when their readers time out.
     let half = pages[0].pop();
     assert_eq!(half, Ok(Some(1)));
     tokio::time::sleep(Duration::from_secs(30)).await;
     let mut turns = Vec::new();
     for _ in 0..16 {
-        turns.push(place.first_turn().await.ok().unwrap());
+        turns.push(place.acquire_first_permit().await.ok().unwrap());
     }
     for page in &mut pages {
         assert_eq!(page.pop(), Err(FellBehind));

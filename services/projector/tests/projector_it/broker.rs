@@ -21,7 +21,7 @@ use sqlx::{Connection as _, SqliteConnection};
 use tempfile::TempDir;
 use testkit::{
     nats::{NatsServer, ServerOptions},
-    process::{Process, SAYS_ALL, binary},
+    process::{LOG_FILTER, Process, binary},
 };
 
 use super::{
@@ -93,7 +93,7 @@ impl Broker {
         command
             .env(names::NATS_URL, self.server.url())
             .env(names::STREAMS, self.install.streams.get().to_string())
-            .env(names::LOG, SAYS_ALL)
+            .env(names::LOG, LOG_FILTER)
             .env(names::PRINCIPALS_FILE, principals(self.directory.path()))
             .env(
                 names::DATABASE_URL,

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use edge::http::server::{self, Bounds};
+use edge::http::server::{self, ConnectionLimits};
 use projector::console;
 use reqwest::{Method, Response};
 use rust_embed::Embed;
@@ -31,7 +31,7 @@ async fn serve<Files: Embed + 'static>() -> SocketAddr {
         None,
         routes,
         stop,
-        Bounds::default(),
+        ConnectionLimits::default(),
     ));
     address
 }

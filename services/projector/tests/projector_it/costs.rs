@@ -13,7 +13,7 @@ use contracts::{
     event::Service,
     ids::{ExecutionId, WorkspaceId},
     position::{Position, Positions, StreamId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
 };
 use domain::record::progress::Progress;
@@ -21,7 +21,7 @@ use journal::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::AppendError,
     delivery::{ConsumerSpec, Deliveries},
-    history::{LoadError, PAGE_EVENTS_MAX, Page, Read},
+    history::{LoadError, PAGE_EVENTS_MAX, Page, ReadConsistency},
     layout::StreamCount,
     memory::MemoryJournal,
     object::ObjectError,
@@ -67,8 +67,8 @@ async fn getting_a_record_does_not_read_its_history() {
     let aggregate = world.story.aggregate(long.id);
     let expected = async || {
         let history = world.story.history(&aggregate).await;
-        let mut record = domain::record::of(&history).unwrap();
-        Progress::of(&history).tell(&mut record);
+        let mut record = domain::record::from_events(&history).unwrap();
+        Progress::of(&history).annotate(&mut record);
         json!(record)
     };
     assert_eq!(found["execution"], expected().await);
@@ -110,8 +110,8 @@ impl Connection for Counted {
         self.journal.is_connected()
     }
 
-    async fn waiting(&self) -> Result<u64, Unavailable> {
-        self.journal.waiting().await
+    async fn backlog(&self) -> Result<u64, Unavailable> {
+        self.journal.backlog().await
     }
 
     async fn close(&self) {
@@ -128,8 +128,8 @@ impl Aggregates for Counted {
     async fn load(
         &self,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
         let events = self.journal.load(aggregate, read).await?;
         self.read.fetch_add(events.len(), Ordering::Relaxed);
         Ok(events)
@@ -215,8 +215,8 @@ impl Messaging for Counted {
         self.journal.serve(subject, queue).await
     }
 
-    async fn tell_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
-        self.journal.tell_turn(turn).await
+    async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
+        self.journal.announce_turn(turn).await
     }
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
@@ -232,15 +232,15 @@ fn most_recently_used_fold_stays_cached_regardless_of_size() {
         AggregateId::execution("acme".parse().unwrap(), ExecutionId::of(id))
     };
     let fold = |held: usize| Fold {
-        held,
-        ..Fold::of_nothing()
+        retained_bytes: held,
+        ..Fold::empty()
     };
     let mut folds = Folds::default();
-    folds.keep(aggregate(1), fold(1000));
-    folds.keep(aggregate(2), fold(1 << 30));
+    folds.insert(aggregate(1), fold(1000));
+    folds.insert(aggregate(2), fold(1 << 30));
     assert!(!folds.has(&aggregate(1)) && folds.has(&aggregate(2)));
-    folds.keep(aggregate(3), fold(1000));
+    folds.insert(aggregate(3), fold(1000));
     assert!(!folds.has(&aggregate(2)) && folds.has(&aggregate(3)));
-    folds.keep(aggregate(4), fold(1000));
+    folds.insert(aggregate(4), fold(1000));
     assert!(folds.has(&aggregate(3)) && folds.has(&aggregate(4)));
 }

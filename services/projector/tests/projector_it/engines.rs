@@ -17,7 +17,7 @@ use contracts::{
 };
 use policy::shipped::default_bundle;
 use projector::query::policy::engines::{
-    self, ENGINES_MAX, Engines, JUDGED_AT_ONCE, TEXT_BYTES_MAX,
+    self, CONCURRENT_EVALUATIONS_MAX, ENGINES_MAX, Engines, TEXT_BYTES_MAX,
 };
 
 use super::story::workspace;
@@ -53,8 +53,8 @@ async fn loads(engines: &Engines, (hash, json): (Digest, String)) -> bool {
         json: Some(json),
     };
     let ann = principal("ann");
-    let turn = engines.turn(&ann).await.unwrap();
-    let judged = engines.judge(turn, Some(bundle), |engine| engine.is_some());
+    let turn = engines.acquire_for_explanation(&ann).await.unwrap();
+    let judged = engines.evaluate(turn, Some(bundle), |engine| engine.is_some());
     judged.await.unwrap()
 }
 
@@ -66,7 +66,7 @@ async fn evaluations_have_bounded_concurrency_and_run_off_the_service_thread() {
     let (go_on, waits) = mpsc::channel::<()>();
     let waits = Arc::new(Mutex::new(waits));
     let (running, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
-    let questions = 4 * JUDGED_AT_ONCE;
+    let questions = 4 * CONCURRENT_EVALUATIONS_MAX;
     let mut judging = Vec::new();
     for number in 0..questions {
         let asking = principal(&format!("asks-{number}"));
@@ -79,11 +79,11 @@ async fn evaluations_have_bounded_concurrency_and_run_off_the_service_thread() {
                 waits.lock().unwrap().recv().unwrap();
                 running.fetch_sub(1, Ordering::SeqCst);
             };
-            let turn = engines.turn(&asking).await.unwrap();
-            engines.judge(turn, None, judge).await.unwrap();
+            let turn = engines.acquire_for_explanation(&asking).await.unwrap();
+            engines.evaluate(turn, None, judge).await.unwrap();
         }));
     }
-    for _ in 0..JUDGED_AT_ONCE {
+    for _ in 0..CONCURRENT_EVALUATIONS_MAX {
         all_began.recv().await.unwrap();
     }
     for _ in 0..questions {
@@ -92,7 +92,7 @@ async fn evaluations_have_bounded_concurrency_and_run_off_the_service_thread() {
     for judging in judging {
         judging.await.unwrap();
     }
-    assert_eq!(most.load(Ordering::SeqCst), JUDGED_AT_ONCE);
+    assert_eq!(most.load(Ordering::SeqCst), CONCURRENT_EVALUATIONS_MAX);
 }
 
 /// Queries from one principal are serialized, but do not delay another principal's query.
@@ -110,13 +110,17 @@ async fn one_principals_queries_do_not_starve_another() {
                 began.send(()).unwrap();
                 waits.lock().unwrap().recv().unwrap();
             };
-            let turn = engines.turn(&principal("ann")).await?;
-            engines.judge(turn, None, judge).await
+            let turn = engines.acquire_for_explanation(&principal("ann")).await?;
+            engines.evaluate(turn, None, judge).await
         }));
     }
     has_begun.recv().await.unwrap();
     let sam = principal("sam");
-    let other = async { engines.judge(engines.turn(&sam).await?, None, |_| ()).await };
+    let other = async {
+        engines
+            .evaluate(engines.acquire_for_explanation(&sam).await?, None, |_| ())
+            .await
+    };
     other
         .await
         .expect("another principal gets a turn while the first query is evaluated");
@@ -136,17 +140,17 @@ async fn most_recently_used_bundles_stay_cached() {
         assert!(loads(&engines, numbered(number, 0)).await);
     }
     // The first bundle was just used, so it is not the next to be evicted.
-    assert!(engines.kept(&hash(0)).is_some());
+    assert!(engines.cached(&hash(0)).is_some());
     assert!(loads(&engines, numbered(ENGINES_MAX, 0)).await);
-    assert!(engines.kept(&hash(1)).is_none());
+    assert!(engines.cached(&hash(1)).is_none());
     for number in [0, 2, ENGINES_MAX] {
-        assert!(engines.kept(&hash(number)).is_some(), "{number}");
+        assert!(engines.cached(&hash(number)).is_some(), "{number}");
     }
     // A bundle that is loaded twice counts once.
     for _ in 0..ENGINES_MAX {
         assert!(loads(&engines, numbered(2, 0)).await);
     }
-    assert!(engines.kept(&hash(0)).is_some());
+    assert!(engines.cached(&hash(0)).is_some());
 }
 
 #[tokio::test]
@@ -158,8 +162,8 @@ async fn large_bundles_evict_others_by_size() {
     for number in 0..=fit {
         assert!(loads(&engines, numbered(number, large)).await);
     }
-    assert!(engines.kept(&numbered(0, large).0).is_none());
-    assert!(engines.kept(&numbered(fit, large).0).is_some());
+    assert!(engines.cached(&numbered(0, large).0).is_none());
+    assert!(engines.cached(&numbered(fit, large).0).is_some());
 }
 
 #[tokio::test]
@@ -168,6 +172,6 @@ async fn bundle_that_fails_to_load_yields_no_engine_and_is_not_cached() {
     let (hash, _) = numbered(0, 0);
     for json in ["{", "{\"policies\":{\"a.cedar\":\"permit\"}}"] {
         assert!(!loads(&engines, (hash, json.to_owned())).await, "{json}");
-        assert!(engines.kept(&hash).is_none());
+        assert!(engines.cached(&hash).is_none());
     }
 }

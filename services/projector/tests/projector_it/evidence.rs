@@ -12,7 +12,7 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::{Checkpoint, Verifier},
-    tree::{self, Growing},
+    tree::{self, IncrementalTree},
 };
 use journal::stored::Raw;
 use policy::shipped::default_bundle;
@@ -27,7 +27,7 @@ use super::{
 async fn of_the_log(story: &Story, checkpoint: &Checkpoint) -> BTreeMap<StreamId, Digest> {
     let mut roots = BTreeMap::new();
     for (stream, tree) in &checkpoint.trees {
-        let mut growing = Growing::default();
+        let mut growing = IncrementalTree::default();
         let size = usize::try_from(tree.size).unwrap();
         for entry in story.journal.read(*stream, 0, size).await.unwrap() {
             growing.add(&entry.recorded.unwrap().hash);
@@ -70,7 +70,10 @@ async fn checkpoints_match_the_log_and_stay_consistent_as_it_grows() {
             let (new, none) = (&next.trees[stream], Vec::new());
             let proof = proofs.get(&stream.name()).unwrap_or(&none);
             let (old, new) = ((old.size, &old.root), (new.size, &new.root));
-            assert!(tree::grew(old, new, proof), "{stream:?}: {old:?} {new:?}");
+            assert!(
+                tree::verify_consistency(old, new, proof),
+                "{stream:?}: {old:?} {new:?}"
+            );
         }
         last = next;
     }
@@ -107,14 +110,14 @@ async fn evidence_proves_an_execution_and_the_policy_it_was_decided_on() {
     assert_eq!(checkpoint.positions(), end);
     let mut events = Vec::new();
     for entry in evidence.entries {
-        let tree = checkpoint.trees[&StreamId::named(&entry.stream).unwrap()];
+        let tree = checkpoint.trees[&StreamId::parse_name(&entry.stream).unwrap()];
         let raw = Raw {
             subject: entry.subject,
             headers: entry.headers,
             payload: STANDARD.decode(entry.payload).unwrap().into(),
         };
         let (hash, index) = (raw.hash(), entry.sequence - 1);
-        assert!(tree::includes(
+        assert!(tree::verify_inclusion(
             &tree.root,
             tree.size,
             index,
@@ -170,7 +173,7 @@ async fn with_events(database: &Path, count: u64) -> Reader {
         mut writer,
         readers,
     } = Database::open(&url).await.unwrap();
-    let (stream, mut reached) = (StreamId::Log(0), Positions::beginning());
+    let (stream, mut reached) = (StreamId::Log(0), Positions::start());
     for size in [1, 255, 256, 300, 65_536, 65_537, count] {
         let insert = "WITH RECURSIVE numbers (n) AS (SELECT ? UNION ALL SELECT n + 1 FROM numbers \
                       WHERE n < ?) INSERT INTO events (ordinal, stream, sequence, subject, hash, \
@@ -202,7 +205,7 @@ async fn proofs_are_valid_in_a_long_log() {
     let (directory, stream) = (tempfile::tempdir().unwrap(), StreamId::Log(0));
     let count = 70_001;
     let reader = with_events(&directory.path().join("read.db"), count).await;
-    let mut growing = Growing::default();
+    let mut growing = IncrementalTree::default();
     let mut roots = BTreeMap::new();
     for sequence in 1..=count {
         growing.add(&numbered(sequence));
@@ -210,25 +213,28 @@ async fn proofs_are_valid_in_a_long_log() {
             roots.insert(sequence, growing.root());
         }
     }
-    let mut moment = reader.moment().await.unwrap();
+    let mut moment = reader.log_snapshot().await.unwrap();
     let checkpoint = moment.checkpoint(Timestamp::from_millis(0)).await.unwrap();
     let root = growing.root();
     assert_eq!(checkpoint.trees[&stream].root, root);
     for sequence in [1, 2, 256, 257, 40_000, 65_536, 65_537, count] {
         let proof = moment
-            .includes(Position { stream, sequence })
+            .inclusion_proof(Position { stream, sequence })
             .await
             .unwrap();
         let event = numbered(sequence);
         assert!(
-            tree::includes(&root, count, sequence - 1, &event, &proof),
+            tree::verify_inclusion(&root, count, sequence - 1, &event, &proof),
             "{sequence}"
         );
     }
     for (sequence, old) in roots {
-        let proof = moment.grew(Position { stream, sequence }).await.unwrap();
+        let proof = moment
+            .consistency_proof(Position { stream, sequence })
+            .await
+            .unwrap();
         assert!(
-            tree::grew((sequence, &old), (count, &root), &proof),
+            tree::verify_consistency((sequence, &old), (count, &root), &proof),
             "{sequence}"
         );
     }

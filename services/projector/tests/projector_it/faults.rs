@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{CancelRequested, Paused},
     },
     ids::{ExecutionId, RunId},
@@ -51,7 +51,7 @@ async fn incidents(world: &World, about: &str) -> Vec<(String, String)> {
 async fn stored(world: &World, aggregate: &AggregateId, version: u64) -> (StreamId, Raw) {
     let history = world
         .journal
-        .load(aggregate, journal::history::Read::Confirmed)
+        .load(aggregate, journal::history::ReadConsistency::Confirmed)
         .await
         .unwrap();
     let (position, _) = history
@@ -139,7 +139,7 @@ async fn feed_does_not_send_an_event_after_a_gap() {
             by: actor("ann", &[]),
             reason: None,
             paused_at: head.time,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into();
         let (writer, cause) = (event.name().writers()[0], Cause::default());
@@ -264,7 +264,7 @@ async fn an_event_that_is_illegal_in_its_state_is_an_incident() {
                     by: actor("ann", &[]),
                     reason: None,
                     paused_at: now,
-                    rules: RULES,
+                    rules: RULES_VERSION,
                 }
                 .into(),
             ]
@@ -411,7 +411,7 @@ async fn execution_decided_under_newer_rules_is_not_served() {
                     by: actor("ann", &[]),
                     reason: None,
                     requested_at: now,
-                    rules: RULES + 1,
+                    rules: RULES_VERSION + 1,
                 }
                 .into(),
             ]

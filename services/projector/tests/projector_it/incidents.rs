@@ -1,7 +1,7 @@
 //! `incident.list`: the incidents of a workspace, open and resolved.
 
 use contracts::{
-    events::{RULES, host::IncidentRaised, intake::IncidentResolved},
+    events::{RULES_VERSION, host::IncidentRaised, intake::IncidentResolved},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -27,7 +27,7 @@ async fn store(story: &Story, about: &str, code: &str, is_over: bool, at: i64) {
             by: actor("ann", &["incident.resolve"]),
             reason: None,
             resolved_at: at,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into()
     } else {
@@ -38,7 +38,7 @@ async fn store(story: &Story, about: &str, code: &str, is_over: bool, at: i64) {
             event_id: None,
             service: "executor".to_owned(),
             raised_at: at,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into()
     };

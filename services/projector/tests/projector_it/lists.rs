@@ -105,8 +105,8 @@ async fn every_row_is_the_fold_of_its_events() {
     {
         let aggregate = world.story.aggregate(id.parse().unwrap());
         let history = world.story.history(&aggregate).await;
-        let mut record = record::of(&history).unwrap();
-        Progress::of(&history).tell(&mut record);
+        let mut record = record::from_events(&history).unwrap();
+        Progress::of(&history).annotate(&mut record);
         assert_eq!(*row, row_of(&record));
         assert_eq!(record.status, *status);
         let got = caller.ok(&format!("/v1/executions/{id}")).await;

@@ -1,6 +1,6 @@
 //! `action.list`: the available actions, and whether a worker is connected for each.
 
-use journal::{Messaging as _, permissions::LISTENERS_QUESTION, request::Reply};
+use journal::{Messaging as _, permissions::CONNECTIONS_QUERY, request::Reply};
 use serde_json::{Value, json};
 
 use super::{
@@ -73,7 +73,7 @@ async fn worker_availability_is_queried_from_the_broker() {
     world.story.install(&install(manifest("1.0.0"))).await;
     let mut questions = world
         .journal
-        .serve(LISTENERS_QUESTION, "broker")
+        .serve(CONNECTIONS_QUERY, "broker")
         .await
         .unwrap();
     // In a cluster, each server knows only its own connections.

@@ -63,7 +63,7 @@ async fn rejected_step_ends_with_its_run() {
         inputs_digest: None,
     };
     let reject = |state: &Execution, now| {
-        let known = intake::existing(state, id).unwrap();
+        let known = intake::require_existing(state, id).unwrap();
         intake::reject(known, &ballot, "not today", now).unwrap()
     };
     world.story.decide(id, reject).await;

@@ -164,7 +164,7 @@ async fn a_session_ends_with_its_token() {
     browser.sign_in(&json!({ "token": token_of(READER) })).await;
     let mut feed = browser.get("/v1/events").await;
     let file = world.directory.path().join("principals.json");
-    let mut document = Document::read_as_written(&file).unwrap();
+    let mut document = Document::read_unexpanded(&file).unwrap();
     document
         .principals
         .retain(|held| held.id.as_str() != READER);

@@ -5,7 +5,7 @@ use contracts::{
     manifest::SkillManifest,
     position::{Position, Positions, StreamId},
 };
-use domain::skill::Install;
+use domain::skill::InstallRequest;
 use policy::shipped::default_bundle;
 use serde_json::{Value, json};
 use skills::{
@@ -60,8 +60,8 @@ pub fn trusting() -> Bundle {
     bundle
 }
 
-pub fn install(manifest: SkillManifest) -> Install {
-    Install {
+pub fn install(manifest: SkillManifest) -> InstallRequest {
+    InstallRequest {
         lowering_reason: None,
         key: manifest.skill.key.parse().unwrap(),
         version: manifest.skill.version.parse().unwrap(),

@@ -8,18 +8,18 @@ use std::{
     },
 };
 
-use ::policy::verifier::{Budgets, Judge};
+use ::policy::verifier::{Budgets, PolicyEvaluator};
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
     event::Event,
-    events::{RULES, executor::StepCompleted},
+    events::{RULES_VERSION, executor::StepCompleted},
     facts::{Actor, ActorType},
     hold::HoldScope,
     ids::{ExecutionId, Incarnation, WorkspaceId},
     plan::{Mode, Start, Status},
     position::{Position, Positions, StreamId},
-    record::{Cause, Head, Recorded, seal},
+    record::{Cause, Head, RecordedEvent, seal},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -34,7 +34,7 @@ use host::{
     catalogue::fold_to,
     clock::{Ambient as _, System},
 };
-use journal::{Journal, history::Read};
+use journal::{Journal, history::ReadConsistency};
 use serde_json::{Value, json};
 
 pub const TEXT: &str = "tell alice@example.com about it";
@@ -56,7 +56,7 @@ pub fn actor(id: &str, grants: &[&str]) -> Actor {
 pub struct Story {
     pub journal: Arc<dyn Journal>,
     pub workspace: WorkspaceId,
-    judge: Judge,
+    judge: PolicyEvaluator,
     clock: AtomicI64,
     executions: AtomicU64,
 }
@@ -70,7 +70,7 @@ impl Story {
         Self {
             journal,
             workspace,
-            judge: Judge::default(),
+            judge: PolicyEvaluator::default(),
             clock: AtomicI64::new(1_760_000_000_000),
             executions: AtomicU64::new(0),
         }
@@ -96,7 +96,7 @@ impl Story {
 
     /// Returns the last position of each stream.
     pub async fn end(&self) -> Positions {
-        let mut end = Positions::beginning();
+        let mut end = Positions::start();
         for stream in self.journal.streams() {
             let sequence = self.journal.last_sequence(stream).await.unwrap();
             if sequence > 0 {
@@ -110,8 +110,12 @@ impl Story {
         AggregateId::execution(self.workspace.clone(), id)
     }
 
-    pub async fn history(&self, aggregate: &AggregateId) -> Vec<Recorded> {
-        let history = self.journal.load(aggregate, Read::Confirmed).await.unwrap();
+    pub async fn history(&self, aggregate: &AggregateId) -> Vec<RecordedEvent> {
+        let history = self
+            .journal
+            .load(aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         history.into_iter().map(|(_, recorded)| recorded).collect()
     }
 
@@ -157,26 +161,26 @@ impl Story {
         self.append(
             &aggregate,
             state.head,
-            self.judge.policy(&state, self.now()),
+            self.judge.decide_activations(&state, self.now()),
         )
         .await;
         hash
     }
 
-    pub async fn install(&self, install: &skill::Install) {
+    pub async fn install(&self, install: &skill::InstallRequest) {
         let aggregate = AggregateId::skill(self.workspace.clone(), &install.key);
         let state = Skill::fold(&self.history(&aggregate).await);
         let (events, _) = skill::request_install(&state, install, self.now()).unwrap();
         self.append(&aggregate, state.head, events).await;
         let state = Skill::fold(&self.history(&aggregate).await);
         let catalogue = self.catalogue().await;
-        let answers = self
-            .judge
-            .skill(&self.workspace, &state, &catalogue, self.now());
+        let answers =
+            self.judge
+                .decide_installation(&self.workspace, &state, &catalogue, self.now());
         self.append(&aggregate, state.head, answers).await;
     }
 
-    pub async fn disable(&self, install: &skill::Install) {
+    pub async fn disable(&self, install: &skill::InstallRequest) {
         let aggregate = AggregateId::skill(self.workspace.clone(), &install.key);
         let state = Skill::fold(&self.history(&aggregate).await);
         let (key, version) = (&install.key, Some(&install.version));
@@ -254,7 +258,7 @@ impl Story {
             inputs_digest: None,
         };
         self.decide(id, |state, now| {
-            let known = intake::existing(state, id).unwrap();
+            let known = intake::require_existing(state, id).unwrap();
             intake::approve(known, &ballot, Some("looks fine to Bob"), now).unwrap()
         })
         .await
@@ -264,7 +268,7 @@ impl Story {
         let by = actor("ann", &["execution.cancel"]);
         self.decide(id, |state, now| {
             intake::cancel(
-                intake::existing(state, id).unwrap(),
+                intake::require_existing(state, id).unwrap(),
                 &by,
                 Some("enough"),
                 now,
@@ -335,18 +339,18 @@ impl Long<'_> {
     /// Appends a verification request and its verdict.
     pub async fn goes_on(&mut self) -> Positions {
         let by = actor("sam", &["plan.verify"]);
-        let known = self.state.known().unwrap();
+        let known = self.state.valid_state().unwrap();
         let plan = known.compiled().unwrap().plan_id;
         let asked = intake::verify(known, plan, &by, self.story.now()).unwrap();
         self.append(asked).await;
         let (judge, now) = (&self.story.judge, self.story.now());
-        let verdict = judge.execution(&self.state, &self.catalogue, now, &Budgets::new());
+        let verdict = judge.decide_execution(&self.state, &self.catalogue, now, &Budgets::new());
         self.append(verdict.unwrap().events).await
     }
 
     async fn append(&mut self, events: Vec<Event>) -> Positions {
         let aggregate = self.story.aggregate(self.id);
-        let mut at = Positions::beginning();
+        let mut at = Positions::start();
         for event in events {
             let (writer, now) = (event.name().writers()[0], self.story.now());
             let cause = Cause::default();
@@ -373,12 +377,17 @@ pub fn submission(start: Start, mode: Mode, steps: &Value) -> intake::Submission
     }
 }
 
-fn next(judge: &Judge, state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> {
+fn next(
+    judge: &PolicyEvaluator,
+    state: &Execution,
+    catalogue: &Catalogue,
+    now: Timestamp,
+) -> Vec<Event> {
     let planned = planning::decide(state, catalogue, now);
     if !planned.is_empty() {
         return planned;
     }
-    let judged = judge.execution(state, catalogue, now, &Budgets::new());
+    let judged = judge.decide_execution(state, catalogue, now, &Budgets::new());
     let judged = judged.unwrap().events;
     if !judged.is_empty() {
         return judged;
@@ -388,8 +397,8 @@ fn next(judge: &Judge, state: &Execution, catalogue: &Catalogue, now: Timestamp)
         owner: "00000000-0000-7000-8000-00000000000e"
             .parse::<Incarnation>()
             .unwrap(),
-        fresh: &BTreeSet::new(),
-        under_way: &|_, _| true,
+        fresh_triggers: &BTreeSet::new(),
+        in_flight: &|_, _| true,
         overdue: &|_, _| false,
         catalogue,
         token_hash: &|step, attempt| Digest::of(format!("{step}{attempt}").as_bytes()),
@@ -404,7 +413,7 @@ fn next(judge: &Judge, state: &Execution, catalogue: &Catalogue, now: Timestamp)
 
 /// Returns the events that complete the running step, as if its skill were an echo.
 fn done(state: &Execution, now: Timestamp) -> Vec<Event> {
-    let Some(known) = state.known() else {
+    let Some(known) = state.valid_state() else {
         return Vec::new();
     };
     let Stage::Running(run) = &known.stage else {
@@ -427,7 +436,7 @@ fn done(state: &Execution, now: Timestamp) -> Vec<Event> {
             native: None,
             deviations: Vec::new(),
             output,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ]

@@ -17,7 +17,7 @@ use contracts::{
 };
 use edge::{
     config::Config,
-    http::server::{self, Bounds},
+    http::server::{self, ConnectionLimits},
     probes::{self, Readiness},
     serve::Work,
 };
@@ -171,18 +171,18 @@ pub async fn start(
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         tls: None,
         plaintext: false,
-        stop_after: std::time::Duration::ZERO,
+        shutdown_delay: std::time::Duration::ZERO,
         address_file: None,
         log: String::new(),
         log_format: LogFormat::Text,
-        traces: telemetry::trace::settings::Traces::default(),
+        traces: telemetry::trace::settings::TraceSettings::default(),
         principals_file: Some(principals(directory)),
         identity_providers_file: Some(directory.join("providers.json")).filter(|it| it.exists()),
         session_key: std::fs::read_to_string(directory.join("sessions.key"))
             .ok()
-            .map(|key| Secret::of(&key)),
+            .map(|key| Secret::new(&key)),
         database_url: Some(format!("sqlite://{}", database.display())),
-        waiting_max: edge::config::WAITING_MAX,
+        queued_max: edge::config::QUEUED_MAX_DEFAULT,
         archive: edge::config::archive::Archive::default(),
         checkpoints: edge::config::Checkpoints {
             key_file: Some(directory.join(CHECKPOINT_KEY)).filter(|it| it.exists()),
@@ -195,7 +195,13 @@ pub async fn start(
     let routes = routes.merge(probes::routes(Readiness::new(host.health.clone(), journal)));
     let listener = listener();
     let address = listener.local_addr().unwrap();
-    let serving = server::serve(listener, None, routes, shutdown.clone(), Bounds::default());
+    let serving = server::serve(
+        listener,
+        None,
+        routes,
+        shutdown.clone(),
+        ConnectionLimits::default(),
+    );
     let server = tokio::spawn(serving);
     Ok(Projector {
         address,

@@ -12,10 +12,10 @@ use contracts::{
 use serde_json::{Value, json};
 
 use super::parts::{
-    self, Parts, always, description, exactly, headers, messages_of, of, security, sometimes,
-    tagged, text,
+    self, Parts, const_schema, description, headers, inline_schema, message_references,
+    optional_header, required_header, security, string_schema, tag_list,
 };
-use crate::components::{camel, reference};
+use crate::components::{pascal_case, reference};
 
 pub(super) const TAG: (&str, &str) = (
     "event",
@@ -28,33 +28,38 @@ pub(super) const TAG: (&str, &str) = (
 /// The schema name of the headers common to all events.
 const HEADERS: &str = "EventHeaders";
 
-const LOG: &str = "The subjects on which events are stored in streams. Do not subscribe to them: a subscriber would also \
+const LOG_DESCRIPTION: &str = "The subjects on which events are stored in streams. Do not subscribe to them: a subscriber would also \
  receive messages that the log then rejects. A republished event has this subject in its `Nats-Subject` \
  header.";
 
 pub(super) fn add(parts: &mut Parts) {
     parts.schemas.define(HEADERS, event_headers());
     for event in EventName::ALL {
-        one(parts, event);
+        add_event(parts, event);
     }
     let address =
         format!("{ROOT}.{{workspace}}.{{aggregate}}.{{shard}}.{{id}}.{{version}}.{{event}}");
-    let names = EventName::ALL.map(message);
-    parts.channel("log", Some(&address), LOG, names.iter().map(String::as_str));
+    let names = EventName::ALL.map(message_name);
+    parts.add_channel(
+        "log",
+        Some(&address),
+        LOG_DESCRIPTION,
+        names.iter().map(String::as_str),
+    );
 }
 
 /// Returns the name of an event's channel, operation and message, such as `event.plan.compiled`.
-fn message(event: EventName) -> String {
+fn message_name(event: EventName) -> String {
     format!("event.{event}")
 }
 
-fn one(parts: &mut Parts, event: EventName) {
-    let (name, key) = (message(event), event_key(event));
+fn add_event(parts: &mut Parts, event: EventName) {
+    let (name, key) = (message_name(event), event_key(event));
     let schema = event_schema(event);
     let what = description(&schema).unwrap_or(&key).to_owned();
-    let payload = parts.schemas.add(&camel(event.as_str()), schema);
-    let own = json!({ "properties": { "ce-type": exactly(&key) } });
-    parts.message(
+    let payload = parts.schemas.add(&pascal_case(event.as_str()), schema);
+    let own = json!({ "properties": { "ce-type": const_schema(&key) } });
+    parts.add_message(
         &name,
         json!({
             "name": key,
@@ -75,65 +80,73 @@ fn one(parts: &mut Parts, event: EventName) {
     let kind = kind.as_str();
     let address =
         format!("{REPUBLISHED_ROOT}.{{workspace}}.{kind}.{{shard}}.{{{id}}}.{{version}}.{event}");
-    parts.channel(&name, Some(&address), &what, [name.as_str()]);
-    parts.operation(
+    parts.add_channel(&name, Some(&address), &what, [name.as_str()]);
+    parts.add_operation(
         &name,
         json!({
             "action": "receive",
             "channel": parts::reference(&["channels", &name]),
-            "messages": messages_of(&name, &[&name]),
+            "messages": message_references(&name, &[&name]),
             "summary": key,
             "description": what,
             "security": security("eventsReader"),
-            "tags": tagged(TAG),
+            "tags": tag_list(TAG),
         }),
     );
 }
 
 fn event_headers() -> Value {
     let own = [
-        always("ce-specversion", exactly("1.0"), "The CloudEvents version."),
-        always(
+        required_header(
+            "ce-specversion",
+            const_schema("1.0"),
+            "The CloudEvents version.",
+        ),
+        required_header(
             "ce-id",
-            of::<EventId>(),
+            inline_schema::<EventId>(),
             "The event ID. It is the same for every delivery of the event.",
         ),
-        always("ce-type", text(), "The event type."),
-        always(
+        required_header("ce-type", string_schema(), "The event type."),
+        required_header(
             "ce-source",
             json!({ "type": "string", "enum": Service::ALL.map(Service::source) }),
             "The service that wrote the event.",
         ),
-        always(
+        required_header(
             "ce-time",
-            of::<Timestamp>(),
+            inline_schema::<Timestamp>(),
             "The time of the decision that produced the event.",
         ),
-        always(
+        required_header(
             "ce-datacontenttype",
-            exactly(CONTENT_TYPE),
+            const_schema(CONTENT_TYPE),
             "The payload encoding: MessagePack with field names.",
         ),
-        sometimes("traceparent", text(), "W3C trace context, as received."),
-        sometimes(
+        optional_header(
+            "traceparent",
+            string_schema(),
+            "W3C trace context, as received.",
+        ),
+        optional_header(
             "tracestate",
-            text(),
+            string_schema(),
             "W3C trace state: vendor-specific trace data added by upstream systems.",
         ),
-        sometimes(
+        optional_header(
             "ce-causationid",
-            of::<EventId>(),
+            inline_schema::<EventId>(),
             "The ID of the event or timer that caused this event. Timers are not stored in the log. For the \
              first event of an execution identified by an idempotency key, this is the ID of the process \
              that accepted the request.",
         ),
-        sometimes(
+        optional_header(
             "ce-prevhash",
-            of::<Digest>(),
+            inline_schema::<Digest>(),
             "The hash of the previous version, computed over its stored subject, headers and payload. \
              Omitted for version 1.",
         ),
-        sometimes(
+        optional_header(
             "ce-dataref",
             json!({ "type": "string", "pattern": "^sha256:[0-9a-f]{64}$" }),
             "The digest of a payload larger than 256 KiB. The message body is then empty, and query \
@@ -141,24 +154,24 @@ fn event_headers() -> Value {
         ),
     ];
     let republished = [
-        sometimes(
+        optional_header(
             "Nats-Stream",
-            text(),
+            string_schema(),
             "The stream that stores the event. Set on republished events.",
         ),
-        sometimes(
+        optional_header(
             "Nats-Subject",
-            text(),
+            string_schema(),
             "The subject on which the event is stored. Set on republished events.",
         ),
-        sometimes(
+        optional_header(
             "Nats-Sequence",
             json!({ "type": "string", "pattern": "^[1-9][0-9]*$" }),
             "The event's sequence number in the stream. Set on republished events.",
         ),
-        sometimes(
+        optional_header(
             "Nats-Time-Stamp",
-            of::<Timestamp>(),
+            inline_schema::<Timestamp>(),
             "The time the broker stored the event. Set on republished events.",
         ),
     ];

@@ -7,12 +7,12 @@ use contracts::{
 use serde_json::json;
 
 use super::parts::{
-    self, Header, JSON, Parts, always, exactly, headers, messages_of, security, sometimes, tagged,
-    traceparent,
+    self, Header, JSON, Parts, const_schema, headers, message_references, optional_header,
+    required_header, security, tag_list, traceparent,
 };
 use crate::{
-    cloud_events::{attributes, structured},
-    components::{component, reference},
+    cloud_events::{attributes, structured_schema},
+    components::{component_name, reference},
 };
 
 pub(super) const TAG: (&str, &str) = (
@@ -24,7 +24,7 @@ const NAME: &str = "inbox";
 const STRUCTURED_MODE: &str = "inbox.structured";
 const BINARY_MODE: &str = "inbox.binary";
 
-const WHAT: &str = "Submits an intent as a CloudEvent, one event per message. The event type is `controlPlane.intent.submit`, \
+const DESCRIPTION: &str = "Submits an intent as a CloudEvent, one event per message. The event type is `controlPlane.intent.submit`, \
  and the data is that operation's input. `source` and `id` form the idempotency key, so resending an event \
  refers to the same execution. As with any JetStream stream, the broker acknowledges each message it stores. \
  It rejects messages larger than 128 KiB, and new messages from a principal that already has 1,000 queued. \
@@ -33,16 +33,16 @@ const WHAT: &str = "Submits an intent as a CloudEvent, one event per message. Th
  kept with the reason for the operator to review.";
 
 pub(super) fn add(parts: &mut Parts) {
-    parts.schemas.define("CloudEvent", structured());
+    parts.schemas.define("CloudEvent", structured_schema());
     let kind = "If omitted, a message with no CloudEvents attributes in its headers is treated as structured mode.";
-    parts.message(
+    parts.add_message(
         STRUCTURED_MODE,
         json!({
             "name": STRUCTURED_MODE,
             "title": "An intent in structured mode, as one JSON object",
             "contentType": STRUCTURED,
             "headers": headers([
-                sometimes(
+                optional_header(
                     "Content-Type",
                     json!({ "type": "string", "enum": [STRUCTURED, JSON] }),
                     kind,
@@ -52,30 +52,30 @@ pub(super) fn add(parts: &mut Parts) {
             "payload": reference("CloudEvent"),
         }),
     );
-    parts.message(
+    parts.add_message(
         BINARY_MODE,
         json!({
             "name": BINARY_MODE,
             "title": "An intent in binary mode, with percent-encoded attributes in headers",
             "contentType": JSON,
             "headers": headers(binary_headers()),
-            "payload": reference(&component(OPERATION, "Input")),
+            "payload": reference(&component_name(OPERATION, "Input")),
         }),
     );
     let address = format!("{INBOX_ROOT}.{{workspace}}.{{principal}}");
     let modes = [STRUCTURED_MODE, BINARY_MODE];
-    parts.channel(NAME, Some(&address), WHAT, modes);
+    parts.add_channel(NAME, Some(&address), DESCRIPTION, modes);
     let entry = OPERATION.entry();
-    parts.operation(
+    parts.add_operation(
         NAME,
         json!({
             "action": "send",
             "channel": parts::reference(&["channels", NAME]),
-            "messages": messages_of(NAME, &modes),
+            "messages": message_references(NAME, &modes),
             "summary": entry.key,
-            "description": WHAT,
+            "description": DESCRIPTION,
             "security": security("principal"),
-            "tags": tagged(TAG),
+            "tags": tag_list(TAG),
             "x-grant": entry.grant.as_str(),
             "x-emits": entry.emits.iter().map(ToString::to_string).collect::<Vec<_>>(),
         }),
@@ -88,16 +88,16 @@ fn binary_headers() -> Vec<Header> {
         .map(|(name, schema, what)| {
             let header = format!("ce-{name}");
             if name == "traceparent" {
-                sometimes(header, schema, what)
+                optional_header(header, schema, what)
             } else {
-                always(header, schema, what)
+                required_header(header, schema, what)
             }
         })
         .collect();
     headers.extend([
-        sometimes(
+        optional_header(
             "Content-Type",
-            exactly(JSON),
+            const_schema(JSON),
             "The media type of the data, which is always JSON.",
         ),
         traceparent(),

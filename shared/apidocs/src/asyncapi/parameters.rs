@@ -7,10 +7,10 @@ use contracts::{
 };
 use serde_json::{Map, Value, json};
 
-use super::parts::of;
+use super::parts::inline_schema;
 
 /// The pattern of a string encoded as a subject token.
-const ENCODED: &str = "^([A-Za-z0-9_-]|=[0-9A-F]{2})+$";
+const ENCODED_TOKEN_PATTERN: &str = "^([A-Za-z0-9_-]|=[0-9A-F]{2})+$";
 
 pub(super) fn all() -> Map<String, Value> {
     let mut all = Map::new();
@@ -25,13 +25,13 @@ pub(super) fn all() -> Map<String, Value> {
     let matching = |pattern: &str| json!({ "type": "string", "pattern": pattern });
     add(
         "workspace",
-        of::<WorkspaceId>(),
+        inline_schema::<WorkspaceId>(),
         "demo",
         "The workspace ID.",
     );
     add(
         "principal",
-        matching(ENCODED),
+        matching(ENCODED_TOKEN_PATTERN),
         "maria=40example=2Ecom",
         "The caller's principal ID. Each byte other than a letter, digit, `_` or `-` is encoded as `=` \
          followed by two uppercase hexadecimal digits.",
@@ -44,13 +44,13 @@ pub(super) fn all() -> Map<String, Value> {
     );
     add(
         "executionId",
-        of::<ExecutionId>(),
+        inline_schema::<ExecutionId>(),
         "0198f3a2-7c1e-7d30-9a53-0c5b6f1d2e84",
         "The execution ID.",
     );
     add(
         "id",
-        matching(ENCODED),
+        matching(ENCODED_TOKEN_PATTERN),
         "core=2Eecho",
         "The aggregate ID, such as a skill key, encoded in the same way as a principal ID. An incident \
          about an execution uses the execution's ID.",

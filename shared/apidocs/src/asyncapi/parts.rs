@@ -11,7 +11,7 @@ pub(super) const JSON: &str = "application/json";
 /// but `AsyncAPI` can describe it only as a header.
 pub(super) const REPLY_TO: &str = "$message.header#/reply";
 
-pub(super) fn tagged((name, _): (&str, &str)) -> Value {
+pub(super) fn tag_list((name, _): (&str, &str)) -> Value {
     json!([{ "name": name }])
 }
 
@@ -25,13 +25,13 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    pub(super) fn message(&mut self, name: &str, message: Value) {
+    pub(super) fn add_message(&mut self, name: &str, message: Value) {
         self.messages.insert(name.to_owned(), message);
     }
 
     /// Adds a channel. Tokens in braces in the address are parameters. The address is `None` if only the caller
     /// knows it.
-    pub(super) fn channel<'a>(
+    pub(super) fn add_channel<'a>(
         &mut self,
         name: &str,
         address: Option<&str>,
@@ -59,7 +59,7 @@ impl Parts {
         self.channels.insert(name.to_owned(), channel);
     }
 
-    pub(super) fn operation(&mut self, name: &str, operation: Value) {
+    pub(super) fn add_operation(&mut self, name: &str, operation: Value) {
         self.operations.insert(name.to_owned(), operation);
     }
 }
@@ -69,7 +69,7 @@ pub(super) fn reference(path: &[&str]) -> Value {
 }
 
 /// Returns references to the channel messages that an operation uses.
-pub(super) fn messages_of(channel: &str, names: &[&str]) -> Value {
+pub(super) fn message_references(channel: &str, names: &[&str]) -> Value {
     let messages = names.iter();
     messages
         .map(|name| reference(&["channels", channel, "messages", name]))
@@ -85,38 +85,46 @@ pub(super) struct Header {
     pub(super) name: String,
     pub(super) is_required: bool,
     pub(super) schema: Value,
-    pub(super) what: &'static str,
+    pub(super) description: &'static str,
 }
 
 /// Creates a required header.
-pub(super) fn always(name: impl Into<String>, schema: Value, what: &'static str) -> Header {
+pub(super) fn required_header(
+    name: impl Into<String>,
+    schema: Value,
+    what: &'static str,
+) -> Header {
     Header {
         is_required: true,
-        ..sometimes(name, schema, what)
+        ..optional_header(name, schema, what)
     }
 }
 
-pub(super) fn sometimes(name: impl Into<String>, schema: Value, what: &'static str) -> Header {
+pub(super) fn optional_header(
+    name: impl Into<String>,
+    schema: Value,
+    what: &'static str,
+) -> Header {
     Header {
         name: name.into(),
         is_required: false,
         schema,
-        what,
+        description: what,
     }
 }
 
 pub(super) fn traceparent() -> Header {
-    sometimes(
+    optional_header(
         "traceparent",
-        text(),
+        string_schema(),
         "W3C trace context. Work caused by this message becomes part of this trace.",
     )
 }
 
 pub(super) fn tracestate() -> Header {
-    sometimes(
+    optional_header(
         "tracestate",
-        text(),
+        string_schema(),
         "W3C trace state: vendor-specific trace data added by upstream systems.",
     )
 }
@@ -131,23 +139,23 @@ pub(super) fn headers(headers: impl IntoIterator<Item = Header>) -> Value {
         }
         let mut schema = header.schema;
         if let Some(members) = schema.as_object_mut() {
-            members.insert("description".to_owned(), header.what.into());
+            members.insert("description".to_owned(), header.description.into());
         }
         properties.insert(header.name, schema);
     }
     json!({ "type": "object", "properties": properties, "required": required })
 }
 
-pub(super) fn text() -> Value {
+pub(super) fn string_schema() -> Value {
     json!({ "type": "string" })
 }
 
-pub(super) fn exactly(text: &str) -> Value {
+pub(super) fn const_schema(text: &str) -> Value {
     json!({ "type": "string", "const": text })
 }
 
 /// Returns the inline schema of an identifier or other string type.
-pub(super) fn of<T: JsonSchema>() -> Value {
+pub(super) fn inline_schema<T: JsonSchema>() -> Value {
     Components::default().inline(schemars::schema_for!(T))
 }
 
@@ -156,7 +164,7 @@ pub(super) fn description(schema: &Schema) -> Option<&str> {
 }
 
 /// Wraps each reference that has sibling fields in `allOf`, because `AsyncAPI` would otherwise ignore those fields.
-pub(super) fn free_references(value: &mut Value) {
+pub(super) fn wrap_references(value: &mut Value) {
     match value {
         Value::Object(members) => {
             if members.len() > 1
@@ -164,9 +172,9 @@ pub(super) fn free_references(value: &mut Value) {
             {
                 members.insert("allOf".to_owned(), json!([{ "$ref": reference }]));
             }
-            members.values_mut().for_each(free_references);
+            members.values_mut().for_each(wrap_references);
         }
-        Value::Array(items) => items.iter_mut().for_each(free_references),
+        Value::Array(items) => items.iter_mut().for_each(wrap_references),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

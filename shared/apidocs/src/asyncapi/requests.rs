@@ -10,10 +10,10 @@ use contracts::{
 use serde_json::json;
 
 use super::parts::{
-    self, Header, JSON, Parts, REPLY_TO, always, description, exactly, headers, messages_of,
-    security, sometimes, tagged, text, traceparent, tracestate,
+    self, Header, JSON, Parts, REPLY_TO, const_schema, description, headers, message_references,
+    optional_header, required_header, security, string_schema, tag_list, traceparent, tracestate,
 };
-use crate::components::component;
+use crate::components::component_name;
 
 pub(super) const TAG: (&str, &str) = (
     "operation",
@@ -22,57 +22,66 @@ pub(super) const TAG: (&str, &str) = (
 );
 
 /// The name of the response channel.
-const ANSWERS: &str = "answer";
+const RESPONSE_CHANNEL: &str = "answer";
 
 /// The name of the error response message, which all operations share.
-const REFUSAL: &str = "refusal";
+const REJECTION_MESSAGE: &str = "refusal";
 
-const INBOX: &str = "The caller's inbox, under `_INBOX.` in the caller's own broker account. Responses are never sent anywhere else.";
+const INBOX_DESCRIPTION: &str = "The caller's inbox, under `_INBOX.` in the caller's own broker account. Responses are never sent anywhere else.";
 
 pub(super) fn add(parts: &mut Parts) {
     let problem = parts.schemas.add("Problem", schemars::schema_for!(Problem));
-    parts.message(
-        REFUSAL,
+    parts.add_message(
+        REJECTION_MESSAGE,
         json!({
-            "name": REFUSAL,
+            "name": REJECTION_MESSAGE,
             "title": "RFC 9457 problem details",
             "description": "The request failed. `code` is a stable identifier of the reason.",
             "contentType": MEDIA_TYPE,
-            "headers": headers(refusal_headers()),
+            "headers": headers(rejection_headers()),
             "payload": problem,
         }),
     );
     for operation in OperationName::ALL {
-        one(parts, operation);
+        add_operation(parts, operation);
     }
-    let answers = OperationName::ALL.map(answer);
-    let answers = answers.iter().map(String::as_str).chain([REFUSAL]);
-    parts.channel(ANSWERS, None, INBOX, answers);
+    let answers = OperationName::ALL.map(response_name);
+    let answers = answers
+        .iter()
+        .map(String::as_str)
+        .chain([REJECTION_MESSAGE]);
+    parts.add_channel(RESPONSE_CHANNEL, None, INBOX_DESCRIPTION, answers);
 }
 
 /// Returns the name of an operation's channel, such as `operation.intent.submit`.
-fn named(operation: OperationName) -> String {
-    format!("operation.{}", operation.short())
+fn channel_name(operation: OperationName) -> String {
+    format!("operation.{}", operation.short_name())
 }
 
-fn request(operation: OperationName) -> String {
-    format!("request.{}", operation.short())
+fn request_name(operation: OperationName) -> String {
+    format!("request.{}", operation.short_name())
 }
 
-fn answer(operation: OperationName) -> String {
-    format!("answer.{}", operation.short())
+fn response_name(operation: OperationName) -> String {
+    format!("answer.{}", operation.short_name())
 }
 
-fn one(parts: &mut Parts, operation: OperationName) {
+fn add_operation(parts: &mut Parts, operation: OperationName) {
     let entry = operation.entry();
-    let (name, request, answer) = (named(operation), request(operation), answer(operation));
+    let (name, request, answer) = (
+        channel_name(operation),
+        request_name(operation),
+        response_name(operation),
+    );
     let input = entry.input();
     let what = description(&input).unwrap_or(entry.key).to_owned();
-    let input = parts.schemas.add(&component(operation, "Input"), input);
+    let input = parts
+        .schemas
+        .add(&component_name(operation, "Input"), input);
     let output = parts
         .schemas
-        .add(&component(operation, "Output"), entry.output());
-    parts.message(
+        .add(&component_name(operation, "Output"), entry.output());
+    parts.add_message(
         &request,
         json!({
             "name": request,
@@ -83,36 +92,36 @@ fn one(parts: &mut Parts, operation: OperationName) {
             "payload": input,
         }),
     );
-    parts.message(
+    parts.add_message(
         &answer,
         json!({
             "name": answer,
             "title": format!("Response to {}", entry.key),
             "contentType": JSON,
-            "headers": headers(answer_headers(operation)),
+            "headers": headers(response_headers(operation)),
             "payload": output,
         }),
     );
     let address = format!(
         "{API_ROOT}.{{workspace}}.{{principal}}.{}",
-        operation.short()
+        operation.short_name()
     );
-    parts.channel(&name, Some(&address), &what, [request.as_str()]);
-    parts.operation(
+    parts.add_channel(&name, Some(&address), &what, [request.as_str()]);
+    parts.add_operation(
         &name,
         json!({
             "action": "send",
             "channel": parts::reference(&["channels", &name]),
-            "messages": messages_of(&name, &[&request]),
+            "messages": message_references(&name, &[&request]),
             "reply": {
-                "address": { "location": REPLY_TO, "description": INBOX },
-                "channel": parts::reference(&["channels", ANSWERS]),
-                "messages": messages_of(ANSWERS, &[&answer, REFUSAL]),
+                "address": { "location": REPLY_TO, "description": INBOX_DESCRIPTION },
+                "channel": parts::reference(&["channels", RESPONSE_CHANNEL]),
+                "messages": message_references(RESPONSE_CHANNEL, &[&answer, REJECTION_MESSAGE]),
             },
             "summary": entry.key,
             "description": what,
             "security": security("principal"),
-            "tags": tagged(TAG),
+            "tags": tag_list(TAG),
             "x-kind": entry.kind.as_str(),
             "x-grant": entry.grant.as_str(),
             "x-emits": entry.emits.iter().map(ToString::to_string).collect::<Vec<_>>(),
@@ -131,16 +140,16 @@ fn errors(operation: OperationName) -> BTreeSet<Code> {
 
 fn request_headers(operation: OperationName) -> Vec<Header> {
     let mut headers = vec![
-        sometimes(
+        optional_header(
             "Content-Type",
-            exactly(JSON),
+            const_schema(JSON),
             "The media type of the request, which is always JSON.",
         ),
         traceparent(),
         tracestate(),
     ];
-    if operation.entry().takes_key {
-        headers.push(sometimes(
+    if operation.entry().accepts_idempotency_key {
+        headers.push(optional_header(
             "Idempotency-Key",
             json!({ "type": "string", "minLength": 1, "maxLength": 255, "pattern": "^[ -~]+$" }),
             "Requests that are repeated with the same key are applied only once.",
@@ -149,7 +158,7 @@ fn request_headers(operation: OperationName) -> Vec<Header> {
     headers
 }
 
-fn answer_headers(operation: OperationName) -> Vec<Header> {
+fn response_headers(operation: OperationName) -> Vec<Header> {
     let is_submit = operation == OperationName::IntentSubmit;
     let (statuses, what): (&[&str], _) = if is_submit {
         (
@@ -160,35 +169,35 @@ fn answer_headers(operation: OperationName) -> Vec<Header> {
         (&["200"], "The HTTP status code, which indicates success.")
     };
     let mut headers = vec![
-        always(
+        required_header(
             "Cp-Status",
             json!({ "type": "string", "enum": statuses }),
             what,
         ),
-        always(
+        required_header(
             "content-type",
-            exactly(JSON),
+            const_schema(JSON),
             "The media type of the response.",
         ),
     ];
     if is_submit {
-        headers.push(always(
+        headers.push(required_header(
             "location",
-            text(),
+            string_schema(),
             "The HTTP path of the execution.",
         ));
     }
     if operation.entry().kind == Kind::Query {
-        headers.push(always(
+        headers.push(required_header(
             "etag",
-            text(),
+            string_schema(),
             "The entity tag of this exact response body.",
         ));
     }
     headers
 }
 
-fn refusal_headers() -> Vec<Header> {
+fn rejection_headers() -> Vec<Header> {
     let codes = OperationName::ALL.into_iter();
     let statuses: BTreeSet<String> = codes
         .flat_map(errors)
@@ -196,23 +205,23 @@ fn refusal_headers() -> Vec<Header> {
         .collect();
     let status = json!({ "type": "string", "enum": statuses });
     vec![
-        always("Cp-Status", status.clone(), "The HTTP status code."),
-        always(
+        required_header("Cp-Status", status.clone(), "The HTTP status code."),
+        required_header(
             "content-type",
-            exactly(MEDIA_TYPE),
+            const_schema(MEDIA_TYPE),
             "The media type of the error response.",
         ),
-        always(
+        required_header(
             "Nats-Service-Error",
-            text(),
+            string_schema(),
             "The error code and title, on one line.",
         ),
-        always(
+        required_header(
             "Nats-Service-Error-Code",
             status,
             "The HTTP status code, identical to `Cp-Status`.",
         ),
-        sometimes(
+        optional_header(
             "retry-after",
             json!({ "type": "string", "pattern": "^[0-9]+$" }),
             "The number of seconds to wait before retrying.",

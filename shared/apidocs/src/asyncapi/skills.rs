@@ -9,8 +9,8 @@ use contracts::{
 use serde_json::{Map, Value, json};
 
 use super::parts::{
-    self, Header, JSON, Parts, REPLY_TO, always, headers, messages_of, of, security, sometimes,
-    tagged, traceparent, tracestate,
+    self, Header, JSON, Parts, REPLY_TO, headers, inline_schema, message_references,
+    optional_header, required_header, security, tag_list, traceparent, tracestate,
 };
 use crate::components::reference;
 
@@ -22,118 +22,118 @@ pub(super) const TAG: (&str, &str) = (
 );
 
 const NAME: &str = "skill.call";
-const ANSWERS: &str = "skill.answer";
+const REPLY_CHANNEL: &str = "skill.answer";
 
-const WHAT: &str = "One attempt of a step, sent to the workers for the entry point `nats:<name>` in the workspace. Calls are \
+const DESCRIPTION: &str = "One attempt of a step, sent to the workers for the entry point `nats:<name>` in the workspace. Calls are \
  load-balanced across the workers in a queue group.";
 
-const INBOX: &str = "The executor's inbox, under `_INBOX_executor.`. Workers do not accept calls with any other reply subject.";
+const INBOX_DESCRIPTION: &str = "The executor's inbox, under `_INBOX_executor.`. Workers do not accept calls with any other reply subject.";
 
 /// The queue group that the worker kit uses.
 const QUEUE: &str = "worker";
 
-struct Answer {
+struct ReplyMessage {
     name: &'static str,
     component: &'static str,
-    member: &'static str,
-    what: &'static str,
+    required_field: &'static str,
+    description: &'static str,
     schema: fn() -> Value,
 }
 
-static ANSWERED: [Answer; 4] = [
-    Answer {
+static REPLY_MESSAGES: [ReplyMessage; 4] = [
+    ReplyMessage {
         name: "skill.answer.output",
         component: "SkillOutput",
-        member: "output",
-        what: "The action succeeded. The output matches the action's output schema.",
+        required_field: "output",
+        description: "The action succeeded. The output matches the action's output schema.",
         schema: || json!({}),
     },
-    Answer {
+    ReplyMessage {
         name: "skill.answer.error",
         component: "SkillError",
-        member: "error",
-        what: "The action failed and did not take effect.",
-        schema: error,
+        required_field: "error",
+        description: "The action failed and did not take effect.",
+        schema: error_schema,
     },
-    Answer {
+    ReplyMessage {
         name: "skill.answer.inProgress",
         component: "SkillInProgress",
-        member: "inProgress",
-        what: "Another call with this idempotency key is still in progress. The executor calls again later, which \
+        required_field: "inProgress",
+        description: "Another call with this idempotency key is still in progress. The executor calls again later, which \
          does not count against the retry limit.",
         schema: || json!({ "const": true }),
     },
-    Answer {
+    ReplyMessage {
         name: "skill.answer.accepted",
         component: "SkillAccepted",
-        member: "accepted",
-        what: "The step will complete asynchronously. Report the result with `controlPlane.execution.step.report` \
+        required_field: "accepted",
+        description: "The step will complete asynchronously. Report the result with `controlPlane.execution.step.report` \
          and the call's completion token.",
-        schema: accepted,
+        schema: accepted_schema,
     },
 ];
 
 pub(super) fn add(parts: &mut Parts) {
-    parts.schemas.define("SkillCall", call());
-    parts.message(
+    parts.schemas.define("SkillCall", call_schema());
+    parts.add_message(
         NAME,
         json!({
             "name": NAME,
             "title": "Skill call",
-            "description": WHAT,
+            "description": DESCRIPTION,
             "contentType": JSON,
             "headers": headers(call_headers()),
             "payload": reference("SkillCall"),
         }),
     );
-    for answer in &ANSWERED {
+    for answer in &REPLY_MESSAGES {
         parts.schemas.define(answer.component, answer.payload());
-        parts.message(
+        parts.add_message(
             answer.name,
             json!({
                 "name": answer.name,
-                "title": format!("`{}` reply", answer.member),
-                "description": answer.what,
+                "title": format!("`{}` reply", answer.required_field),
+                "description": answer.description,
                 "contentType": JSON,
                 "payload": reference(answer.component),
             }),
         );
     }
     let address = format!("{SKILL_ROOT}.{{workspace}}.{{name}}");
-    let answers = ANSWERED.each_ref().map(|answer| answer.name);
-    parts.channel(NAME, Some(&address), WHAT, [NAME]);
-    parts.channel(ANSWERS, None, INBOX, answers);
-    parts.operation(
+    let answers = REPLY_MESSAGES.each_ref().map(|answer| answer.name);
+    parts.add_channel(NAME, Some(&address), DESCRIPTION, [NAME]);
+    parts.add_channel(REPLY_CHANNEL, None, INBOX_DESCRIPTION, answers);
+    parts.add_operation(
         NAME,
         json!({
             "action": "receive",
             "channel": parts::reference(&["channels", NAME]),
-            "messages": messages_of(NAME, &[NAME]),
+            "messages": message_references(NAME, &[NAME]),
             "reply": {
-                "address": { "location": REPLY_TO, "description": INBOX },
-                "channel": parts::reference(&["channels", ANSWERS]),
-                "messages": messages_of(ANSWERS, &answers),
+                "address": { "location": REPLY_TO, "description": INBOX_DESCRIPTION },
+                "channel": parts::reference(&["channels", REPLY_CHANNEL]),
+                "messages": message_references(REPLY_CHANNEL, &answers),
             },
             "summary": "Skill call",
-            "description": WHAT,
+            "description": DESCRIPTION,
             "security": security("worker"),
-            "tags": tagged(TAG),
+            "tags": tag_list(TAG),
             "bindings": { "nats": { "queue": QUEUE, "bindingVersion": "0.1.0" } },
         }),
     );
 }
 
-impl Answer {
+impl ReplyMessage {
     /// Returns the schema of the reply: an object with its required field and any optional fields.
     fn payload(&self) -> Value {
-        let mut properties = Map::from_iter([(self.member.to_owned(), (self.schema)())]);
-        if matches!(self.member, "output" | "error") {
+        let mut properties = Map::from_iter([(self.required_field.to_owned(), (self.schema)())]);
+        if matches!(self.required_field, "output" | "error") {
             let native = json!({
                 "description": "The tool's result in its own protocol. It is stored and never interpreted.",
             });
             properties.insert("native".to_owned(), native);
         }
-        if self.member == "error" {
+        if self.required_field == "error" {
             let milliseconds = |description| json!({ "description": description, "type": "integer", "minimum": 0 });
             let unavailable = json!({
                 "description": "The call did not reach the tool. The step waits and is called again, which does not count \
@@ -146,7 +146,7 @@ impl Answer {
             });
             properties.insert("unavailable".to_owned(), unavailable);
         }
-        if self.member == "output" {
+        if self.required_field == "output" {
             let keep = json!({
                 "description": "Complete the step even if the output deviates from the action's schema.",
                 "type": "boolean",
@@ -155,16 +155,16 @@ impl Answer {
             properties.insert("keepInvalidOutput".to_owned(), keep);
         }
         json!({
-            "description": self.what,
+            "description": self.description,
             "type": "object",
             "properties": properties,
-            "required": [self.member],
+            "required": [self.required_field],
             "additionalProperties": false,
         })
     }
 }
 
-fn call() -> Value {
+fn call_schema() -> Value {
     let said = |mut schema: Value, what: &str| {
         if let Some(members) = schema.as_object_mut() {
             members.insert("description".to_owned(), what.into());
@@ -173,16 +173,16 @@ fn call() -> Value {
     };
     let attempt = json!({ "type": "integer", "minimum": 1, "maximum": u32::MAX });
     let properties = json!({
-        "workspace": of::<WorkspaceId>(),
-        "executionId": of::<ExecutionId>(),
-        "runId": of::<RunId>(),
-        "stepId": of::<StepId>(),
-        "skill": said(of::<SkillKey>(), "The skill key."),
-        "version": said(of::<SkillVersion>(), "The skill version."),
-        "action": of::<ActionName>(),
+        "workspace": inline_schema::<WorkspaceId>(),
+        "executionId": inline_schema::<ExecutionId>(),
+        "runId": inline_schema::<RunId>(),
+        "stepId": inline_schema::<StepId>(),
+        "skill": said(inline_schema::<SkillKey>(), "The skill key."),
+        "version": said(inline_schema::<SkillVersion>(), "The skill version."),
+        "action": inline_schema::<ActionName>(),
         "attempt": said(attempt, "The attempt number. It starts at 1 and continues across runs."),
-        "idempotencyKey": said(of::<Digest>(), "The idempotency key, which is the same for every attempt of one effect."),
-        "deadline": said(of::<Timestamp>(), "The time at which the executor stops waiting for a reply."),
+        "idempotencyKey": said(inline_schema::<Digest>(), "The idempotency key, which is the same for every attempt of one effect."),
+        "deadline": said(inline_schema::<Timestamp>(), "The time at which the executor stops waiting for a reply."),
         "inputs": { "description": "The inputs, which match the action's input schema." },
     });
     let required: Vec<&String> = properties
@@ -191,7 +191,7 @@ fn call() -> Value {
         .flat_map(|it| it.keys())
         .collect();
     json!({
-        "description": WHAT,
+        "description": DESCRIPTION,
         "type": "object",
         "required": required,
         "properties": properties,
@@ -201,38 +201,38 @@ fn call() -> Value {
 fn call_headers() -> Vec<Header> {
     let count = json!({ "type": "string", "pattern": "^[1-9][0-9]*$" });
     vec![
-        always(
+        required_header(
             "Idempotency-Key",
-            of::<Digest>(),
+            inline_schema::<Digest>(),
             "The same value as `idempotencyKey` in the payload.",
         ),
-        always(
+        required_header(
             "Cp-Attempt",
             count,
             "The same value as `attempt` in the payload.",
         ),
-        always(
+        required_header(
             "Cp-Execution",
-            of::<ExecutionId>(),
+            inline_schema::<ExecutionId>(),
             "The same value as `executionId` in the payload.",
         ),
-        always(
+        required_header(
             "Cp-Step",
-            of::<StepId>(),
+            inline_schema::<StepId>(),
             "The same value as `stepId` in the payload.",
         ),
-        always(
+        required_header(
             "Cp-Token",
-            of::<Digest>(),
+            inline_schema::<Digest>(),
             "The completion token. It authorizes its holder only to report the result of this step.",
         ),
-        sometimes(
+        optional_header(
             "Cp-Accepts",
             json!({ "type": "string" }),
             "The extensions that the executor supports, separated by commas: `native` for the optional \
              fields of a reply, `chunks` for replies over 1 MiB.",
         ),
-        sometimes(
+        optional_header(
             "Cp-Reads-Only",
             json!({ "enum": ["true", "false"] }),
             "Whether the signed manifest declares the action as a read.",
@@ -242,7 +242,7 @@ fn call_headers() -> Vec<Header> {
     ]
 }
 
-fn error() -> Value {
+fn error_schema() -> Value {
     json!({
         "type": "object",
         "properties": {
@@ -270,7 +270,7 @@ fn error() -> Value {
     })
 }
 
-fn accepted() -> Value {
+fn accepted_schema() -> Value {
     json!({
         "type": "object",
         "properties": {

@@ -6,15 +6,15 @@ use contracts::registry::{
 };
 use serde_json::{Map, Value, json};
 
-use super::parts::{JSON, refusals, traceparent, tracestate};
+use super::parts::{JSON, error_responses, traceparent, tracestate};
 use crate::{
-    cloud_events::{attributes, structured},
-    components::{Components, component, reference},
+    cloud_events::{attributes, structured_schema},
+    components::{Components, component_name, reference},
 };
 
 pub(super) const TAG: &str = "intent";
 
-const WHAT: &str = "Submits an intent as a `CloudEvent`. The event type is `controlPlane.intent.submit`, and the data is that \
+const DESCRIPTION: &str = "Submits an intent as a `CloudEvent`. The event type is `controlPlane.intent.submit`, and the data is that \
  operation's input. Send it in structured mode, in binary mode with the attributes in headers, or as part of \
  a batch. `source` and `id` form the idempotency key, so resending an event returns the same execution. If \
  some events in a batch are rejected, the others are still accepted, and the findings identify the rejected \
@@ -22,7 +22,7 @@ const WHAT: &str = "Submits an intent as a `CloudEvent`. The event type is `cont
 
 /// Adds a `POST` method alongside the path's other methods.
 pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
-    components.define("CloudEvent", structured());
+    components.define("CloudEvent", structured_schema());
     components.define("CloudEventBatchOutput", batch_output());
     let methods = paths.entry(PATH).or_insert_with(|| json!({}));
     if let Some(methods) = methods.as_object_mut() {
@@ -31,7 +31,7 @@ pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
 }
 
 fn post() -> Value {
-    let output = reference(&component(OPERATION, "Output"));
+    let output = reference(&component_name(OPERATION, "Output"));
     let one = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
     let again = json!({
         "description": "The event was already accepted, or the request was a batch.",
@@ -41,7 +41,7 @@ fn post() -> Value {
         ("200".to_owned(), again),
         ("201".to_owned(), one("An execution was created.")),
     ]);
-    responses.extend(refusals(errors()));
+    responses.extend(error_responses(errors()));
     let mut parameters = vec![traceparent(), tracestate()];
     let data = examples::input(OPERATION);
     let event = event("order-4711", &data);
@@ -64,14 +64,14 @@ fn post() -> Value {
         "operationId": "events.post",
         "tags": [TAG],
         "summary": "events.post",
-        "description": WHAT,
+        "description": DESCRIPTION,
         "parameters": parameters,
         "requestBody": {
             "required": true,
             "content": {
                 STRUCTURED: { "schema": reference("CloudEvent"), "example": event },
                 BATCH: { "schema": batch, "example": [event, self::event("order-4712", &data)] },
-                JSON: { "schema": reference(&component(OPERATION, "Input")), "example": data },
+                JSON: { "schema": reference(&component_name(OPERATION, "Input")), "example": data },
             },
         },
         "responses": responses,
@@ -91,7 +91,7 @@ fn event(id: &str, data: &Map<String, Value>) -> Value {
 }
 
 fn batch_output() -> Value {
-    let output = reference(&component(OPERATION, "Output"));
+    let output = reference(&component_name(OPERATION, "Output"));
     let own = json!({
         "type": "object",
         "properties": { "source": { "type": "string" }, "id": { "type": "string" } },

@@ -1,15 +1,15 @@
 //! Live feeds: `text/event-stream`.
 
-use contracts::registry::{FEED_ERRORS, Feed, FeedName, Parameter, Place};
+use contracts::registry::{FEED_ERRORS, Feed, FeedName, Parameter, ParameterLocation};
 use serde_json::{Map, Value, json};
 
-use super::parts::{add_get, not_null, refusals};
+use super::parts::{add_get, error_responses, remove_null};
 use crate::components::Components;
 
 pub(super) const TAG: &str = "feed";
 
 /// General instructions for reading a feed.
-const READING: &str = "Each message contains one `CloudEvent` as JSON in `data`, and its `id` is a log position. The `status` \
+const READING_INSTRUCTIONS: &str = "Each message contains one `CloudEvent` as JSON in `data`, and its `id` is a log position. The `status` \
  attribute is the execution's status after the event; it may be missing while the read model is being built. \
  SSE comments are sent while the feed is idle, on some feeds with an advancing `id`. If the feed closes \
  early, for example because the client is too slow, reconnect with `Last-Event-ID`. No events are skipped or \
@@ -17,16 +17,16 @@ const READING: &str = "Each message contains one `CloudEvent` as JSON in `data`,
 
 pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
     for feed in FeedName::ALL.map(FeedName::entry) {
-        let described = described(feed, components);
+        let described = describe_feed(feed, components);
         add_get(paths, feed.path, described);
     }
 }
 
-fn described(feed: &Feed, components: &mut Components) -> Value {
+fn describe_feed(feed: &Feed, components: &mut Components) -> Value {
     let parameters: Vec<Value> = feed
         .parameters
         .iter()
-        .map(|parameter| shown(parameter, components))
+        .map(|parameter| describe_parameter(parameter, components))
         .collect();
     let stream = json!({
         "description": "A stream of server-sent events.",
@@ -37,26 +37,28 @@ fn described(feed: &Feed, components: &mut Components) -> Value {
         let over = "The execution has finished, and all of its events have been read.";
         responses.insert("204".to_owned(), json!({ "description": over }));
     }
-    responses.extend(refusals(FEED_ERRORS.iter().chain(feed.errors).copied()));
+    responses.extend(error_responses(
+        FEED_ERRORS.iter().chain(feed.errors).copied(),
+    ));
     json!({
         "operationId": feed.key,
         "tags": [TAG],
         "summary": feed.key,
-        "description": format!("{}\n\n{READING}", feed.what),
+        "description": format!("{}\n\n{READING_INSTRUCTIONS}", feed.description),
         "parameters": parameters,
         "responses": responses,
         "x-grant": feed.grant.as_str(),
     })
 }
 
-fn shown(parameter: &Parameter, components: &mut Components) -> Value {
+fn describe_parameter(parameter: &Parameter, components: &mut Components) -> Value {
     let mut schema = components.inline(parameter.schema());
-    not_null(&mut schema);
+    remove_null(&mut schema);
     json!({
         "name": parameter.name,
-        "in": parameter.place.as_str(),
-        "required": parameter.place == Place::Path,
-        "description": parameter.what,
+        "in": parameter.location.as_str(),
+        "required": parameter.location == ParameterLocation::Path,
+        "description": parameter.description,
         "schema": schema,
     })
 }

@@ -20,7 +20,7 @@ pub(super) fn add_get(paths: &mut Map<String, Value>, path: &str, described: Val
 }
 
 /// Removes `null` from a schema. A parameter can be omitted, but a query string cannot express `null`.
-pub(super) fn not_null(schema: &mut Value) {
+pub(super) fn remove_null(schema: &mut Value) {
     if let Some(Value::Array(types)) = schema.get_mut("type") {
         types.retain(|it| it.as_str() != Some("null"));
     }
@@ -30,7 +30,7 @@ pub(super) fn not_null(schema: &mut Value) {
 }
 
 /// Describes the error responses, with one response for each HTTP status among these codes.
-pub(super) fn refusals(codes: impl Iterator<Item = Code>) -> Map<String, Value> {
+pub(super) fn error_responses(codes: impl Iterator<Item = Code>) -> Map<String, Value> {
     let mut by_status: BTreeMap<u16, BTreeSet<Code>> = BTreeMap::new();
     for code in codes {
         by_status.entry(code.http()).or_default().insert(code);

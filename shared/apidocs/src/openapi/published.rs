@@ -3,69 +3,69 @@
 use contracts::problem::Code;
 use serde_json::{Map, Value, json};
 
-use super::parts::{add_get, refusals};
+use super::parts::{add_get, error_responses};
 
 pub(super) const TAG: &str = "service";
 
-struct Published {
+struct ServiceEndpoint {
     path: &'static str,
     key: &'static str,
-    what: &'static str,
+    description: &'static str,
     /// Whether a credential is required.
-    closed: bool,
+    requires_credential: bool,
     /// The description of each response, by status.
-    answers: &'static [(u16, &'static str)],
+    responses: &'static [(u16, &'static str)],
 }
 
 /// Errors returned by endpoints that require a credential.
-const CLOSED_ERRORS: [Code; 3] = [
+const AUTHENTICATION_ERRORS: [Code; 3] = [
     Code::Unauthenticated,
     Code::MethodNotAllowed,
     Code::RateLimited,
 ];
 
-static PUBLISHED: [Published; 6] = [
-    Published {
+static SERVICE_ENDPOINTS: [ServiceEndpoint; 6] = [
+    ServiceEndpoint {
         path: "/openapi.json",
         key: "service.openapi",
-        what: "Returns this document.",
-        closed: false,
-        answers: &[(200, "`OpenAPI` 3.1.")],
+        description: "Returns this document.",
+        requires_credential: false,
+        responses: &[(200, "`OpenAPI` 3.1.")],
     },
-    Published {
+    ServiceEndpoint {
         path: "/asyncapi.json",
         key: "service.asyncapi",
-        what: "Returns the description of the NATS API.",
-        closed: false,
-        answers: &[(200, "`AsyncAPI` 3.0.")],
+        description: "Returns the description of the NATS API.",
+        requires_credential: false,
+        responses: &[(200, "`AsyncAPI` 3.0.")],
     },
-    Published {
+    ServiceEndpoint {
         path: "/v1/capabilities",
         key: "service.capabilities",
-        what: "Lists the capabilities, operations and events of this build, with their versions.",
-        closed: false,
-        answers: &[(200, "The capabilities, operations and events.")],
+        description: "Lists the capabilities, operations and events of this build, with their versions.",
+        requires_credential: false,
+        responses: &[(200, "The capabilities, operations and events.")],
     },
-    Published {
+    ServiceEndpoint {
         path: "/v1/me",
         key: "service.me",
-        what: "Returns the authenticated principal: its `id`, `type`, `workspace` and `grants`.",
-        closed: true,
-        answers: &[(200, "The principal.")],
+        description: "Returns the authenticated principal: its `id`, `type`, `workspace` and `grants`.",
+        requires_credential: true,
+        responses: &[(200, "The principal.")],
     },
-    Published {
+    ServiceEndpoint {
         path: "/healthz",
         key: "service.health",
-        what: "Checks that the process is running (liveness probe).",
-        closed: false,
-        answers: &[(200, "The process is running.")],
+        description: "Checks that the process is running (liveness probe).",
+        requires_credential: false,
+        responses: &[(200, "The process is running.")],
     },
-    Published {
+    ServiceEndpoint {
         path: "/readyz",
         key: "service.readiness",
-        what: "Checks that the service is ready to do work (readiness probe).",
-        closed: false,
-        answers: &[
+        description: "Checks that the service is ready to do work (readiness probe).",
+        requires_credential: false,
+        responses: &[
             (200, "The service is ready."),
             (503, "The service is not ready. See `reasons` for details."),
         ],
@@ -73,13 +73,13 @@ static PUBLISHED: [Published; 6] = [
 ];
 
 pub(super) fn add(paths: &mut Map<String, Value>) {
-    for published in &PUBLISHED {
-        add_get(paths, published.path, described(published));
+    for published in &SERVICE_ENDPOINTS {
+        add_get(paths, published.path, describe_endpoint(published));
     }
 }
 
-fn described(published: &Published) -> Value {
-    let answers = published.answers.iter();
+fn describe_endpoint(published: &ServiceEndpoint) -> Value {
+    let answers = published.responses.iter();
     let mut responses: Map<String, Value> = answers
         .map(|(status, what)| {
             let answer = json!({
@@ -93,11 +93,11 @@ fn described(published: &Published) -> Value {
         "operationId": published.key,
         "tags": [TAG],
         "summary": published.key,
-        "description": published.what,
+        "description": published.description,
     });
     if let Some(members) = described.as_object_mut() {
-        if published.closed {
-            responses.extend(refusals(CLOSED_ERRORS.into_iter()));
+        if published.requires_credential {
+            responses.extend(error_responses(AUTHENTICATION_ERRORS.into_iter()));
         } else {
             members.insert("security".to_owned(), json!([]));
         }

@@ -5,7 +5,7 @@ use contracts::{problem::Code, registry::routing::SESSION};
 use serde_json::{Map, Value, json};
 
 use super::{
-    parts::{JSON, refusals},
+    parts::{JSON, error_responses},
     published::TAG,
 };
 
@@ -25,7 +25,7 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
         "required": ["token"],
         "additionalProperties": false,
     });
-    let mut sign_in = described(
+    let mut sign_in = describe_operation(
         "service.session.begin",
         "Signs a browser in by setting a session cookie, which is equivalent to the token until the token \
          expires. State-changing requests that use the cookie must also send `X-Control-Plane-Console: 1` \
@@ -49,7 +49,7 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
     paths.insert(
         SESSION.to_owned(),
         json!({
-            "get": described(
+            "get": describe_operation(
                 "service.session.ways",
                 "Lists the sign-in methods that the console offers.",
                 json!({ "200": {
@@ -59,7 +59,7 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
                 &[],
             ),
             "post": sign_in,
-            "delete": described(
+            "delete": describe_operation(
                 "service.session.end",
                 "Signs a browser out by clearing the session cookie. The token remains valid.",
                 json!({ "204": { "description": "Signed out.", "headers": cookie() } }),
@@ -73,8 +73,8 @@ fn cookie() -> Value {
     json!({ "Set-Cookie": { "description": "The session cookie.", "schema": { "type": "string" } } })
 }
 
-fn described(key: &str, what: &str, answers: Value, errors: &[Code]) -> Value {
-    let mut responses = refusals(errors.iter().copied());
+fn describe_operation(key: &str, what: &str, answers: Value, errors: &[Code]) -> Value {
+    let mut responses = error_responses(errors.iter().copied());
     if let Value::Object(answers) = answers {
         responses.extend(answers);
     }

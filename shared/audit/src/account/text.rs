@@ -2,23 +2,23 @@
 
 use contracts::{facts::Actor, operations::execution::StepSummary};
 use serde_json::Value;
-use terminal::screen::{Screen, shortened, spaced};
+use terminal::screen::{Screen, single_line_json, truncate_text};
 
-use super::{Account, Activated, Judged, Step, Vote};
+use super::{AuditReport, PlanEvaluation, PolicyActivation, Step, Vote};
 
 /// The maximum length of a value in text output. JSON output is not truncated.
 const VALUE_CHARS_MAX: usize = 2000;
 
-impl Account {
+impl AuditReport {
     /// Renders the report as lines of text.
     pub fn lines(&self, screen: Screen) -> Vec<String> {
         let mut lines = Vec::new();
-        let mut say = |topic: &str, text: String| lines.push(screen.told(topic, &text));
+        let mut say = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
         if let Some(asked) = &self.asked {
             say("request", format!("“{}”", asked.text));
             say(
                 "requester",
-                format!("{}, at {}", person(&asked.by), asked.at),
+                format!("{}, at {}", describe_actor(&asked.by), asked.at),
             );
         }
         if let Some(plan) = &self.plan {
@@ -36,10 +36,10 @@ impl Account {
             say("policy", judged.rules());
         }
         for step in &self.steps {
-            step.say(&mut say);
+            step.render(&mut say);
         }
         for vote in &self.votes {
-            vote.say(&mut say);
+            vote.render(&mut say);
         }
         if let Some(status) = self.status {
             say("status", status.to_owned());
@@ -51,20 +51,23 @@ impl Account {
     }
 }
 
-impl Judged {
+impl PlanEvaluation {
     fn rules(&self) -> String {
         match (&self.policy_version, &self.policy_activated) {
             (None, _) => "no active policy (denied by default)".to_owned(),
             (Some(hash), None) => format!("version {hash}"),
-            (Some(hash), Some(Activated { by, at })) => {
-                format!("version {hash}, activated by {} at {at}", person(by))
+            (Some(hash), Some(PolicyActivation { by, at })) => {
+                format!(
+                    "version {hash}, activated by {} at {at}",
+                    describe_actor(by)
+                )
             }
         }
     }
 }
 
 impl Step {
-    fn say(&self, say: &mut impl FnMut(&str, String)) {
+    fn render(&self, say: &mut impl FnMut(&str, String)) {
         let StepSummary {
             id,
             uses,
@@ -104,10 +107,10 @@ impl Step {
             );
         }
         if let Some(inputs) = &self.inputs {
-            say("  inputs", shown(inputs));
+            say("  inputs", format_value(inputs));
         }
         if let Some(output) = &self.output {
-            say("  output", shown(output));
+            say("  output", format_value(output));
         }
         if let Some(message) = error_message {
             say("  error", message.clone());
@@ -124,19 +127,19 @@ impl Step {
 }
 
 impl Vote {
-    fn say(&self, say: &mut impl FnMut(&str, String)) {
+    fn render(&self, say: &mut impl FnMut(&str, String)) {
         let did = if self.approves {
             "approved"
         } else {
             "rejected"
         };
-        let (by, step, at) = (person(&self.by), &self.step_id, self.at);
+        let (by, step, at) = (describe_actor(&self.by), &self.step_id, self.at);
         say("vote", format!("{by} {did} `{step}` at {at}"));
         if let Some(reason) = &self.reason {
             say("  reason", reason.clone());
         }
         match (&self.inputs, self.inputs_digest) {
-            (Some(inputs), _) => say("  inputs", shown(inputs)),
+            (Some(inputs), _) => say("  inputs", format_value(inputs)),
             (None, Some(digest)) => say("  inputs", format!("digest {digest}")),
             (None, None) => {}
         }
@@ -150,19 +153,19 @@ impl Vote {
     }
 }
 
-fn person(actor: &Actor) -> String {
+fn describe_actor(actor: &Actor) -> String {
     match &actor.via {
         Some(via) => format!("{} (via {via})", actor.id),
         None => actor.id.to_string(),
     }
 }
 
-fn shown(value: &Value) -> String {
-    let text = spaced(value);
+fn format_value(value: &Value) -> String {
+    let text = single_line_json(value);
     if text.chars().count() > VALUE_CHARS_MAX {
         format!(
             "{} (use `--json` for the full value)",
-            shortened(&text, VALUE_CHARS_MAX)
+            truncate_text(&text, VALUE_CHARS_MAX)
         )
     } else {
         text

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::{
     document::{Mapped, Pointer, Provider},
-    invalid::Invalid,
+    invalid::InvalidToken,
 };
 use crate::principals::Principal;
 
@@ -21,29 +21,29 @@ pub fn principal(
     provider: &Provider,
     claims: &Value,
     now: Timestamp,
-) -> Result<Principal, Invalid> {
+) -> Result<Principal, InvalidToken> {
     check_times(provider, claims, now)?;
-    if !is_for(claims, &provider.audiences) {
-        return Err(Invalid::Audience);
+    if !has_audience(claims, &provider.audiences) {
+        return Err(InvalidToken::Audience);
     }
-    vouched(provider, claims)
+    map_principal(provider, claims)
 }
 
 /// Derives the principal from claims whose times and audience have already been checked, such as at sign-in.
-pub fn vouched(provider: &Provider, claims: &Value) -> Result<Principal, Invalid> {
-    let named = provider.principal.of(claims).and_then(Value::as_str);
-    let named = named.ok_or(Invalid::NoPrincipal)?;
+pub fn map_principal(provider: &Provider, claims: &Value) -> Result<Principal, InvalidToken> {
+    let named = provider.principal.lookup(claims).and_then(Value::as_str);
+    let named = named.ok_or(InvalidToken::NoPrincipal)?;
     check_revoked(provider, claims, named)?;
-    let kind = kind(provider, claims)?;
+    let kind = actor_type(provider, claims)?;
     let grants = grants(provider, claims, kind);
     if grants.is_empty() && has_group_overage(provider, claims) {
-        return Err(Invalid::GroupOverage);
+        return Err(InvalidToken::GroupOverage);
     }
     Ok(Principal {
         actor: Actor {
             via: None,
             kind,
-            id: id(&provider.name, named)?,
+            id: principal_id(&provider.name, named)?,
             grants,
         },
         workspace: workspace(provider, claims)?,
@@ -58,46 +58,50 @@ pub fn has_group_overage(provider: &Provider, claims: &Value) -> bool {
     pointers.any(|pointer| {
         let is_referenced = claims
             .get("_claim_names")
-            .and_then(|it| pointer.of(it))
+            .and_then(|it| pointer.lookup(it))
             .is_some();
-        let is_flagged = claims.get("hasgroups").is_some() && pointer.names().eq(["groups"]);
-        names(pointer, claims).next().is_none() && (is_referenced || is_flagged)
+        let is_flagged = claims.get("hasgroups").is_some() && pointer.segments().eq(["groups"]);
+        claim_names(pointer, claims).next().is_none() && (is_referenced || is_flagged)
     })
 }
 
-pub fn check_times(provider: &Provider, claims: &Value, now: Timestamp) -> Result<(), Invalid> {
+pub fn check_times(
+    provider: &Provider,
+    claims: &Value,
+    now: Timestamp,
+) -> Result<(), InvalidToken> {
     let skew = u64::from(provider.clock_skew_seconds);
-    let now = in_seconds(now);
-    let end = seconds(claims, "exp")?.ok_or(Invalid::NoEnd)?;
+    let now = unix_seconds(now);
+    let end = time_claim(claims, "exp")?.ok_or(InvalidToken::NoExpiry)?;
     if now >= end.saturating_add(skew) {
-        return Err(Invalid::Expired);
+        return Err(InvalidToken::Expired);
     }
-    if seconds(claims, "nbf")?.is_some_and(|from| now.saturating_add(skew) < from) {
-        return Err(Invalid::NotYet);
+    if time_claim(claims, "nbf")?.is_some_and(|from| now.saturating_add(skew) < from) {
+        return Err(InvalidToken::NotYetValid);
     }
-    let issued = seconds(claims, "iat")?;
+    let issued = time_claim(claims, "iat")?;
     if issued.is_some_and(|at| now.saturating_add(skew) < at) {
-        return Err(Invalid::NotYet);
+        return Err(InvalidToken::NotYetValid);
     }
     let lifetime = end.saturating_sub(issued.unwrap_or(now));
     if lifetime > u64::from(provider.max_lifetime_seconds) {
-        return Err(Invalid::LivesTooLong);
+        return Err(InvalidToken::LifetimeTooLong);
     }
     Ok(())
 }
 
-pub fn in_seconds(now: Timestamp) -> u64 {
+pub fn unix_seconds(now: Timestamp) -> u64 {
     u64::try_from(now.as_millis()).unwrap_or(0) / 1000
 }
 
 /// Returns the Unix time in seconds from which a token with these claims is rejected.
-pub fn end(provider: &Provider, claims: &Value) -> Result<u64, Invalid> {
-    let end = seconds(claims, "exp")?.ok_or(Invalid::NoEnd)?;
+pub fn expiry_seconds(provider: &Provider, claims: &Value) -> Result<u64, InvalidToken> {
+    let end = time_claim(claims, "exp")?.ok_or(InvalidToken::NoExpiry)?;
     Ok(end.saturating_add(provider.clock_skew_seconds.into()))
 }
 
 /// Reads a claim as a Unix time in seconds. Fractional seconds, which some issuers emit, are truncated.
-fn seconds(claims: &Value, name: &str) -> Result<Option<u64>, Invalid> {
+fn time_claim(claims: &Value, name: &str) -> Result<Option<u64>, InvalidToken> {
     let Some(value) = claims.get(name) else {
         return Ok(None);
     };
@@ -107,12 +111,12 @@ fn seconds(claims: &Value, name: &str) -> Result<Option<u64>, Invalid> {
     };
     match value.as_u64().or_else(fraction) {
         Some(seconds) => Ok(Some(seconds)),
-        None => Err(Invalid::Times),
+        None => Err(InvalidToken::MalformedTimeClaim),
     }
 }
 
 /// Returns `true` if the `aud` claim contains one of `audiences`.
-pub fn is_for(claims: &Value, audiences: &[String]) -> bool {
+pub fn has_audience(claims: &Value, audiences: &[String]) -> bool {
     let is_ours = |audience: &Value| {
         let audience = audience.as_str();
         audience.is_some_and(|it| audiences.iter().any(|ours| ours == it))
@@ -126,7 +130,7 @@ pub fn is_for(claims: &Value, audiences: &[String]) -> bool {
     }
 }
 
-fn check_revoked(provider: &Provider, claims: &Value, named: &str) -> Result<(), Invalid> {
+fn check_revoked(provider: &Provider, claims: &Value, named: &str) -> Result<(), InvalidToken> {
     let among = |revoked: &[String], text: Option<&str>| {
         text.is_some_and(|text| revoked.iter().any(|it| it == text))
     };
@@ -136,42 +140,44 @@ fn check_revoked(provider: &Provider, claims: &Value, named: &str) -> Result<(),
         || among(&revoked.subjects, text("sub"))
         || among(&revoked.subjects, Some(named))
     {
-        return Err(Invalid::Revoked);
+        return Err(InvalidToken::Revoked);
     }
     Ok(())
 }
 
-fn workspace(provider: &Provider, claims: &Value) -> Result<WorkspaceId, Invalid> {
+fn workspace(provider: &Provider, claims: &Value) -> Result<WorkspaceId, InvalidToken> {
     let rule = &provider.workspace;
     if let Some(constant) = &rule.constant {
         return Ok(constant.clone());
     }
-    let named = rule.claim.as_ref().and_then(|claim| claim.of(claims));
-    let named = named.and_then(Value::as_str).ok_or(Invalid::NoWorkspace)?;
-    let workspace = named.parse().map_err(|_| Invalid::NoWorkspace)?;
+    let named = rule.claim.as_ref().and_then(|claim| claim.lookup(claims));
+    let named = named
+        .and_then(Value::as_str)
+        .ok_or(InvalidToken::NoWorkspace)?;
+    let workspace = named.parse().map_err(|_| InvalidToken::NoWorkspace)?;
     if rule.allows(&workspace) {
         Ok(workspace)
     } else {
-        Err(Invalid::Workspace)
+        Err(InvalidToken::Workspace)
     }
 }
 
-fn kind(provider: &Provider, claims: &Value) -> Result<ActorType, Invalid> {
+fn actor_type(provider: &Provider, claims: &Value) -> Result<ActorType, InvalidToken> {
     let rule = &provider.kind;
     if let Some(constant) = rule.constant {
         return Ok(constant);
     }
-    let named = rule.claim.as_ref().and_then(|claim| claim.of(claims));
+    let named = rule.claim.as_ref().and_then(|claim| claim.lookup(claims));
     let named = named.and_then(Value::as_str);
     let kind = named.and_then(|named| rule.values.get(named));
-    kind.copied().ok_or(Invalid::NoType)
+    kind.copied().ok_or(InvalidToken::NoType)
 }
 
 /// Builds a principal ID that is unique to the provider and the claim value. Each byte that is not allowed in an ID
 /// is escaped as `+` followed by two hexadecimal digits.
-fn id(provider: &str, named: &str) -> Result<PrincipalId, Invalid> {
+fn principal_id(provider: &str, named: &str) -> Result<PrincipalId, InvalidToken> {
     if named.is_empty() {
-        return Err(Invalid::NoPrincipal);
+        return Err(InvalidToken::NoPrincipal);
     }
     let mut id = format!("{provider}:");
     for byte in named.bytes() {
@@ -182,17 +188,17 @@ fn id(provider: &str, named: &str) -> Result<PrincipalId, Invalid> {
             let _ = write!(id, "+{byte:02X}");
         }
     }
-    id.parse().map_err(|_| Invalid::LongPrincipal)
+    id.parse().map_err(|_| InvalidToken::PrincipalTooLong)
 }
 
 /// Maps the claims to grants as configured. Agents never receive the grant to vote.
 fn grants(provider: &Provider, claims: &Value, kind: ActorType) -> BTreeSet<String> {
-    let roles = mapped(provider.roles.as_ref(), claims);
+    let roles = mapped_values(provider.roles.as_ref(), claims);
     let of_roles = roles
         .flat_map(|role| role.grants_for(kind))
         .map(|grant| grant.to_string());
     let mut grants: BTreeSet<String> = of_roles.collect();
-    grants.extend(mapped(provider.grants.as_ref(), claims).cloned());
+    grants.extend(mapped_values(provider.grants.as_ref(), claims).cloned());
     for grant in Grant::ALL {
         if !grant.may_be_held_by(kind) {
             grants.remove(grant.as_str());
@@ -201,19 +207,22 @@ fn grants(provider: &Provider, claims: &Value, kind: ActorType) -> BTreeSet<Stri
     grants
 }
 
-fn mapped<'a, T>(
+fn mapped_values<'a, T>(
     rule: Option<&'a Mapped<T>>,
     claims: &'a Value,
 ) -> impl Iterator<Item = &'a T> + use<'a, T> {
     rule.into_iter().flat_map(|rule| {
-        let values = names(&rule.claim, claims).filter_map(|name| rule.values.get(name));
+        let values = claim_names(&rule.claim, claims).filter_map(|name| rule.values.get(name));
         values.flatten()
     })
 }
 
 /// Returns the names in a claim, which is either an array of strings or a space-separated string.
-pub fn names<'a>(pointer: &Pointer, claims: &'a Value) -> impl Iterator<Item = &'a str> + use<'a> {
-    let names: Vec<&str> = match pointer.of(claims) {
+pub fn claim_names<'a>(
+    pointer: &Pointer,
+    claims: &'a Value,
+) -> impl Iterator<Item = &'a str> + use<'a> {
+    let names: Vec<&str> = match pointer.lookup(claims) {
         Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect(),
         Some(Value::String(names)) => names.split(' ').collect(),
         Some(_) | None => Vec::new(),

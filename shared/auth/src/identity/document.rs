@@ -46,15 +46,15 @@ pub struct Provider {
     #[schemars(length(min = 1))]
     pub algorithms: Vec<Algorithm>,
     /// The accepted values of the `typ` header. Tokens without this header are also accepted.
-    #[serde(default = "usual_types")]
+    #[serde(default = "default_types")]
     #[schemars(length(min = 1, max = 8))]
     pub types: Vec<String>,
     /// The allowed clock skew between the provider and this service, in seconds.
-    #[serde(default = "usual_skew")]
+    #[serde(default = "default_clock_skew")]
     #[schemars(range(max = 300))]
     pub clock_skew_seconds: u32,
     /// The maximum token lifetime, in seconds. An issued token can be revoked only in this file.
-    #[serde(default = "usual_lifetime")]
+    #[serde(default = "default_max_lifetime")]
     #[schemars(range(min = 1, max = 2_592_000))]
     pub max_lifetime_seconds: u32,
     /// A JSON pointer to the claim that identifies the principal, such as `/sub`.
@@ -91,7 +91,7 @@ pub struct SignIn {
     /// `audiences`.
     #[serde(default)]
     pub token: TokenKind,
-    #[serde(default = "usual_scopes")]
+    #[serde(default = "default_scopes")]
     #[schemars(
         length(min = 1, max = 32),
         inner(regex(pattern = "^[!#-\\[\\]-~]{1,256}$"))
@@ -101,7 +101,7 @@ pub struct SignIn {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parameters: BTreeMap<String, String>,
     /// The session lifetime, in seconds.
-    #[serde(default = "usual_session")]
+    #[serde(default = "default_session_length")]
     #[schemars(range(min = 60, max = 2_592_000))]
     pub session_seconds: u32,
 }
@@ -115,7 +115,7 @@ pub enum TokenKind {
 }
 
 /// The authorization request parameters that are reserved by the flow.
-const OF_THE_FLOW: [&str; 10] = [
+const RESERVED_PARAMETERS: [&str; 10] = [
     "response_type",
     "response_mode",
     "client_id",
@@ -134,12 +134,12 @@ const OF_THE_FLOW: [&str; 10] = [
 pub struct Pointer(#[schemars(regex(pattern = "^(/([^~/]|~[01])*)+$"), length(max = 256))] String);
 
 impl Pointer {
-    pub fn of<'a>(&self, claims: &'a Value) -> Option<&'a Value> {
+    pub fn lookup<'a>(&self, claims: &'a Value) -> Option<&'a Value> {
         claims.pointer(&self.0)
     }
 
     /// Returns the field names on the path to the claim.
-    pub fn names(&self) -> impl Iterator<Item = String> {
+    pub fn segments(&self) -> impl Iterator<Item = String> {
         let names = self.0.split('/').skip(1);
         names.map(|name| name.replace("~1", "/").replace("~0", "~"))
     }
@@ -161,12 +161,12 @@ pub struct Keys {
     pub ca_file: Option<PathBuf>,
     /// The minimum interval between key fetches, in seconds. A fetch is triggered by a token that specifies an
     /// unknown key, or that specifies no key and is not signed with a known one.
-    #[serde(default = "usual_refetch")]
+    #[serde(default = "default_refetch_interval")]
     #[schemars(range(min = 1, max = 3600))]
     pub refetch_seconds: u32,
     /// How long keys are cached, in seconds, before the next token triggers a fetch. A key that the provider
     /// withdraws is still accepted for about this long.
-    #[serde(default = "usual_age")]
+    #[serde(default = "default_max_age")]
     #[schemars(range(min = 1, max = 86_400))]
     pub max_age_seconds: u32,
 }
@@ -177,8 +177,8 @@ impl Default for Keys {
             file: None,
             url: None,
             ca_file: None,
-            refetch_seconds: usual_refetch(),
-            max_age_seconds: usual_age(),
+            refetch_seconds: default_refetch_interval(),
+            max_age_seconds: default_max_age(),
         }
     }
 }
@@ -275,33 +275,33 @@ pub struct Revoked {
     pub subjects: Vec<String>,
 }
 
-fn usual_types() -> Vec<String> {
+fn default_types() -> Vec<String> {
     ["JWT", "at+jwt"].map(str::to_owned).to_vec()
 }
 
-fn usual_skew() -> u32 {
+fn default_clock_skew() -> u32 {
     60
 }
 
 /// Returns the longest default lifetime among well-known providers, which is Auth0's.
-fn usual_lifetime() -> u32 {
+fn default_max_lifetime() -> u32 {
     86_400
 }
 
-fn usual_scopes() -> Vec<String> {
+fn default_scopes() -> Vec<String> {
     vec!["openid".to_owned()]
 }
 
 /// Returns the length of a working day.
-fn usual_session() -> u32 {
+fn default_session_length() -> u32 {
     8 * 60 * 60
 }
 
-fn usual_refetch() -> u32 {
+fn default_refetch_interval() -> u32 {
     10
 }
 
-fn usual_age() -> u32 {
+fn default_max_age() -> u32 {
     600
 }
 
@@ -320,8 +320,8 @@ impl Document {
             }
         })?;
         let schema = schemars::schema_for!(Self).to_value();
-        let document: Self = compiler::input::fitting(&schema, &Value::Object(members))?;
-        let faults = document.faults();
+        let document: Self = compiler::input::parse_with_schema(&schema, &Value::Object(members))?;
+        let faults = document.validate();
         if faults.is_empty() {
             Ok(document)
         } else {
@@ -329,7 +329,7 @@ impl Document {
         }
     }
 
-    fn faults(&self) -> Vec<Finding> {
+    fn validate(&self) -> Vec<Finding> {
         let mut faults = Vec::new();
         for (at, provider) in self.providers.iter().enumerate() {
             let before = self.providers.get(..at).unwrap_or_default();
@@ -397,7 +397,7 @@ fn check_sign_in(provider: &Provider, fault: &mut impl FnMut(&str, &str)) {
         fault("signIn/scopes", "the scopes must include `openid`");
     }
     for name in sign_in.parameters.keys() {
-        if OF_THE_FLOW.contains(&name.as_str()) {
+        if RESERVED_PARAMETERS.contains(&name.as_str()) {
             let place = format!("signIn/parameters/{name}");
             fault(&place, "this parameter is set by the console: remove it");
         }
@@ -405,7 +405,7 @@ fn check_sign_in(provider: &Provider, fault: &mut impl FnMut(&str, &str)) {
 }
 
 /// Returns the URL of a provider's discovery document (`OpenID` Connect Discovery, section 4).
-pub(super) fn discovery(issuer: &str) -> String {
+pub(super) fn discovery_url(issuer: &str) -> String {
     let issuer = issuer.trim_end_matches('/');
     format!("{issuer}/.well-known/openid-configuration")
 }

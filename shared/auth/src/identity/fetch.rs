@@ -10,11 +10,11 @@ use outbound::{Options, SetupError, Tls};
 use reqwest::{RequestBuilder, StatusCode, Url};
 use serde_json::{Map, Value};
 
-use super::{document::discovery, key_set::KeySetError, keys::BYTES_MAX};
+use super::{document::discovery_url, key_set::KeySetError, keys::BYTES_MAX};
 use crate::watched::Watched;
 
 /// The request timeout. Responses are small, and a caller is waiting.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The HTTP client for one provider.
 pub struct Fetcher {
@@ -35,11 +35,11 @@ pub enum FetchError {
     #[error("the response exceeds the limit of {BYTES_MAX} bytes")]
     TooLong,
     #[error("the response is not a JSON object")]
-    Form,
+    Malformed,
     #[error("discovery did not return {0}")]
-    Undiscovered(&'static str),
+    MissingMetadata(&'static str),
     #[error("the provider reports its issuer as `{0}`: set `issuer` to exactly this value")]
-    OtherIssuer(String),
+    IssuerMismatch(String),
 }
 
 impl Fetcher {
@@ -54,7 +54,7 @@ impl Fetcher {
     }
 
     pub async fn get(&self, url: &str) -> Result<Vec<u8>, FetchError> {
-        let (status, bytes) = answer(self.client().get(url)).await?;
+        let (status, bytes) = send_request(self.client().get(url)).await?;
         if status == StatusCode::OK {
             Ok(bytes)
         } else {
@@ -63,16 +63,16 @@ impl Fetcher {
     }
 
     /// Fetches the provider's discovery document and checks that its issuer matches.
-    pub async fn description(&self, issuer: &str) -> Result<Map<String, Value>, FetchError> {
-        let said = input::parse(&self.get(&discovery(issuer)).await?);
-        let said = said.map_err(|_| FetchError::Form)?;
+    pub async fn discovery_document(&self, issuer: &str) -> Result<Map<String, Value>, FetchError> {
+        let said = input::parse(&self.get(&discovery_url(issuer)).await?);
+        let said = said.map_err(|_| FetchError::Malformed)?;
         match said.get("issuer").and_then(Value::as_str) {
             Some(named) if named == issuer => Ok(said),
             Some(other) => {
                 let other = other.chars().take(512).collect::<String>();
-                Err(FetchError::OtherIssuer(other.escape_debug().to_string()))
+                Err(FetchError::IssuerMismatch(other.escape_debug().to_string()))
             }
-            None => Err(FetchError::Undiscovered("the issuer (`issuer`)")),
+            None => Err(FetchError::MissingMetadata("the issuer (`issuer`)")),
         }
     }
 
@@ -83,7 +83,7 @@ impl Fetcher {
 }
 
 /// Sends a request and reads the response, up to the size limit.
-pub async fn answer(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), FetchError> {
+pub async fn send_request(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), FetchError> {
     let mut answer = request.send().await.map_err(FetchError::Http)?;
     let mut bytes = Vec::new();
     while let Some(part) = answer.chunk().await.map_err(FetchError::Http)? {
@@ -101,6 +101,6 @@ fn client(url: &str, ca_file: Option<&Path>) -> Result<reqwest::Client, KeySetEr
         ca_file: ca_file.map(Path::to_owned),
         ..Tls::default()
     });
-    let builder = options.builder(&url)?.timeout(ANSWER_WITHIN);
+    let builder = options.builder(&url)?.timeout(REQUEST_TIMEOUT);
     Ok(builder.build().map_err(SetupError::Client)?)
 }

@@ -6,41 +6,41 @@ pub const TOKEN_BYTES_MAX: usize = 32 * 1024;
 
 /// Why a token is invalid. This is returned to the caller, so it contains no data from the token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Invalid {
+pub enum InvalidToken {
     #[error("the token exceeds the limit of {TOKEN_BYTES_MAX} bytes")]
     TooLong,
     #[error(
         "the token is not a well-formed JWT (three base64url parts, two of them JSON objects): request a \
          signed JWT access token for this service from its issuer"
     )]
-    Form,
+    Malformed,
     #[error("the token is signed with an algorithm that is not allowed")]
     Algorithm,
     #[error("the token has an unsupported critical header")]
-    Critical,
+    CriticalHeader,
     #[error("the token type (`typ`) is not allowed")]
     Type,
     #[error("the token issuer is unknown")]
     Issuer,
     /// The token itself may be valid.
     #[error("cannot verify the token: the issuer's keys are unavailable")]
-    NoKeys { again_seconds: u32 },
+    KeysUnavailable { again_seconds: u32 },
     #[error("the token is signed with an unknown key (`kid`)")]
     UnknownKey,
     #[error("the token's key cannot be used with its algorithm")]
-    UnfitKey,
+    IncompatibleKey,
     #[error("the token signature is invalid")]
     Signature,
     #[error("the token has no expiration time (`exp`)")]
-    NoEnd,
+    NoExpiry,
     #[error("a time claim in the token is not a number of seconds")]
-    Times,
+    MalformedTimeClaim,
     #[error("the token has expired: request a new one")]
     Expired,
     #[error("the token is not valid yet: check for clock skew")]
-    NotYet,
+    NotYetValid,
     #[error("the token lifetime exceeds the maximum allowed for its issuer")]
-    LivesTooLong,
+    LifetimeTooLong,
     #[error("the token is intended for a different audience")]
     Audience,
     #[error("the token belongs to a different sign-in attempt")]
@@ -50,7 +50,7 @@ pub enum Invalid {
     #[error("the token does not specify a principal")]
     NoPrincipal,
     #[error("the principal name in the token is too long")]
-    LongPrincipal,
+    PrincipalTooLong,
     #[error("the token's principal is defined locally and must use a local token")]
     LocalPrincipal,
     #[error("the token does not specify a workspace")]

@@ -8,9 +8,9 @@ use std::{
 
 use super::{
     document::{self, Provider},
-    invalid::Invalid,
-    keys::{Keys, Unreadable},
-    remote::Remote,
+    invalid::InvalidToken,
+    keys::{JwksParseError, Keys},
+    remote::RemoteKeySet,
     token::Token,
 };
 use crate::watched::Watched;
@@ -27,7 +27,7 @@ pub enum KeySetError {
     Unreadable {
         path: String,
         #[source]
-        source: Unreadable,
+        source: JwksParseError,
     },
     #[error("invalid URL `{0}`")]
     Url(String),
@@ -37,7 +37,7 @@ pub enum KeySetError {
 
 pub enum KeySet {
     File { path: PathBuf, keys: Watched<Keys> },
-    Url(Arc<Remote>),
+    Url(Arc<RemoteKeySet>),
 }
 
 impl KeySet {
@@ -46,7 +46,7 @@ impl KeySet {
     pub fn open(provider: &Provider) -> Result<Self, KeySetError> {
         let document::Keys { file, .. } = &provider.keys;
         let Some(path) = file.clone() else {
-            let remote = Arc::new(Remote::open(provider)?);
+            let remote = Arc::new(RemoteKeySet::open(provider)?);
             let first = Arc::clone(&remote);
             tokio::spawn(async move { first.refresh().await });
             return Ok(Self::Url(remote));
@@ -57,7 +57,7 @@ impl KeySet {
     }
 
     /// Verifies that the token is signed with one of the provider's keys.
-    pub async fn verify(&self, token: &Token<'_>) -> Result<(), Invalid> {
+    pub async fn verify(&self, token: &Token<'_>) -> Result<(), InvalidToken> {
         match self {
             Self::File { path, keys } => keys.current(|_| read(path)).verify(token),
             Self::Url(remote) => remote.verify(token).await,
@@ -75,12 +75,12 @@ fn read(path: &Path) -> Result<Keys, KeySetError> {
         path: shown(),
         source,
     })?;
-    announce(&keys, &shown());
+    log_loaded_keys(&keys, &shown());
     Ok(keys)
 }
 
-pub(super) fn announce(keys: &Keys, from: &str) {
-    for (kid, reason) in keys.faults() {
+pub(super) fn log_loaded_keys(keys: &Keys, from: &str) {
+    for (kid, reason) in keys.unusable_keys() {
         tracing::warn!(from, ?kid, "unusable provider key: {reason}");
     }
     tracing::info!(from, keys = keys.count(), "provider keys loaded");

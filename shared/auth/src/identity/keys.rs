@@ -13,7 +13,7 @@ use jsonwebtoken::{
 use serde_json::{Map, Value};
 use skills::key::public_key_from_text;
 
-use super::{invalid::Invalid, signature, token::Token};
+use super::{invalid::InvalidToken, signature, token::Token};
 
 /// The maximum size of a key set. Enough for hundreds of keys, although providers publish two or three.
 pub const BYTES_MAX: usize = 256 * 1024;
@@ -39,9 +39,9 @@ struct Key {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum Unreadable {
+pub enum JwksParseError {
     #[error("expected a JSON object with a `keys` array")]
-    Form,
+    Malformed,
     #[error("the key set exceeds the limit of {BYTES_MAX} bytes")]
     TooLong,
     #[error("the key set exceeds the limit of {KEYS_MAX} keys")]
@@ -50,16 +50,16 @@ pub enum Unreadable {
 
 impl Keys {
     /// Parses a key set. Unusable keys are kept so that they can be reported. Encryption keys are dropped.
-    pub fn parse(bytes: &[u8]) -> Result<Self, Unreadable> {
+    pub fn parse(bytes: &[u8]) -> Result<Self, JwksParseError> {
         signature::install();
         if bytes.len() > BYTES_MAX {
-            return Err(Unreadable::TooLong);
+            return Err(JwksParseError::TooLong);
         }
-        let members = input::parse(bytes).map_err(|_| Unreadable::Form)?;
+        let members = input::parse(bytes).map_err(|_| JwksParseError::Malformed)?;
         let keys = members.get("keys").and_then(Value::as_array);
-        let keys = keys.ok_or(Unreadable::Form)?;
+        let keys = keys.ok_or(JwksParseError::Malformed)?;
         if keys.len() > KEYS_MAX {
-            return Err(Unreadable::TooMany);
+            return Err(JwksParseError::TooMany);
         }
         let objects = keys.iter().filter_map(Value::as_object);
         Ok(Self(objects.filter_map(Key::read).collect()))
@@ -70,42 +70,42 @@ impl Keys {
     }
 
     /// Returns the ID of each unusable key and the reason.
-    pub fn faults(&self) -> impl Iterator<Item = (Option<&str>, &'static str)> {
+    pub fn unusable_keys(&self) -> impl Iterator<Item = (Option<&str>, &'static str)> {
         let faulty = |key: &'_ Key| key.public.as_ref().err().copied();
         self.0
             .iter()
             .filter_map(move |key| Some((key.id.as_deref(), faulty(key)?)))
     }
 
-    pub fn has(&self, id: Option<&str>) -> bool {
+    pub fn contains(&self, id: Option<&str>) -> bool {
         id.is_none_or(|id| self.0.iter().any(|key| key.id.as_deref() == Some(id)))
     }
 
     /// Verifies that the token is signed with one of these keys. If the token has no key ID, exactly one key must
     /// match its algorithm.
-    pub fn verify(&self, token: &Token<'_>) -> Result<(), Invalid> {
-        let id = token.header.key.as_deref();
+    pub fn verify(&self, token: &Token<'_>) -> Result<(), InvalidToken> {
+        let id = token.header.key_id.as_deref();
         let named = |key: &&Key| id.is_none() || key.id.as_deref() == id;
         let mut candidates = self.0.iter().filter(named).peekable();
         if candidates.peek().is_none() {
-            return Err(Invalid::UnknownKey);
+            return Err(InvalidToken::UnknownKey);
         }
         let algorithm = Algorithm::from(token.header.algorithm);
         let fit: Vec<_> = candidates
-            .filter_map(|key| key.fit_for(algorithm))
+            .filter_map(|key| key.decoding_key_for(algorithm))
             .collect();
         // `Ok(false)` means the signature does not match. An error means it is malformed.
         let is_signed = |key: &&DecodingKey| {
             matches!(
-                verify(token.signature, token.signed, key, algorithm),
+                verify(token.signature, token.signing_input, key, algorithm),
                 Ok(true)
             )
         };
         match (id, fit.as_slice()) {
-            (_, []) => Err(Invalid::UnfitKey),
-            (None, [_, _, ..]) => Err(Invalid::UnknownKey),
+            (_, []) => Err(InvalidToken::IncompatibleKey),
+            (None, [_, _, ..]) => Err(InvalidToken::UnknownKey),
             (_, keys) if keys.iter().any(is_signed) => Ok(()),
-            (_, _) => Err(Invalid::Signature),
+            (_, _) => Err(InvalidToken::Signature),
         }
     }
 }
@@ -121,18 +121,18 @@ impl Key {
                 public: Err("not a valid JWK"),
             });
         };
-        is_to_verify(&key.common).then(|| Self {
+        is_verification_key(&key.common).then(|| Self {
             public: if is_secret {
                 Err("the key contains secret material: publish only the public key")
             } else {
-                public(&key)
+                parse_public_key(&key)
             },
             id: key.common.key_id,
             algorithm: key.common.key_algorithm,
         })
     }
 
-    fn fit_for(&self, algorithm: Algorithm) -> Option<&DecodingKey> {
+    fn decoding_key_for(&self, algorithm: Algorithm) -> Option<&DecodingKey> {
         let is_its_own = self
             .algorithm
             .is_none_or(|own| own == KeyAlgorithm::from(algorithm));
@@ -141,7 +141,7 @@ impl Key {
     }
 }
 
-fn is_to_verify(key: &CommonParameters) -> bool {
+fn is_verification_key(key: &CommonParameters) -> bool {
     let usage = key.public_key_use.as_ref();
     let operations = key.key_operations.as_ref();
     usage.is_none_or(|usage| *usage == PublicKeyUse::Signature)
@@ -153,7 +153,7 @@ fn is_to_verify(key: &CommonParameters) -> bool {
     clippy::wildcard_enum_match_arm,
     reason = "all other key types are unsupported"
 )]
-fn public(key: &Jwk) -> Result<DecodingKey, &'static str> {
+fn parse_public_key(key: &Jwk) -> Result<DecodingKey, &'static str> {
     const KIND: &str = "the key type must be RSA, P-256 or Ed25519";
     let read =
         || DecodingKey::from_jwk(key).map_err(|_| "the key parameters are not valid base64url");
@@ -167,8 +167,8 @@ fn public(key: &Jwk) -> Result<DecodingKey, &'static str> {
     match &key.algorithm {
         AlgorithmParameters::RSA(_) => match read()?.kind() {
             DecodingKeyKind::RsaModulusExponent { n, e } => {
-                let (n, e) = (without_zeros(n), without_zeros(e));
-                if bits(n) < RSA_BITS_MIN {
+                let (n, e) = (strip_leading_zeros(n), strip_leading_zeros(e));
+                if bit_length(n) < RSA_BITS_MIN {
                     return Err("an RSA key must have at least 2048 bits");
                 }
                 Ok(DecodingKey::from_rsa_raw_components(n, e))
@@ -193,12 +193,12 @@ fn public(key: &Jwk) -> Result<DecodingKey, &'static str> {
     }
 }
 
-fn without_zeros(number: &[u8]) -> &[u8] {
+fn strip_leading_zeros(number: &[u8]) -> &[u8] {
     let zeros = number.iter().take_while(|byte| **byte == 0).count();
     number.get(zeros..).unwrap_or_default()
 }
 
-fn bits(number: &[u8]) -> usize {
+fn bit_length(number: &[u8]) -> usize {
     let first = number.first().map_or(0, |first| first.leading_zeros());
     (number.len() * 8).saturating_sub(first as usize)
 }

@@ -10,23 +10,23 @@ use std::{
     time::Duration,
 };
 
-use journal::chain;
+use journal::format_error_chain;
 use serde_json::Value;
 use tokio::{sync::Mutex as Turn, time::Instant};
 
 use super::{
-    document::{Provider, discovery, is_fetchable},
+    document::{Provider, discovery_url, is_fetchable},
     fetch::{FetchError, Fetcher},
-    invalid::Invalid,
-    key_set::{KeySetError, announce},
-    keys::{Keys, Unreadable},
+    invalid::InvalidToken,
+    key_set::{KeySetError, log_loaded_keys},
+    keys::{JwksParseError, Keys},
     token::Token,
 };
 
 /// The multiple of the maximum age for which stale keys are used while fetches fail.
-const KEPT_TIMES: u32 = 6;
+const STALE_AGE_FACTOR: u32 = 6;
 
-pub struct Remote {
+pub struct RemoteKeySet {
     issuer: String,
     /// The URL of the key set, or of the discovery document.
     url: String,
@@ -36,16 +36,16 @@ pub struct Remote {
     age_max: Duration,
     state: Mutex<State>,
     /// A lock that allows only one fetch at a time.
-    turn: Arc<Turn<()>>,
+    fetch_lock: Arc<Turn<()>>,
 }
 
 #[derive(Default)]
 struct State {
     keys: Option<Arc<Keys>>,
-    fetched: Option<Instant>,
-    tried: Option<Instant>,
+    fetched_at: Option<Instant>,
+    attempted_at: Option<Instant>,
     /// Whether the most recent fetch failed.
-    is_cut_off: bool,
+    last_fetch_failed: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -53,15 +53,15 @@ enum KeysError {
     #[error(transparent)]
     Fetch(#[from] FetchError),
     #[error("the response is not a valid key set")]
-    Unreadable(#[from] Unreadable),
+    Unreadable(#[from] JwksParseError),
 }
 
-impl Remote {
+impl RemoteKeySet {
     pub fn open(provider: &Provider) -> Result<Self, KeySetError> {
         let keys = &provider.keys;
         let url = keys.url.clone();
         let is_discovered = url.is_none();
-        let url = url.unwrap_or_else(|| discovery(&provider.issuer));
+        let url = url.unwrap_or_else(|| discovery_url(&provider.issuer));
         Ok(Self {
             issuer: provider.issuer.clone(),
             is_discovered,
@@ -70,13 +70,13 @@ impl Remote {
             refetch_after: Duration::from_secs(keys.refetch_seconds.into()),
             age_max: Duration::from_secs(keys.max_age_seconds.into()),
             state: Mutex::default(),
-            turn: Arc::default(),
+            fetch_lock: Arc::default(),
         })
     }
 
-    pub async fn verify(self: &Arc<Self>, token: &Token<'_>) -> Result<(), Invalid> {
-        let id = token.header.key.as_deref();
-        let keys = self.with(id).await?;
+    pub async fn verify(self: &Arc<Self>, token: &Token<'_>) -> Result<(), InvalidToken> {
+        let id = token.header.key_id.as_deref();
+        let keys = self.keys_for(id).await?;
         let verdict = keys.verify(token);
         if verdict.is_ok() || id.is_some() {
             return verdict;
@@ -84,7 +84,7 @@ impl Remote {
         // The token has no key ID, so it may be signed with a key that is not cached yet.
         match self.newer_than(&keys).await {
             Some(newer) => newer.verify(token),
-            None if self.state().is_cut_off => Err(self.no_keys()),
+            None if self.state().last_fetch_failed => Err(self.unavailable_error()),
             None => verdict,
         }
     }
@@ -93,24 +93,27 @@ impl Remote {
     /// `refetch_after`.
     ///
     /// A withdrawn key is therefore rejected once the cache expires. While the provider is unreachable, stale keys
-    /// stay in use for a limited time. See [`KEPT_TIMES`].
-    async fn with(self: &Arc<Self>, id: Option<&str>) -> Result<Arc<Keys>, Invalid> {
-        if let Some(keys) = self.younger_than(self.age_max).filter(|keys| keys.has(id)) {
+    /// stay in use for a limited time. See [`STALE_AGE_FACTOR`].
+    async fn keys_for(self: &Arc<Self>, id: Option<&str>) -> Result<Arc<Keys>, InvalidToken> {
+        if let Some(keys) = self
+            .cached_within(self.age_max)
+            .filter(|keys| keys.contains(id))
+        {
             return Ok(keys);
         }
         self.refresh().await;
-        let kept = self.age_max * KEPT_TIMES;
-        let is_cut_off = self.state().is_cut_off;
-        self.younger_than(kept)
-            .filter(|keys| keys.has(id) || !is_cut_off)
-            .ok_or_else(|| self.no_keys())
+        let kept = self.age_max * STALE_AGE_FACTOR;
+        let is_cut_off = self.state().last_fetch_failed;
+        self.cached_within(kept)
+            .filter(|keys| keys.contains(id) || !is_cut_off)
+            .ok_or_else(|| self.unavailable_error())
     }
 
     /// Returns the error for a token that cannot be verified until the next fetch.
-    fn no_keys(&self) -> Invalid {
-        let tried = self.state().tried.map(|at| at.elapsed());
+    fn unavailable_error(&self) -> InvalidToken {
+        let tried = self.state().attempted_at.map(|at| at.elapsed());
         let left = self.refetch_after.saturating_sub(tried.unwrap_or_default());
-        Invalid::NoKeys {
+        InvalidToken::KeysUnavailable {
             // Round up, because an earlier retry would not trigger a fetch.
             again_seconds: u32::try_from(left.as_millis().div_ceil(1000))
                 .unwrap_or(u32::MAX)
@@ -125,17 +128,17 @@ impl Remote {
         newer.filter(|newer| !Arc::ptr_eq(newer, keys))
     }
 
-    fn younger_than(&self, age: Duration) -> Option<Arc<Keys>> {
+    fn cached_within(&self, age: Duration) -> Option<Arc<Keys>> {
         let state = self.state();
-        let is_young = state.fetched.is_some_and(|at| at.elapsed() < age);
+        let is_young = state.fetched_at.is_some_and(|at| at.elapsed() < age);
         state.keys.clone().filter(|_| is_young)
     }
 
     /// Fetches the keys, or waits for a fetch that is already running. The fetch continues if the caller is
     /// cancelled.
     pub async fn refresh(self: &Arc<Self>) {
-        let Ok(turn) = Arc::clone(&self.turn).try_lock_owned() else {
-            drop(self.turn.lock().await);
+        let Ok(turn) = Arc::clone(&self.fetch_lock).try_lock_owned() else {
+            drop(self.fetch_lock.lock().await);
             return;
         };
         if !self.is_due() {
@@ -143,7 +146,7 @@ impl Remote {
         }
         let this = Arc::clone(self);
         let fetching = tokio::spawn(async move {
-            this.renew().await;
+            this.fetch_and_store().await;
             drop(turn);
         });
         let _ = fetching.await;
@@ -152,28 +155,28 @@ impl Remote {
     fn is_due(&self) -> bool {
         let mut state = self.state();
         let is_due = state
-            .tried
+            .attempted_at
             .is_none_or(|at| at.elapsed() >= self.refetch_after);
         if is_due {
-            state.tried = Some(Instant::now());
+            state.attempted_at = Some(Instant::now());
         }
         is_due
     }
 
-    async fn renew(&self) {
+    async fn fetch_and_store(&self) {
         let fetched = self.fetch().await;
         let mut state = self.state();
-        state.is_cut_off = fetched.is_err();
+        state.last_fetch_failed = fetched.is_err();
         match fetched {
             Ok(keys) => {
-                announce(&keys, &self.url);
+                log_loaded_keys(&keys, &self.url);
                 state.keys = Some(Arc::new(keys));
-                state.fetched = Some(Instant::now());
+                state.fetched_at = Some(Instant::now());
             }
             Err(error) => tracing::error!(
                 from = self.url,
                 "cannot fetch a provider's keys; keeping any cached keys: {}",
-                chain(&error)
+                format_error_chain(&error)
             ),
         }
     }
@@ -190,10 +193,10 @@ impl Remote {
 
     /// Reads the key set URL from the provider's discovery document.
     async fn discover(&self) -> Result<String, FetchError> {
-        let said = self.fetcher.description(&self.issuer).await?;
+        let said = self.fetcher.discovery_document(&self.issuer).await?;
         let keys = said.get("jwks_uri").and_then(Value::as_str);
         let keys = keys.filter(|url| is_fetchable(url)).map(str::to_owned);
-        keys.ok_or(FetchError::Undiscovered(
+        keys.ok_or(FetchError::MissingMetadata(
             "a usable key set URL (`jwks_uri`): set `keys.url`",
         ))
     }

@@ -8,7 +8,7 @@ use std::{fs, io, sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use compiler::input;
-use contracts::{canonical::Digest, time::Timestamp, wording::plain};
+use contracts::{canonical::Digest, time::Timestamp, wording::sanitize_text};
 use form_urlencoded::Serializer;
 use reqwest::{
     RequestBuilder, StatusCode, Url,
@@ -22,20 +22,20 @@ use tokio::{
 };
 
 use super::{
-    Providers, Trusted,
-    claims::{self, in_seconds},
-    document::{Provider, SignIn, TokenKind, discovery, is_fetchable},
-    fetch::{FetchError, Fetcher, answer},
-    genuine,
-    invalid::Invalid,
+    Providers, TrustedProvider,
+    claims::{self, unix_seconds},
+    document::{Provider, SignIn, TokenKind, discovery_url, is_fetchable},
+    fetch::{FetchError, Fetcher, send_request},
+    invalid::InvalidToken,
     kept::Session,
     key_set::KeySetError,
     token::Token,
+    verify_signature,
 };
 
 /// How long the provider's endpoints are cached, and how long a failed discovery is cached.
-const KNOWN_FOR: Duration = Duration::from_mins(10);
-const FAILED_FOR: Duration = Duration::from_secs(5);
+const DISCOVERY_TTL: Duration = Duration::from_mins(10);
+const DISCOVERY_FAILURE_TTL: Duration = Duration::from_secs(5);
 
 /// The maximum length of a provider's error message. Entra ID messages have about 500 characters.
 const PROVIDER_ERROR_CHARS_MAX: usize = 800;
@@ -46,7 +46,7 @@ const EXCHANGES_MAX: usize = 16;
 
 /// The state of a sign-in in progress. Stored only in the browser that started it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Begun {
+pub struct PendingSignIn {
     /// The provider's name in the file.
     pub provider: String,
     pub state: String,
@@ -67,7 +67,7 @@ pub enum SignInError {
     #[error("the request to the provider failed")]
     Unreachable(#[from] FetchError),
     #[error("the provider rejected the authorization code ({status}): {reason}")]
-    Refused { status: StatusCode, reason: String },
+    Rejected { status: StatusCode, reason: String },
     #[error("the provider's response is missing `{0}`")]
     NoToken(&'static str),
     #[error("cannot read the client secret: check `signIn.clientSecretFile`")]
@@ -76,7 +76,7 @@ pub enum SignInError {
     Invalid {
         what: &'static str,
         #[source]
-        reason: Invalid,
+        reason: InvalidToken,
     },
 }
 
@@ -84,63 +84,63 @@ pub enum SignInError {
 pub struct Client {
     issuer: String,
     fetcher: Fetcher,
-    known: Mutex<Option<Known>>,
+    discovery_cache: Mutex<Option<CachedDiscovery>>,
     exchanges: Semaphore,
 }
 
-struct Known {
-    at: Instant,
+struct CachedDiscovery {
+    fetched_at: Instant,
     /// The discovered endpoints, or `None` if discovery failed.
-    addresses: Option<Arc<Addresses>>,
+    endpoints: Option<Arc<ProviderEndpoints>>,
 }
 
 /// The provider's endpoints.
-struct Addresses {
+struct ProviderEndpoints {
     authorization: Url,
     token: Url,
     /// Whether the client secret is sent with HTTP Basic authentication instead of in the form body.
-    is_basic: bool,
+    uses_basic_auth: bool,
 }
 
 impl Client {
     pub fn open(provider: &Provider) -> Result<Self, KeySetError> {
-        let url = discovery(&provider.issuer);
+        let url = discovery_url(&provider.issuer);
         Ok(Self {
             issuer: provider.issuer.clone(),
             fetcher: Fetcher::open(&url, provider.keys.ca_file.as_deref())?,
-            known: Mutex::default(),
+            discovery_cache: Mutex::default(),
             exchanges: Semaphore::new(EXCHANGES_MAX),
         })
     }
 
     /// Returns the provider's endpoints. They are cached because anyone can start a sign-in.
-    async fn addresses(&self) -> Result<Arc<Addresses>, FetchError> {
-        let mut known = self.known.lock().await;
+    async fn endpoints(&self) -> Result<Arc<ProviderEndpoints>, FetchError> {
+        let mut known = self.discovery_cache.lock().await;
         match known.as_ref() {
-            Some(Known {
-                at,
-                addresses: Some(addresses),
-            }) if at.elapsed() < KNOWN_FOR => return Ok(Arc::clone(addresses)),
-            Some(Known {
-                at,
-                addresses: None,
-            }) if at.elapsed() < FAILED_FOR => {
-                return Err(FetchError::Undiscovered(
+            Some(CachedDiscovery {
+                fetched_at: at,
+                endpoints: Some(addresses),
+            }) if at.elapsed() < DISCOVERY_TTL => return Ok(Arc::clone(addresses)),
+            Some(CachedDiscovery {
+                fetched_at: at,
+                endpoints: None,
+            }) if at.elapsed() < DISCOVERY_FAILURE_TTL => {
+                return Err(FetchError::MissingMetadata(
                     "the sign-in endpoints on the last attempt",
                 ));
             }
             Some(_) | None => {}
         }
         let found = self.discover().await.map(Arc::new);
-        *known = Some(Known {
-            at: Instant::now(),
-            addresses: found.as_ref().ok().cloned(),
+        *known = Some(CachedDiscovery {
+            fetched_at: Instant::now(),
+            endpoints: found.as_ref().ok().cloned(),
         });
         found
     }
 
-    async fn discover(&self) -> Result<Addresses, FetchError> {
-        let said = self.fetcher.description(&self.issuer).await?;
+    async fn discover(&self) -> Result<ProviderEndpoints, FetchError> {
+        let said = self.fetcher.discovery_document(&self.issuer).await?;
         let url = |name: &str| {
             let url = said.get(name).and_then(Value::as_str);
             url.filter(|url| is_fetchable(url))
@@ -148,14 +148,14 @@ impl Client {
         };
         let methods = said.get("token_endpoint_auth_methods_supported");
         let methods = methods.and_then(Value::as_array);
-        Ok(Addresses {
-            authorization: url("authorization_endpoint").ok_or(FetchError::Undiscovered(
+        Ok(ProviderEndpoints {
+            authorization: url("authorization_endpoint").ok_or(FetchError::MissingMetadata(
                 "a usable sign-in URL (`authorization_endpoint`)",
             ))?,
-            token: url("token_endpoint").ok_or(FetchError::Undiscovered(
+            token: url("token_endpoint").ok_or(FetchError::MissingMetadata(
                 "a usable token URL (`token_endpoint`)",
             ))?,
-            is_basic: methods
+            uses_basic_auth: methods
                 .is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic")),
         })
     }
@@ -164,17 +164,17 @@ impl Client {
     async fn exchange(
         &self,
         sign_in: &SignIn,
-        begun: &Begun,
+        begun: &PendingSignIn,
         code: &str,
     ) -> Result<Map<String, Value>, SignInError> {
         let secret = sign_in.client_secret_file.as_ref().map(fs::read_to_string);
         let secret = secret.transpose().map_err(SignInError::Secret)?;
         let secret = secret.as_deref().map(str::trim_end);
-        let addresses = self.addresses().await?;
-        let request = self.request(sign_in, begun, code, secret, &addresses);
+        let addresses = self.endpoints().await?;
+        let request = self.token_request(sign_in, begun, code, secret, &addresses);
         let (status, bytes) = {
             let _turn = self.exchanges.acquire().await;
-            answer(request).await?
+            send_request(request).await?
         };
         let said = input::parse(&bytes).unwrap_or_default();
         if status == StatusCode::OK {
@@ -184,19 +184,19 @@ impl Client {
         let secrets = outbound::Secrets::default();
         secrets.register(secret.unwrap_or_default());
         let description = text("error_description").map(|it| secrets.mask(it));
-        Err(SignInError::Refused {
+        Err(SignInError::Rejected {
             status,
             reason: provider_error(text("error"), description.as_deref()),
         })
     }
 
-    fn request(
+    fn token_request(
         &self,
         sign_in: &SignIn,
-        begun: &Begun,
+        begun: &PendingSignIn,
         code: &str,
         secret: Option<&str>,
-        addresses: &Addresses,
+        addresses: &ProviderEndpoints,
     ) -> RequestBuilder {
         let mut form = Serializer::new(String::new());
         form.append_pair("grant_type", "authorization_code")
@@ -206,8 +206,9 @@ impl Client {
         let mut request = self.fetcher.client().post(addresses.token.clone());
         match secret {
             // The client ID and secret are form-encoded before they are joined (RFC 6749, section 2.3.1).
-            Some(secret) if addresses.is_basic => {
-                request = request.basic_auth(encoded(&sign_in.client_id), Some(encoded(secret)));
+            Some(secret) if addresses.uses_basic_auth => {
+                request =
+                    request.basic_auth(url_encode(&sign_in.client_id), Some(url_encode(secret)));
             }
             secret => {
                 form.append_pair("client_id", &sign_in.client_id);
@@ -232,29 +233,29 @@ pub fn provider_error(code: Option<&str>, description: Option<&str>) -> String {
         .split_whitespace()
         .collect::<Vec<_>>()
         .join(" ");
-    plain(&line)
+    sanitize_text(&line)
         .chars()
         .take(PROVIDER_ERROR_CHARS_MAX)
         .collect()
 }
 
-fn encoded(text: &str) -> String {
+fn url_encode(text: &str) -> String {
     form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
 impl Providers {
     /// Returns the names of the providers that support sign-in.
-    pub fn sign_ins(&self) -> Vec<String> {
+    pub fn sign_in_providers(&self) -> Vec<String> {
         let all = self.current();
         let open = all.iter().filter(|trusted| trusted.client.is_some());
         open.map(|trusted| trusted.provider.name.clone()).collect()
     }
 
     /// Returns the authorization URL to redirect the user to.
-    pub async fn question(&self, begun: &Begun) -> Result<Url, SignInError> {
+    pub async fn authorization_url(&self, begun: &PendingSignIn) -> Result<Url, SignInError> {
         let all = self.current();
         let (_, sign_in, client) = client(&all, &begun.provider)?;
-        let mut url = client.addresses().await?.authorization.clone();
+        let mut url = client.endpoints().await?.authorization.clone();
         let hash = Digest::of(begun.verifier.as_bytes());
         url.query_pairs_mut()
             .extend_pairs(&sign_in.parameters)
@@ -270,9 +271,9 @@ impl Providers {
     }
 
     /// Completes a sign-in with the authorization `code` and returns the user's session.
-    pub async fn answered(
+    pub async fn complete_sign_in(
         &self,
-        begun: &Begun,
+        begun: &PendingSignIn,
         code: &str,
         now: Timestamp,
     ) -> Result<Session, SignInError> {
@@ -283,32 +284,38 @@ impl Providers {
             let text = said.get(name).and_then(Value::as_str);
             text.ok_or(SignInError::NoToken(name))
         };
-        let id = check_id(trusted, sign_in, begun, text("id_token")?, now).await;
-        let id = id.map_err(|reason| self.refused("ID token", reason, text("id_token").ok()))?;
+        let id = check_id_token(trusted, sign_in, begun, text("id_token")?, now).await;
+        let id =
+            id.map_err(|reason| self.reject_token("ID token", reason, text("id_token").ok()))?;
         let claims = match sign_in.token {
             TokenKind::Id => id,
             TokenKind::Access => {
                 let access = text("access_token")?;
-                let checked = check_access(trusted, access, now).await;
-                checked.map_err(|reason| self.refused("access token", reason, Some(access)))?
+                let checked = check_access_token(trusted, access, now).await;
+                checked.map_err(|reason| self.reject_token("access token", reason, Some(access)))?
             }
         };
         let provider = &trusted.provider;
-        claims::vouched(provider, &claims)
-            .map_err(|reason| self.refused("user account", reason, None))?;
+        claims::map_principal(provider, &claims)
+            .map_err(|reason| self.reject_token("user account", reason, None))?;
         if claims::has_group_overage(provider, &claims) {
-            let reason = Invalid::GroupOverage;
+            let reason = InvalidToken::GroupOverage;
             tracing::warn!(
                 provider = provider.name,
                 "a user may lack permissions: {reason}"
             );
         }
-        let until = in_seconds(now).saturating_add(sign_in.session_seconds.into());
+        let until = unix_seconds(now).saturating_add(sign_in.session_seconds.into());
         Ok(Session::of(provider, &claims, until))
     }
 
-    fn refused(&self, what: &'static str, reason: Invalid, token: Option<&str>) -> SignInError {
-        self.tell(
+    fn reject_token(
+        &self,
+        what: &'static str,
+        reason: InvalidToken,
+        token: Option<&str>,
+    ) -> SignInError {
+        self.log_rejection(
             reason,
             token.and_then(|text| Token::parse(text).ok()).as_ref(),
         );
@@ -317,9 +324,9 @@ impl Providers {
 }
 
 fn client<'a>(
-    all: &'a [Trusted],
+    all: &'a [TrustedProvider],
     name: &str,
-) -> Result<(&'a Trusted, &'a SignIn, &'a Client), SignInError> {
+) -> Result<(&'a TrustedProvider, &'a SignIn, &'a Client), SignInError> {
     let trusted = all.iter().find(|trusted| trusted.provider.name == name);
     let found = trusted.and_then(|trusted| {
         let sign_in = trusted.provider.sign_in.as_ref()?;
@@ -329,15 +336,15 @@ fn client<'a>(
 }
 
 /// Validates the ID token (`OpenID` Connect Core, section 3.1.3.7) and returns its claims.
-async fn check_id(
-    trusted: &Trusted,
+async fn check_id_token(
+    trusted: &TrustedProvider,
     sign_in: &SignIn,
-    begun: &Begun,
+    begun: &PendingSignIn,
     text: &str,
     now: Timestamp,
-) -> Result<Value, Invalid> {
+) -> Result<Value, InvalidToken> {
     let token = Token::parse(text)?;
-    genuine(std::slice::from_ref(trusted), &token).await?;
+    verify_signature(std::slice::from_ref(trusted), &token).await?;
     let claims = &token.claims;
     claims::check_times(&trusted.provider, claims, now)?;
     let own = std::slice::from_ref(&sign_in.client_id);
@@ -346,19 +353,23 @@ async fn check_id(
         (Some(Value::Array(named)), None) => named.len() != 1,
         (_, None) => false,
     };
-    if !claims::is_for(claims, own) || is_for_another {
-        return Err(Invalid::Audience);
+    if !claims::has_audience(claims, own) || is_for_another {
+        return Err(InvalidToken::Audience);
     }
     if claims.get("nonce").and_then(Value::as_str) != Some(&begun.nonce) {
-        return Err(Invalid::Nonce);
+        return Err(InvalidToken::Nonce);
     }
     Ok(token.claims)
 }
 
 /// Validates the access token as if a caller had sent it, and returns its claims.
-async fn check_access(trusted: &Trusted, text: &str, now: Timestamp) -> Result<Value, Invalid> {
+async fn check_access_token(
+    trusted: &TrustedProvider,
+    text: &str,
+    now: Timestamp,
+) -> Result<Value, InvalidToken> {
     let token = Token::parse(text)?;
-    genuine(std::slice::from_ref(trusted), &token).await?;
+    verify_signature(std::slice::from_ref(trusted), &token).await?;
     claims::principal(&trusted.provider, &token.claims, now)?;
     Ok(token.claims)
 }

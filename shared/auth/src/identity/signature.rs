@@ -18,7 +18,7 @@ use ring::{
 static RING: CryptoProvider = CryptoProvider {
     signer_factory: |_, _| Err(ErrorKind::UnsupportedAlgorithm.into()),
     verifier_factory: |algorithm, key| {
-        Ok(Box::new(Signed {
+        Ok(Box::new(RingVerifier {
             algorithm: *algorithm,
             key: key.clone(),
         }))
@@ -33,18 +33,18 @@ pub fn install() {
     let _ = RING.install_default();
 }
 
-struct Signed {
+struct RingVerifier {
     algorithm: Algorithm,
     key: DecodingKey,
 }
 
-impl JwtVerifier for Signed {
+impl JwtVerifier for RingVerifier {
     fn algorithm(&self) -> Algorithm {
         self.algorithm
     }
 }
 
-impl Verifier<Vec<u8>> for Signed {
+impl Verifier<Vec<u8>> for RingVerifier {
     fn verify(&self, signed: &[u8], signature: &Vec<u8>) -> Result<(), signature::Error> {
         let verified = match (self.algorithm, self.key.kind()) {
             (Algorithm::RS256, DecodingKeyKind::RsaModulusExponent { n, e }) => {

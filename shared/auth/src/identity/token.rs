@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::{
     document::Algorithm,
-    invalid::{Invalid, TOKEN_BYTES_MAX},
+    invalid::{InvalidToken, TOKEN_BYTES_MAX},
 };
 
 /// The maximum length of a key ID. Real IDs are thumbprints or a few words.
@@ -15,7 +15,7 @@ const KID_CHARS_MAX: usize = 256;
 /// A JWS in compact form: `<header>.<claims>.<signature>`.
 pub struct Token<'a> {
     /// The bytes that the signature covers.
-    pub signed: &'a [u8],
+    pub signing_input: &'a [u8],
     /// The signature, in base64url.
     pub signature: &'a str,
     pub header: Header,
@@ -24,28 +24,28 @@ pub struct Token<'a> {
 
 pub struct Header {
     pub algorithm: Algorithm,
-    pub key: Option<String>,
+    pub key_id: Option<String>,
     pub kind: Option<String>,
 }
 
 /// Returns `true` if the string looks like a signed token, whether or not it is valid.
-pub fn is_alike(text: &str) -> bool {
+pub fn looks_like_jwt(text: &str) -> bool {
     text.contains('.')
 }
 
 impl<'a> Token<'a> {
     /// Parses a token. Duplicate fields and non-canonical encodings are rejected, so that a token has only one
     /// interpretation.
-    pub fn parse(text: &'a str) -> Result<Self, Invalid> {
+    pub fn parse(text: &'a str) -> Result<Self, InvalidToken> {
         if text.len() > TOKEN_BYTES_MAX {
-            return Err(Invalid::TooLong);
+            return Err(InvalidToken::TooLong);
         }
-        let (signed, signature) = text.rsplit_once('.').ok_or(Invalid::Form)?;
-        let (header, claims) = signed.split_once('.').ok_or(Invalid::Form)?;
-        let (header, claims) = (object(header)?, object(claims)?);
-        decoded(signature)?;
+        let (signed, signature) = text.rsplit_once('.').ok_or(InvalidToken::Malformed)?;
+        let (header, claims) = signed.split_once('.').ok_or(InvalidToken::Malformed)?;
+        let (header, claims) = (decode_object(header)?, decode_object(claims)?);
+        decode_base64url(signature)?;
         Ok(Self {
-            signed: signed.as_bytes(),
+            signing_input: signed.as_bytes(),
             signature,
             header: Header::read(&header)?,
             claims: Value::Object(claims),
@@ -55,35 +55,35 @@ impl<'a> Token<'a> {
 
 impl Header {
     /// Reads the header. Other fields, such as an embedded key or a key URL, are ignored.
-    fn read(members: &Map<String, Value>) -> Result<Self, Invalid> {
+    fn read(members: &Map<String, Value>) -> Result<Self, InvalidToken> {
         let text = |name: &str| match members.get(name) {
             None => Ok(None),
             Some(Value::String(text)) => Ok(Some(text.clone())),
-            Some(_) => Err(Invalid::Form),
+            Some(_) => Err(InvalidToken::Malformed),
         };
         if members.contains_key("crit") {
-            return Err(Invalid::Critical);
+            return Err(InvalidToken::CriticalHeader);
         }
-        let algorithm = text("alg")?.ok_or(Invalid::Algorithm)?;
+        let algorithm = text("alg")?.ok_or(InvalidToken::Algorithm)?;
         let key = text("kid")?;
         if key.as_ref().is_some_and(|key| key.len() > KID_CHARS_MAX) {
-            return Err(Invalid::UnknownKey);
+            return Err(InvalidToken::UnknownKey);
         }
         Ok(Self {
-            algorithm: Algorithm::parse(&algorithm).ok_or(Invalid::Algorithm)?,
-            key,
+            algorithm: Algorithm::parse(&algorithm).ok_or(InvalidToken::Algorithm)?,
+            key_id: key,
             kind: text("typ")?,
         })
     }
 }
 
-fn object(part: &str) -> Result<Map<String, Value>, Invalid> {
-    input::parse(&decoded(part)?).map_err(|_| Invalid::Form)
+fn decode_object(part: &str) -> Result<Map<String, Value>, InvalidToken> {
+    input::parse(&decode_base64url(part)?).map_err(|_| InvalidToken::Malformed)
 }
 
-fn decoded(part: &str) -> Result<Vec<u8>, Invalid> {
+fn decode_base64url(part: &str) -> Result<Vec<u8>, InvalidToken> {
     match URL_SAFE_NO_PAD.decode(part) {
         Ok(bytes) if !bytes.is_empty() => Ok(bytes),
-        Ok(_) | Err(_) => Err(Invalid::Form),
+        Ok(_) | Err(_) => Err(InvalidToken::Malformed),
     }
 }

@@ -15,15 +15,15 @@ use contracts::{
 const CHARS_MAX: usize = 64;
 
 /// The maximum edit distance at which a name is treated as a typo.
-const SLIPS_MAX: usize = 2;
+const TYPO_DISTANCE_MAX: usize = 2;
 
 /// A validated grant name that can be assigned to a principal.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct GivenGrant(String);
+pub struct AssignableGrant(String);
 
 /// Why a string is not a valid grant name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NotGiven {
+pub enum InvalidGrantName {
     #[error(
         "a grant name must be 1 to {CHARS_MAX} letters, digits, `_`, `-` or `.`, such as `team.finance`"
     )]
@@ -33,7 +33,7 @@ pub enum NotGiven {
     #[error(
         "unknown grant `{given}`; did you mean `{nearest}`? For a custom grant, choose a less similar name"
     )]
-    Misspelt {
+    Misspelled {
         given: String,
         nearest: &'static str,
     },
@@ -44,40 +44,40 @@ pub enum NotGiven {
     Reserved { given: String, beginning: String },
 }
 
-impl GivenGrant {
+impl AssignableGrant {
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-impl fmt::Display for GivenGrant {
+impl fmt::Display for AssignableGrant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl FromStr for GivenGrant {
-    type Err = NotGiven;
+impl FromStr for AssignableGrant {
+    type Err = InvalidGrantName;
 
-    fn from_str(text: &str) -> Result<Self, NotGiven> {
+    fn from_str(text: &str) -> Result<Self, InvalidGrantName> {
         if text.parse::<Grant>().is_ok() {
             return Ok(Self(text.to_owned()));
         }
         let is_plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
         let parts_are_named = text.split('.').all(|part| !part.is_empty());
         if !parts_are_named || text.len() > CHARS_MAX || !text.bytes().all(is_plain) {
-            return Err(NotGiven::Malformed);
+            return Err(InvalidGrantName::Malformed);
         }
         if let Ok(role) = text.parse() {
-            return Err(NotGiven::Role(role));
+            return Err(InvalidGrantName::Role(role));
         }
-        if let Some(nearest) = nearest(text) {
+        if let Some(nearest) = closest_name(text) {
             let given = text.to_owned();
-            return Err(NotGiven::Misspelt { given, nearest });
+            return Err(InvalidGrantName::Misspelled { given, nearest });
         }
-        let beginning = first_part(text);
-        if is_of_operations(beginning) {
-            return Err(NotGiven::Reserved {
+        let beginning = first_segment(text);
+        if is_reserved_prefix(beginning) {
+            return Err(InvalidGrantName::Reserved {
                 beginning: beginning.to_owned(),
                 given: text.to_owned(),
             });
@@ -88,32 +88,34 @@ impl FromStr for GivenGrant {
 
 /// Logs a warning for each grant that has no effect because of a typo. The file may have been edited by hand and is
 /// not modified.
-pub(crate) fn warn_of_slips<'a>(file: &Path, grants: impl Iterator<Item = &'a String>) {
+pub(crate) fn warn_about_typos<'a>(file: &Path, grants: impl Iterator<Item = &'a String>) {
     for grant in grants.collect::<BTreeSet<_>>() {
-        if let Err(error) = grant.parse::<GivenGrant>() {
+        if let Err(error) = grant.parse::<AssignableGrant>() {
             tracing::warn!(file = %file.display(), %grant, "grant has no effect: {error}");
         }
     }
 }
 
-fn first_part(name: &str) -> &str {
+fn first_segment(name: &str) -> &str {
     name.split_once('.').map_or(name, |(first, _)| first)
 }
 
-fn is_of_operations(beginning: &str) -> bool {
+fn is_reserved_prefix(beginning: &str) -> bool {
     let grants = Grant::ALL.into_iter().map(Grant::as_str);
-    let operations = OperationName::ALL.into_iter().map(OperationName::short);
+    let operations = OperationName::ALL
+        .into_iter()
+        .map(OperationName::short_name);
     grants
         .chain(operations)
-        .any(|name| first_part(name).eq_ignore_ascii_case(beginning))
+        .any(|name| first_segment(name).eq_ignore_ascii_case(beginning))
 }
 
 /// Returns the closest grant or role name, if `text` looks like a misspelling of it.
-pub fn nearest(text: &str) -> Option<&'static str> {
+pub fn closest_name(text: &str) -> Option<&'static str> {
     let text = text.to_ascii_lowercase();
     let grants = Grant::ALL.map(Grant::as_str);
     let names = grants.into_iter().chain(Role::ALL.map(Role::as_str));
     let near = names.map(|name| (edit_distance(&text, name), name));
     let (distance, name) = near.min()?;
-    (distance <= SLIPS_MAX).then_some(name)
+    (distance <= TYPO_DISTANCE_MAX).then_some(name)
 }

@@ -9,7 +9,7 @@ use crate::{cookie, identity::kept::Session, seal::Purpose};
 
 impl Principals {
     /// Decrypts the session cookie, unless the request has an `Authorization` header, which takes precedence.
-    pub(super) fn sealed(&self, headers: &HeaderMap) -> Option<Session> {
+    pub(super) fn decrypt_session(&self, headers: &HeaderMap) -> Option<Session> {
         let seal = self.seal.as_ref()?;
         let is_of_browser = !headers.contains_key(AUTHORIZATION);
         let text = is_of_browser.then(|| cookie::token(headers))??;
@@ -19,12 +19,12 @@ impl Principals {
     /// Returns the principal of a decrypted session.
     pub fn resume(&self, session: &Session, now: Timestamp) -> Result<Principal, Unauthenticated> {
         let providers = self.providers.as_ref().ok_or(Unauthenticated::Unknown)?;
-        self.foreign(providers, providers.resumed(session, now))
+        self.reject_local_conflict(providers, providers.resume_session(session, now))
     }
 
     /// Returns the session cookie value for a valid token: the encrypted claims if it is a signed token and a
     /// session key is configured, and otherwise the token itself.
-    pub async fn session(
+    pub async fn create_session(
         &self,
         token: &str,
         now: Timestamp,
@@ -34,7 +34,7 @@ impl Principals {
         let (Some(seal), Some(providers), false) = (&self.seal, &self.providers, is_own) else {
             return Ok(token.to_owned());
         };
-        let session = providers.session(token, now).await;
+        let session = providers.create_session(token, now).await;
         let session = session.map_err(Unauthenticated::Invalid)?;
         let sealed = seal.seal(Purpose::Session, &session, random);
         Ok(sealed.unwrap_or_else(|| token.to_owned()))

@@ -10,7 +10,7 @@ use journal::{
 };
 use tokio::sync::OnceCell;
 
-use super::{ANSWER_WITHIN, refusal};
+use super::{REQUEST_TIMEOUT, parse_rejection};
 use crate::{
     context::{Context, Identity},
     failure::Failure,
@@ -46,7 +46,7 @@ impl Nats {
     }
 
     /// Calls an operation and returns the raw response payload. A rejection is returned as an error.
-    pub async fn ask(
+    pub async fn call(
         &self,
         operation: &str,
         input: Vec<u8>,
@@ -54,19 +54,19 @@ impl Nats {
     ) -> Result<Vec<u8>, Failure> {
         let headers = key.map(|key| ("Idempotency-Key".to_owned(), key.to_owned()));
         let caller = self.caller.get_or_try_init(|| self.connect()).await?;
-        let asked = caller.ask(
+        let asked = caller.call(
             operation,
             headers.into_iter().collect(),
             input.into(),
-            ANSWER_WITHIN,
+            REQUEST_TIMEOUT,
         );
-        let answer = asked.await.map_err(|error| self.unanswered(&error))?;
+        let answer = asked.await.map_err(|error| self.request_error(&error))?;
         let status = answer.header(micro::STATUS);
         match status.and_then(|status| status.parse().ok()) {
             Some(200..300) => Ok(answer.payload.into()),
             status => {
-                let refusal = refusal(status.unwrap_or(500), &self.url, &answer.payload);
-                Err(Failure::Refused(Box::new(refusal)))
+                let refusal = parse_rejection(status.unwrap_or(500), &self.url, &answer.payload);
+                Err(Failure::Rejected(Box::new(refusal)))
             }
         }
     }
@@ -78,7 +78,7 @@ impl Nats {
                 source,
             )
         })?;
-        Caller::connect_over(
+        Caller::connect_with_tls(
             &self.url,
             self.tls.clone(),
             &self.workspace,
@@ -89,24 +89,24 @@ impl Nats {
         .map_err(|source| {
             Failure::unreachable(
                 format!("cannot reach the broker at `{}`", self.url),
-                journal::chain(&source),
+                journal::format_error_chain(&source),
             )
         })
     }
 
-    fn unanswered(&self, error: &RequestError) -> Failure {
+    fn request_error(&self, error: &RequestError) -> Failure {
         let advice = match error {
             RequestError::NoResponders { .. } => {
                 "\ncheck that `controlplane up` is running and that you are using its context"
             }
             RequestError::NotConnected { .. }
             | RequestError::Timeout { .. }
-            | RequestError::Ended { .. }
+            | RequestError::ConnectionClosed { .. }
             | RequestError::Unavailable(_) => "",
         };
         Failure::unreachable(
             format!("no response over `{}`", self.url),
-            format!("{}{advice}", journal::chain(error)),
+            format!("{}{advice}", journal::format_error_chain(error)),
         )
     }
 }

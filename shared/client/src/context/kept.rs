@@ -11,9 +11,9 @@ use crate::{context::Context, failure::Failure, secrets::write_private};
 
 /// The directory of saved contexts.
 #[derive(Debug, Clone)]
-pub struct Kept(PathBuf);
+pub struct ContextStore(PathBuf);
 
-impl Kept {
+impl ContextStore {
     pub fn new(directory: PathBuf) -> Self {
         Self(directory)
     }
@@ -22,23 +22,23 @@ impl Kept {
         self.0.join("contexts").join(format!("{name}.json"))
     }
 
-    pub fn has(&self, file: &Path) -> bool {
+    pub fn contains(&self, file: &Path) -> bool {
         file.starts_with(self.0.join("contexts"))
     }
 
     /// Returns the name of the most recently selected context.
-    pub fn chosen(&self) -> Option<String> {
+    pub fn selected(&self) -> Option<String> {
         let name = fs::read_to_string(self.0.join("chosen")).ok()?;
         let name = name.trim().to_owned();
-        is_name(&name).then_some(name)
+        is_valid_name(&name).then_some(name)
     }
 
-    pub fn choose(&self, name: &str) -> Result<(), Failure> {
+    pub fn select(&self, name: &str) -> Result<(), Failure> {
         Ok(write_private(&self.0.join("chosen"), name.as_bytes())
             .with_context(|| format!("cannot write to `{}`", self.0.display()))?)
     }
 
-    pub fn choose_none(&self) -> Result<(), Failure> {
+    pub fn clear_selection(&self) -> Result<(), Failure> {
         Ok(fs::remove_file(self.0.join("chosen"))
             .with_context(|| format!("cannot write to `{}`", self.0.display()))?)
     }
@@ -57,9 +57,9 @@ impl Kept {
         all
     }
 
-    pub fn existing(&self, name: &str) -> Result<PathBuf, Failure> {
+    pub fn existing_file(&self, name: &str) -> Result<PathBuf, Failure> {
         let file = self.file(name);
-        if is_name(name) && file.is_file() {
+        if is_valid_name(name) && file.is_file() {
             return Ok(file);
         }
         let known: Vec<String> = self.all().into_iter().map(|(name, _)| name).collect();
@@ -76,7 +76,7 @@ impl Kept {
 }
 
 /// Checks a context name. It is used as a file name, so only letters, digits, `-` and `_` are allowed.
-pub fn is_name(text: &str) -> bool {
+pub fn is_valid_name(text: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     (1..=64).contains(&text.len()) && text.bytes().all(is_plain)
 }

@@ -4,10 +4,10 @@ use contracts::ids::StepId;
 use serde_json::Value;
 
 use super::{
-    Binding, Forms, Place, Reference, holds_reference, holds_secret,
-    size::{size, weight},
+    Binding, BindingForms, Reference, ReferenceTarget, contains_reference, contains_secret,
+    size::{json_size, memory_size},
     substitute,
-    text::{Template, shown_or},
+    text::{Template, format_or_default},
 };
 use crate::rules::Rules;
 
@@ -17,9 +17,9 @@ const DEPTH_MAX: usize = 120;
 
 /// The reason why a binding to an output cannot be resolved.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unresolved {
+pub enum ResolveError {
     #[error("{path}: the output of step `{step}` has no value at `{pointer}`")]
-    Nothing {
+    MissingValue {
         path: String,
         step: StepId,
         pointer: String,
@@ -29,7 +29,7 @@ pub enum Unresolved {
         "{path}: the output of step `{step}` contains a secret or other reference (a field starting with \
          `$`) at or below `{pointer}`; only a plan may contain references"
     )]
-    HoldsReference {
+    ContainsReference {
         path: String,
         step: StepId,
         pointer: String,
@@ -38,7 +38,7 @@ pub enum Unresolved {
     #[error(
         "{path}: the output of step `{step}` contains a field `$secret` at or below `{pointer}`; only a plan may refer to a secret"
     )]
-    HoldsSecret {
+    ContainsSecret {
         path: String,
         step: StepId,
         pointer: String,
@@ -47,7 +47,7 @@ pub enum Unresolved {
         "{path}: the output of step `{step}` has {found} at `{pointer}`, but `$text` accepts only strings, \
          numbers and booleans"
     )]
-    NotForText {
+    UnsupportedInTemplate {
         path: String,
         step: StepId,
         pointer: String,
@@ -56,50 +56,50 @@ pub enum Unresolved {
     #[error("{path}: with this value, the inputs would exceed {limit} bytes")]
     TooLarge { path: String, limit: usize },
     #[error("{path}: with this value, the inputs would use more than {limit} bytes of memory")]
-    TooHeavy { path: String, limit: usize },
+    TooMuchMemory { path: String, limit: usize },
     #[error("the resolved inputs are nested more than {DEPTH_MAX} levels deep")]
     TooDeep,
 }
 
 /// The result of a finished step, as seen by later steps.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Given<'a> {
+pub enum StepResult<'a> {
     Output(&'a Value),
     /// The step was skipped. References to it use their default, if they have one.
-    Nothing,
+    Skipped,
 }
 
 /// Returns a step's inputs with all output references resolved. Secrets remain references. `given` returns `None`
 /// for a step that has not finished.
 pub fn resolve<'a>(
     with: &Value,
-    given: impl Fn(&StepId) -> Option<Given<'a>>,
-) -> Result<Value, Vec<Unresolved>> {
-    resolve_by(Rules::NEWEST, with, given)
+    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
+) -> Result<Value, Vec<ResolveError>> {
+    resolve_with_rules(Rules::NEWEST, with, given)
 }
 
 /// Like [`resolve`], under the given rules.
-pub fn resolve_by<'a>(
+pub fn resolve_with_rules<'a>(
     rules: Rules,
     with: &Value,
-    given: impl Fn(&StepId) -> Option<Given<'a>>,
-) -> Result<Value, Vec<Unresolved>> {
-    let mut resolution = Resolution {
+    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
+) -> Result<Value, Vec<ResolveError>> {
+    let mut resolution = Resolver {
         rules,
-        given,
-        faults: Vec::new(),
+        step_result: given,
+        errors: Vec::new(),
         bytes: 0,
-        weighs: 0,
+        memory_bytes: 0,
     };
-    let resolved = substitute(Forms::All, with, |path, binding| match binding {
+    let resolved = substitute(BindingForms::All, with, |path, binding| match binding {
         Binding::Value(reference) => resolution.value(path, reference),
         Binding::Text(text) => resolution.text(path, text),
         Binding::Literal(value) => Some(value.clone()),
         Binding::Secret(_) => None,
     });
-    let mut faults = resolution.faults;
-    if faults.is_empty() && is_deeper(&resolved, DEPTH_MAX) {
-        faults.push(Unresolved::TooDeep);
+    let mut faults = resolution.errors;
+    if faults.is_empty() && exceeds_depth(&resolved, DEPTH_MAX) {
+        faults.push(ResolveError::TooDeep);
     }
     if faults.is_empty() {
         Ok(resolved)
@@ -108,30 +108,30 @@ pub fn resolve_by<'a>(
     }
 }
 
-struct Resolution<F> {
+struct Resolver<F> {
     rules: Rules,
-    given: F,
-    faults: Vec<Unresolved>,
+    step_result: F,
+    errors: Vec<ResolveError>,
     /// The total size of the values resolved so far.
     bytes: usize,
-    weighs: usize,
+    memory_bytes: usize,
 }
 
-impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
+impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
     fn value(&mut self, path: &str, reference: &Reference) -> Option<Value> {
-        let found = self.found(path, reference)?;
-        self.has_room(path, size(found), weight(found))
+        let found = self.lookup(path, reference)?;
+        self.try_reserve(path, json_size(found), memory_size(found))
             .then(|| found.clone())
     }
 
     fn text(&mut self, path: &str, text: &Template) -> Option<Value> {
-        let filled = text.filled(|reference| {
-            let found = self.found(path, reference)?;
-            let shown = shown_or(found, reference.default.as_ref());
+        let filled = text.substitute(|reference| {
+            let found = self.lookup(path, reference)?;
+            let shown = format_or_default(found, reference.default.as_ref());
             if let Err(found) = shown
-                && let Place::Output { step, pointer } = &reference.place
+                && let ReferenceTarget::Output { step, pointer } = &reference.target
             {
-                self.faults.push(Unresolved::NotForText {
+                self.errors.push(ResolveError::UnsupportedInTemplate {
                     path: path.to_owned(),
                     step: step.clone(),
                     pointer: pointer.clone(),
@@ -139,38 +139,43 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
                 });
             }
             let shown = shown.ok()?;
-            self.has_room(path, shown.len(), shown.len())
+            self.try_reserve(path, shown.len(), shown.len())
                 .then_some(shown)
         });
-        filled.settled().map(Value::String)
+        filled.rendered().map(Value::String)
     }
 
-    fn found<'b>(&mut self, path: &str, reference: &'b Reference) -> Option<&'b Value>
+    fn lookup<'b>(&mut self, path: &str, reference: &'b Reference) -> Option<&'b Value>
     where
         'a: 'b,
     {
-        let Reference { place, default } = reference;
+        let Reference {
+            target: place,
+            default,
+        } = reference;
         // Parameters were substituted when the plan was compiled.
-        let Place::Output { step, pointer } = place else {
+        let ReferenceTarget::Output { step, pointer } = place else {
             return None;
         };
-        let given = (self.given)(step);
+        let given = (self.step_result)(step);
         let output = match given {
-            Some(Given::Output(output)) => output.pointer(pointer),
-            Some(Given::Nothing) | None => None,
+            Some(StepResult::Output(output)) => output.pointer(pointer),
+            Some(StepResult::Skipped) | None => None,
         };
         let (path, step, pointer) = (path.to_owned(), step.clone(), pointer.clone());
         match (output, default) {
-            (Some(found), _) if !self.rules.dollar_fields_are_data() && holds_reference(found) => {
-                self.faults.push(Unresolved::HoldsReference {
+            (Some(found), _)
+                if !self.rules.dollar_fields_are_data() && contains_reference(found) =>
+            {
+                self.errors.push(ResolveError::ContainsReference {
                     path,
                     step,
                     pointer,
                 });
                 None
             }
-            (Some(found), _) if holds_secret(found) => {
-                self.faults.push(Unresolved::HoldsSecret {
+            (Some(found), _) if contains_secret(found) => {
+                self.errors.push(ResolveError::ContainsSecret {
                     path,
                     step,
                     pointer,
@@ -180,7 +185,7 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
             (Some(found), _) => Some(found),
             (None, Some(default)) if given.is_some() => Some(default),
             (None, _) => {
-                self.faults.push(Unresolved::Nothing {
+                self.errors.push(ResolveError::MissingValue {
                     path,
                     step,
                     pointer,
@@ -191,18 +196,18 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
     }
 
     /// Adds a value's size to the totals and returns whether they are still within the limits.
-    fn has_room(&mut self, path: &str, bytes: usize, weighs: usize) -> bool {
+    fn try_reserve(&mut self, path: &str, bytes: usize, weighs: usize) -> bool {
         self.bytes = self.bytes.saturating_add(bytes);
-        self.weighs = self.weighs.saturating_add(weighs);
+        self.memory_bytes = self.memory_bytes.saturating_add(weighs);
         let path = path.to_owned();
         let sizes = self.rules.sizes();
-        let fault = if self.bytes > sizes.bound {
-            Unresolved::TooLarge {
+        let fault = if self.bytes > sizes.bound_outputs {
+            ResolveError::TooLarge {
                 path,
-                limit: sizes.bound,
+                limit: sizes.bound_outputs,
             }
-        } else if self.weighs > sizes.step_memory {
-            Unresolved::TooHeavy {
+        } else if self.memory_bytes > sizes.step_memory {
+            ResolveError::TooMuchMemory {
                 path,
                 limit: sizes.step_memory,
             }
@@ -211,17 +216,17 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
         };
         // Report the size limit once, not again for each later binding.
         if !matches!(
-            self.faults.last(),
-            Some(Unresolved::TooLarge { .. } | Unresolved::TooHeavy { .. })
+            self.errors.last(),
+            Some(ResolveError::TooLarge { .. } | ResolveError::TooMuchMemory { .. })
         ) {
-            self.faults.push(fault);
+            self.errors.push(fault);
         }
         false
     }
 }
 
-fn is_deeper(value: &Value, levels: usize) -> bool {
-    let deeper = |item: &Value| levels == 0 || is_deeper(item, levels - 1);
+fn exceeds_depth(value: &Value, levels: usize) -> bool {
+    let deeper = |item: &Value| levels == 0 || exceeds_depth(item, levels - 1);
     match value {
         Value::Object(members) => levels == 0 || members.values().any(deeper),
         Value::Array(items) => levels == 0 || items.iter().any(deeper),

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// Estimates the memory used by a value, in bytes.
-pub fn weight(value: &Value) -> usize {
+pub fn memory_size(value: &Value) -> usize {
     /// Sizes of the value itself, of the heap allocation of a string or list, and of an object's table.
     const VALUE: usize = 32;
     const ELSEWHERE: usize = 16;
@@ -13,22 +13,22 @@ pub fn weight(value: &Value) -> usize {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => VALUE,
         Value::String(text) => VALUE + ELSEWHERE + text.len(),
-        Value::Array(items) => VALUE + ELSEWHERE + items.iter().map(weight).sum::<usize>(),
+        Value::Array(items) => VALUE + ELSEWHERE + items.iter().map(memory_size).sum::<usize>(),
         Value::Object(members) => {
-            let member = |(key, item): (&String, &Value)| MEMBER + key.len() + weight(item);
+            let member = |(key, item): (&String, &Value)| MEMBER + key.len() + memory_size(item);
             VALUE + TABLE + members.iter().map(member).sum::<usize>()
         }
     }
 }
 
 /// Estimates the size of a value as JSON, in bytes.
-pub fn size(value: &Value) -> usize {
+pub fn json_size(value: &Value) -> usize {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => 8,
         Value::String(text) => text.len() + 2,
-        Value::Array(items) => items.iter().map(|item| size(item) + 1).sum::<usize>() + 2,
+        Value::Array(items) => items.iter().map(|item| json_size(item) + 1).sum::<usize>() + 2,
         Value::Object(members) => {
-            let member = |(key, item): (&String, &Value)| key.len() + 4 + size(item);
+            let member = |(key, item): (&String, &Value)| key.len() + 4 + json_size(item);
             members.iter().map(member).sum::<usize>() + 2
         }
     }

@@ -12,19 +12,19 @@ use std::fmt::Write as _;
 use contracts::canonical::decimal;
 use serde_json::{Number, Value, json};
 
-use super::{Malformed, Place, Reference, parse_from};
+use super::{MalformedBinding, Reference, ReferenceTarget, parse_from};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Template(Vec<Part>);
 
 #[derive(Debug, Clone, PartialEq)]
 enum Part {
-    Said(String),
+    Literal(String),
     Value(Reference),
 }
 
 impl Template {
-    pub(super) fn parse(text: &str) -> Result<Self, Malformed> {
+    pub(super) fn parse(text: &str) -> Result<Self, MalformedBinding> {
         let mut parts = Vec::new();
         let mut said = String::new();
         let mut rest = text;
@@ -40,74 +40,74 @@ impl Template {
             rest = after;
             if braces % 4 >= 2 {
                 let Some((place, after)) = after.split_once("}}") else {
-                    return Err(Malformed(
+                    return Err(MalformedBinding(
                         "`{{` has no closing `}}`; escape a literal `{{` as `{{{{`".to_owned(),
                     ));
                 };
-                parts.push(Part::Said(std::mem::take(&mut said)));
-                parts.push(Part::Value(reference(place)?));
+                parts.push(Part::Literal(std::mem::take(&mut said)));
+                parts.push(Part::Value(parse_reference(place)?));
                 rest = after;
             }
         }
         said.push_str(rest);
-        parts.push(Part::Said(said));
+        parts.push(Part::Literal(said));
         Ok(Self(parts))
     }
 
     pub fn references(&self) -> impl Iterator<Item = &Reference> {
         self.0.iter().filter_map(|part| match part {
             Part::Value(reference) => Some(reference),
-            Part::Said(_) => None,
+            Part::Literal(_) => None,
         })
     }
 
     /// Substitutes each reference for which `value` returns a string, and keeps the others.
     #[must_use]
-    pub fn filled(&self, mut value: impl FnMut(&Reference) -> Option<String>) -> Self {
+    pub fn substitute(&self, mut value: impl FnMut(&Reference) -> Option<String>) -> Self {
         let parts = self.0.iter().map(|part| match part {
-            Part::Value(reference) => value(reference).map_or_else(|| part.clone(), Part::Said),
-            Part::Said(_) => part.clone(),
+            Part::Value(reference) => value(reference).map_or_else(|| part.clone(), Part::Literal),
+            Part::Literal(_) => part.clone(),
         });
         Self(parts.collect())
     }
 
     /// Replaces each reference for which `other` returns a new reference, and keeps the others.
     #[must_use]
-    pub fn redirected(&self, mut other: impl FnMut(&Reference) -> Option<Reference>) -> Self {
+    pub fn redirect(&self, mut other: impl FnMut(&Reference) -> Option<Reference>) -> Self {
         let parts = self.0.iter().map(|part| match part {
             Part::Value(reference) => other(reference).map_or_else(|| part.clone(), Part::Value),
-            Part::Said(_) => part.clone(),
+            Part::Literal(_) => part.clone(),
         });
         Self(parts.collect())
     }
 
     /// Returns the template as a step input: a plain string if it has no references, otherwise a `$text` binding.
     pub fn input(&self) -> Value {
-        match self.settled() {
+        match self.rendered() {
             Some(text) => Value::String(text),
-            None => json!({ "$text": self.written() }),
+            None => json!({ "$text": self.serialize() }),
         }
     }
 
     /// Returns the rendered string if no references remain.
-    pub fn settled(&self) -> Option<String> {
+    pub fn rendered(&self) -> Option<String> {
         let said = self.0.iter().map(|part| match part {
-            Part::Said(said) => Some(said.as_str()),
+            Part::Literal(said) => Some(said.as_str()),
             Part::Value(_) => None,
         });
         said.collect()
     }
 
     /// Serializes the template so that it parses back to the same template, regardless of the substituted values.
-    pub fn written(&self) -> String {
+    pub fn serialize(&self) -> String {
         let (mut written, mut said) = (String::new(), String::new());
         for part in &self.0 {
             match part {
                 // Join adjacent literals before escaping, because their braces may form a pair.
-                Part::Said(more) => said.push_str(more),
+                Part::Literal(more) => said.push_str(more),
                 Part::Value(reference) => {
                     escape(&std::mem::take(&mut said), &mut written);
-                    write(reference, &mut written);
+                    write_reference(reference, &mut written);
                 }
             }
         }
@@ -116,7 +116,7 @@ impl Template {
     }
 }
 
-fn reference(written: &str) -> Result<Reference, Malformed> {
+fn parse_reference(written: &str) -> Result<Reference, MalformedBinding> {
     let (place, default) = match written.split_once('|') {
         Some((place, default)) => (place.trim(), Some(Value::from(default.trim()))),
         None => (written.trim(), None),
@@ -125,17 +125,17 @@ fn reference(written: &str) -> Result<Reference, Malformed> {
         let pointer = place.strip_prefix(prefix)?;
         (pointer.is_empty() || pointer.starts_with('/')).then(|| pointer.to_owned())
     };
-    let place = (below("/params").map(Place::Param))
-        .or_else(|| below("/item").map(Place::Item))
+    let place = (below("/params").map(ReferenceTarget::Param))
+        .or_else(|| below("/item").map(ReferenceTarget::Item))
         .or_else(|| parse_from(place));
     match place {
-        Some(place) => Ok(Reference { place, default }),
-        None if ["$secret", "/secret"].iter().any(|it| written.trim().starts_with(it)) => Err(Malformed(
+        Some(place) => Ok(Reference { target: place, default }),
+        None if ["$secret", "/secret"].iter().any(|it| written.trim().starts_with(it)) => Err(MalformedBinding(
             "`$text` cannot contain secrets because its result is stored: pass the secret as a separate \
              input with `$secret`"
                 .to_owned(),
         )),
-        None => Err(Malformed(format!(
+        None => Err(MalformedBinding(format!(
             "invalid placeholder `{written}`: expected `/steps/<id>/output/<pointer>`, `/params/<pointer>` \
              or `/item/<pointer>`; escape a literal `{{{{` as `{{{{{{{{`"
         ))),
@@ -147,12 +147,20 @@ fn escape(said: &str, written: &mut String) {
     written.push_str(&said.replace("{{", "{{{{"));
 }
 
-fn write(Reference { place, default }: &Reference, written: &mut String) {
+fn write_reference(
+    Reference {
+        target: place,
+        default,
+    }: &Reference,
+    written: &mut String,
+) {
     // Writing to a `String` cannot fail.
     let _ = match place {
-        Place::Output { step, pointer } => write!(written, "{{{{/steps/{step}/output{pointer}"),
-        Place::Param(pointer) => write!(written, "{{{{/params{pointer}"),
-        Place::Item(pointer) => write!(written, "{{{{/item{pointer}"),
+        ReferenceTarget::Output { step, pointer } => {
+            write!(written, "{{{{/steps/{step}/output{pointer}")
+        }
+        ReferenceTarget::Param(pointer) => write!(written, "{{{{/params{pointer}"),
+        ReferenceTarget::Item(pointer) => write!(written, "{{{{/item{pointer}"),
     };
     if let Some(Value::String(default)) = default {
         let _ = write!(written, "|{default}");
@@ -162,26 +170,26 @@ fn write(Reference { place, default }: &Reference, written: &mut String) {
 
 /// Formats a value for a template, or returns a description of its type if templates do not support it. The default
 /// also replaces `null`.
-pub fn shown_or(value: &Value, default: Option<&Value>) -> Result<String, &'static str> {
+pub fn format_or_default(value: &Value, default: Option<&Value>) -> Result<String, &'static str> {
     let value = match default {
         Some(default) if value.is_null() => default,
         Some(_) | None => value,
     };
-    shown(value).ok_or_else(|| kind(value))
+    format_value(value).ok_or_else(|| kind(value))
 }
 
 /// Formats a value for a template, or returns `None` if its type is not supported.
-fn shown(value: &Value) -> Option<String> {
+fn format_value(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(decimal::digits(text).unwrap_or(text).to_owned()),
-        Value::Number(number) => Some(digits(number)),
+        Value::Number(number) => Some(format_number(number)),
         Value::Bool(value) => Some(value.to_string()),
         Value::Null | Value::Array(_) | Value::Object(_) => None,
     }
 }
 
 /// Formats a number without an exponent, and a whole number without a fractional part.
-fn digits(number: &Number) -> String {
+fn format_number(number: &Number) -> String {
     match number.as_f64() {
         Some(float) if number.is_f64() => float.to_string(),
         Some(_) | None => number.to_string(),

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::ids::StepId;
 
-use super::{Resolved, before};
+use super::{ResolvedStep, collect_dependencies};
 use crate::{
-    binding::{Binding, Place},
+    binding::{Binding, ReferenceTarget},
     draft::Findings,
 };
 
@@ -14,15 +14,19 @@ use crate::{
 pub(super) struct Needs<'a>(BTreeMap<&'a StepId, BTreeSet<StepId>>);
 
 impl<'a> Needs<'a> {
-    pub(super) fn of(steps: &'a [Resolved<'_>]) -> Self {
-        if steps.iter().all(|it| it.step.undoes.is_none()) {
+    pub(super) fn of(steps: &'a [ResolvedStep<'_>]) -> Self {
+        if steps.iter().all(|it| it.step.compensates.is_none()) {
             return Self(BTreeMap::new());
         }
-        let steps = steps.iter().filter(|it| it.step.undoes.is_none());
-        Self(steps.map(|it| (&it.step.id, before(it).needs)).collect())
+        let steps = steps.iter().filter(|it| it.step.compensates.is_none());
+        Self(
+            steps
+                .map(|it| (&it.step.id, collect_dependencies(it).needs))
+                .collect(),
+        )
     }
 
-    fn are_completed_with(&self, step: &StepId) -> BTreeSet<&StepId> {
+    fn transitive_needs(&self, step: &StepId) -> BTreeSet<&StepId> {
         let mut completed = BTreeSet::new();
         let mut rest = vec![step];
         while let Some(step) = rest.pop() {
@@ -38,15 +42,15 @@ impl<'a> Needs<'a> {
 
 /// Checks that each output referenced without a default exists when the compensation step runs. Only the transitive
 /// `needs` of the compensated step are guaranteed to have completed.
-pub(super) fn check(resolved: &Resolved<'_>, needs: &Needs<'_>, findings: &mut Findings) {
-    let Some(undone) = &resolved.step.undoes else {
+pub(super) fn check(resolved: &ResolvedStep<'_>, needs: &Needs<'_>, findings: &mut Findings) {
+    let Some(undone) = &resolved.step.compensates else {
         return;
     };
-    let completed = needs.are_completed_with(undone);
-    for bound in &resolved.bound {
+    let completed = needs.transitive_needs(undone);
+    for bound in &resolved.bindings {
         let references = bound.binding.iter().flat_map(Binding::references);
         for reference in references.filter(|reference| reference.default.is_none()) {
-            let Place::Output { step, .. } = &reference.place else {
+            let ReferenceTarget::Output { step, .. } = &reference.target else {
                 continue;
             };
             if !completed.contains(step) && needs.0.contains_key(step) {

@@ -5,17 +5,17 @@ use std::rc::Rc;
 use contracts::{ids::StepId, plan::Condition};
 use serde_json::Map;
 
-use super::{Resolved, playbook::Params};
+use super::{ResolvedStep, playbook::Params};
 use crate::{
     condition::{
-        self, Parsed,
-        check::{Scope, faults},
+        self, ParsedCondition,
+        check::{Scope, type_errors},
     },
     draft::{DraftStep, Findings},
     rules::Rules,
 };
 
-pub(super) fn read(step: &DraftStep, findings: &mut Findings) -> Option<Rc<Parsed>> {
+pub(super) fn read(step: &DraftStep, findings: &mut Findings) -> Option<Rc<ParsedCondition>> {
     let parsed = condition::parse(step.when.as_ref()?);
     if let Err(error) = &parsed {
         let path = format!("{}/when", step.path);
@@ -26,8 +26,8 @@ pub(super) fn read(step: &DraftStep, findings: &mut Findings) -> Option<Rc<Parse
 
 /// Checks that everything a step's condition references exists, and that the condition can evaluate to a boolean.
 pub(super) fn check(
-    resolved: &Resolved<'_>,
-    all: &[Resolved<'_>],
+    resolved: &ResolvedStep<'_>,
+    all: &[ResolvedStep<'_>],
     params: Option<&Params<'_>>,
     findings: &mut Findings,
 ) {
@@ -70,21 +70,21 @@ pub(super) fn check(
         output: |id: &StepId| Some(&find(id)?.action?.1.output),
         params: params.map(|params| params.schema),
     };
-    for fault in faults(condition, scope) {
+    for fault in type_errors(condition, scope) {
         findings.add(&path, "WHEN_INVALID", fault);
     }
 }
 
 /// Returns the condition as recorded in the plan, including the parameters that it reads.
-pub(super) fn recorded(
-    resolved: &Resolved<'_>,
+pub(super) fn build_condition(
+    resolved: &ResolvedStep<'_>,
     params: Option<&Params<'_>>,
     rules: Rules,
 ) -> Option<Condition> {
     let parsed = resolved.condition.as_ref()?;
     let mut read = Map::new();
     for name in &parsed.params {
-        if let Some(value) = params.and_then(|params| params.given.get(name)) {
+        if let Some(value) = params.and_then(|params| params.values.get(name)) {
             read.insert(name.clone(), value.clone());
         }
     }

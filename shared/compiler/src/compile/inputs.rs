@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use contracts::canonical::Version;
 use serde_json::Value;
 
-use super::{Resolved, references};
+use super::{ResolvedStep, references};
 use crate::{
-    binding::{self, Binding, Bound},
+    binding::{self, Binding, LocatedBinding},
     draft::Findings,
     rules::Rules,
-    schema::{self, Fault, InvalidSchema},
+    schema::{self, InvalidSchema, SchemaViolation},
 };
 
 /// Checks the inputs of one step. `reported` contains the pointers of bindings that already have findings.
 pub(super) fn check(
-    resolved: &Resolved<'_>,
-    all: &[Resolved<'_>],
+    resolved: &ResolvedStep<'_>,
+    all: &[ResolvedStep<'_>],
     rules: Rules,
     reported: &BTreeSet<String>,
     findings: &mut Findings,
@@ -26,19 +26,19 @@ pub(super) fn check(
     if rules.canonical() == Version::SafeIntegers {
         check_numbers(&step.with, &base, findings);
     }
-    let limit = rules.sizes().written;
-    if binding::size(&step.with) > limit {
+    let limit = rules.sizes().draft_inputs;
+    if binding::json_size(&step.with) > limit {
         findings.add(
             &base,
             "INPUT_TOO_LARGE",
             format!("the inputs exceed {limit} bytes: pass large data by reference"),
         );
     }
-    for bound in &resolved.bound {
+    for bound in &resolved.bindings {
         let path = format!("{base}{}", bound.path);
         let taker = resolved
             .action
-            .map(|(_, action)| schema::at(&action.input, &bound.path));
+            .map(|(_, action)| schema::subschema_at(&action.input, &bound.path));
         match &bound.binding {
             Err(error) => findings.add(path, "BINDING_INVALID", error.to_string()),
             Ok(_) if reported.contains(&path) => {}
@@ -48,20 +48,20 @@ pub(super) fn check(
     let Some((_, action)) = resolved.action else {
         return;
     };
-    let open = resolved.bound.iter().filter(|bound| {
-        let is_known = bound.binding.as_ref().is_ok_and(Binding::is_known);
+    let open = resolved.bindings.iter().filter(|bound| {
+        let is_known = bound.binding.as_ref().is_ok_and(Binding::is_constant);
         !is_known
     });
     let open: Vec<&str> = open.map(|bound| bound.path.as_str()).collect();
-    match faults(
+    match find_violations(
         &action.input,
-        &binding::known_part(rules.forms(), &step.with),
+        &binding::resolve_constants(rules.forms(), &step.with),
         &open,
     ) {
         Ok(faults) => {
             for fault in faults {
                 findings.add(
-                    format!("{base}{}", as_written(&fault.path, &resolved.bound)),
+                    format!("{base}{}", path_in_draft(&fault.path, &resolved.bindings)),
                     "INPUT_INVALID",
                     fault.message,
                 );
@@ -72,9 +72,9 @@ pub(super) fn check(
 }
 
 /// Checks the combined size of all steps' inputs. A playbook may repeat a parameter in every step.
-pub(super) fn check_total(all: &[Resolved<'_>], rules: Rules, findings: &mut Findings) {
-    let total: usize = all.iter().map(|it| binding::size(&it.step.with)).sum();
-    let limit = rules.sizes().plan;
+pub(super) fn check_total(all: &[ResolvedStep<'_>], rules: Rules, findings: &mut Findings) {
+    let total: usize = all.iter().map(|it| binding::json_size(&it.step.with)).sum();
+    let limit = rules.sizes().plan_inputs;
     if total > limit {
         let message = format!(
             "the inputs of all steps total {total} bytes, which exceeds the limit of {limit}: split the plan"
@@ -84,7 +84,7 @@ pub(super) fn check_total(all: &[Resolved<'_>], rules: Rules, findings: &mut Fin
 }
 
 /// Maps a path in the inputs to the corresponding path in the draft.
-fn as_written(path: &str, bound: &[Bound]) -> String {
+fn path_in_draft(path: &str, bound: &[LocatedBinding]) -> String {
     let within = bound.iter().find_map(|bound| match &bound.binding {
         Ok(Binding::Literal(_)) if starts_with(path, &bound.path) => {
             let rest = path.strip_prefix(&bound.path)?;
@@ -97,14 +97,18 @@ fn as_written(path: &str, bound: &[Bound]) -> String {
 
 /// Returns the schema violations in `with` that do not depend on the `open` paths. The values at those paths are
 /// validated later, once they are known.
-pub fn faults(schema: &Value, with: &Value, open: &[&str]) -> Result<Vec<Fault>, InvalidSchema> {
-    let undecided = |fault: &Fault| {
+pub fn find_violations(
+    schema: &Value,
+    with: &Value,
+    open: &[&str],
+) -> Result<Vec<SchemaViolation>, InvalidSchema> {
+    let undecided = |fault: &SchemaViolation| {
         open.iter().any(|at| {
             starts_with(&fault.path, at)
-                || (starts_with(at, &fault.path) && depends_on_members(&fault.keyword))
+                || (starts_with(at, &fault.path) && depends_on_fields(&fault.keyword))
         })
     };
-    let mut faults = schema::faults(schema, with)?;
+    let mut faults = schema::validate_instance(schema, with)?;
     faults.retain(|fault| !undecided(fault));
     Ok(faults)
 }
@@ -137,7 +141,7 @@ fn check_numbers(value: &Value, path: &str, findings: &mut Findings) {
 }
 
 /// Returns whether `keyword` can fail on an object because of the value of one of its fields.
-fn depends_on_members(keyword: &str) -> bool {
+fn depends_on_fields(keyword: &str) -> bool {
     matches!(
         keyword,
         "anyOf" | "oneOf" | "allOf" | "not" | "enum" | "const" | "if" | "contains" | "uniqueItems"

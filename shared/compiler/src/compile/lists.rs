@@ -13,7 +13,9 @@ use contracts::{ids::StepId, plan::Finding};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    binding::{self, Binding, Forms, Place, Reference, plain, size, text},
+    binding::{
+        self, Binding, BindingForms, Reference, ReferenceTarget, escape_data, json_size, text,
+    },
     draft::{self, DraftStep, Findings, ForEach, ListItem, STEPS_MAX},
     schema,
 };
@@ -26,14 +28,14 @@ const BYTES_MAX: usize = 1024 * 1024;
 const REFERENCE_BYTES: usize = 100;
 
 /// Maximum number of steps listed in one finding.
-const NAMED_MAX: usize = 5;
+const LISTED_STEPS_MAX: usize = 5;
 
 /// Replaces each `forEach` step with one step per item. `reported` contains the pointers of bindings that already
 /// have findings, and this function adds to it.
 ///
 /// Nothing is expanded if any list is invalid, to avoid reporting follow-on errors.
 pub(super) fn expand(
-    forms: Forms,
+    forms: BindingForms,
     steps: Vec<DraftStep>,
     reported: &mut BTreeSet<String>,
     findings: &mut Findings,
@@ -41,7 +43,7 @@ pub(super) fn expand(
     let mut lists = BTreeMap::new();
     let mut is_whole = true;
     for step in &steps {
-        if let Some(undone) = &step.undoes {
+        if let Some(undone) = &step.compensates {
             // A compensation step is expanded once per item of the step that it compensates, which precedes it.
             if let Some(items) = lists.get(undone).cloned() {
                 lists.insert(step.id.clone(), items);
@@ -83,18 +85,18 @@ pub(super) fn expand(
     let mut expansion = Expansion {
         forms,
         lists: &lists,
-        undone: None,
-        room: BYTES_MAX,
+        compensated: None,
+        remaining_bytes: BYTES_MAX,
         reported,
         findings,
     };
     let mut expanded = Vec::with_capacity(count);
     for step in &steps {
         match lists.get(&step.id) {
-            Some(items) => expansion.each(step, items, &mut expanded),
+            Some(items) => expansion.expand_items(step, items, &mut expanded),
             None => expanded.push(expansion.step(step, step.id.clone(), None)),
         }
-        if expansion.room == 0 {
+        if expansion.remaining_bytes == 0 {
             let message = format!(
                 "the plan exceeds {BYTES_MAX} bytes after expanding `forEach`: pass large data by reference"
             );
@@ -104,16 +106,16 @@ pub(super) fn expand(
             return steps;
         }
     }
-    draft::refuse_duplicates(&expanded, findings);
+    draft::reject_duplicates(&expanded, findings);
     expanded
 }
 
 /// Returns the items of a list, or an error message if they are not known at compile time.
-fn items(forms: Forms, list: &ForEach) -> Result<Vec<Value>, String> {
-    let bound = binding::find_in(forms, &list.items);
+fn items(forms: BindingForms, list: &ForEach) -> Result<Vec<Value>, String> {
+    let bound = binding::find_with_forms(forms, &list.items);
     for bound in &bound {
         match &bound.binding {
-            Ok(binding) if binding.is_known() => {}
+            Ok(binding) if binding.is_constant() => {}
             Ok(_) => {
                 return Err(
                     "the items must be known before the plan starts, because each one is subject to \
@@ -124,7 +126,7 @@ fn items(forms: Forms, list: &ForEach) -> Result<Vec<Value>, String> {
             Err(error) => return Err(error.to_string()),
         }
     }
-    let items = binding::known_part(forms, &list.items);
+    let items = binding::resolve_constants(forms, &list.items);
     let kind = text::kind(&items);
     let Value::Array(items) = items else {
         return Err(format!("`forEach` must be a list, not {kind}"));
@@ -133,20 +135,20 @@ fn items(forms: Forms, list: &ForEach) -> Result<Vec<Value>, String> {
 }
 
 struct Expansion<'a> {
-    forms: Forms,
+    forms: BindingForms,
     lists: &'a BTreeMap<StepId, Vec<Value>>,
     /// The `forEach` step and the specific item step that the current step compensates.
-    undone: Option<(StepId, StepId)>,
+    compensated: Option<(StepId, StepId)>,
     /// The remaining size allowance for inputs, in bytes. Zero if the limit is exceeded.
-    room: usize,
+    remaining_bytes: usize,
     reported: &'a mut BTreeSet<String>,
     findings: &'a mut Findings,
 }
 
 impl Expansion<'_> {
-    fn each(&mut self, step: &DraftStep, items: &[Value], expanded: &mut Vec<DraftStep>) {
+    fn expand_items(&mut self, step: &DraftStep, items: &[Value], expanded: &mut Vec<DraftStep>) {
         let schema = Rc::new(match step.when {
-            Some(_) => described(&items.iter().collect::<Vec<_>>()),
+            Some(_) => infer_schema(&items.iter().collect::<Vec<_>>()),
             None => Value::Bool(true),
         });
         let max_parallel = step.for_each.as_ref().and_then(|list| list.max_parallel);
@@ -166,8 +168,8 @@ impl Expansion<'_> {
                 value: value.clone(),
                 schema: Rc::clone(&schema),
             };
-            let read_by_condition = step.when.as_ref().map_or(0, |_| size(value));
-            self.takes(read_by_condition);
+            let read_by_condition = step.when.as_ref().map_or(0, |_| json_size(value));
+            self.consume_bytes(read_by_condition);
             let mut one = self.step(step, id, Some(item));
             // An item starts after the item `maxParallel` positions earlier has finished.
             let earlier = max_parallel.and_then(|most| index.checked_sub(most));
@@ -176,7 +178,7 @@ impl Expansion<'_> {
                     .push((format!("{}/maxParallel", step.path), earlier));
             }
             expanded.push(one);
-            if self.room == 0 {
+            if self.remaining_bytes == 0 {
                 return;
             }
         }
@@ -184,8 +186,12 @@ impl Expansion<'_> {
 
     /// Builds the planned form of a step, for one list item if `item` is given.
     fn step(&mut self, step: &DraftStep, id: StepId, item: Option<ListItem>) -> DraftStep {
-        self.takes(if item.is_some() { size(&step.with) } else { 0 });
-        self.undone = step.undoes.clone().and_then(|list| {
+        self.consume_bytes(if item.is_some() {
+            json_size(&step.with)
+        } else {
+            0
+        });
+        self.compensated = step.compensates.clone().and_then(|list| {
             let undone = item_id(&list, item.as_ref()?.index)?;
             Some((list, undone))
         });
@@ -198,12 +204,12 @@ impl Expansion<'_> {
                 Binding::Literal(_) | Binding::Secret(_) => None,
             }
         });
-        let undone = self.undone.take().map(|(_, undone)| undone);
+        let undone = self.compensated.take().map(|(_, undone)| undone);
         DraftStep {
             id,
-            undoes: undone.or_else(|| step.undoes.clone()),
-            needs: self.each_of(&step.needs),
-            after: self.each_of(&step.after),
+            compensates: undone.or_else(|| step.compensates.clone()),
+            needs: self.expand_ids(&step.needs),
+            after: self.expand_ids(&step.after),
             for_each: None,
             item,
             with,
@@ -211,17 +217,17 @@ impl Expansion<'_> {
         }
     }
 
-    fn takes(&mut self, bytes: usize) {
-        self.room = self.room.saturating_sub(bytes);
+    fn consume_bytes(&mut self, bytes: usize) {
+        self.remaining_bytes = self.remaining_bytes.saturating_sub(bytes);
     }
 
     /// Replaces the ID of each `forEach` step with the IDs of its item steps.
-    fn each_of(&mut self, named: &[(String, StepId)]) -> Vec<(String, StepId)> {
+    fn expand_ids(&mut self, named: &[(String, StepId)]) -> Vec<(String, StepId)> {
         let mut each = Vec::new();
         for (path, id) in named {
             match self.lists.get(id) {
                 Some(items) => {
-                    self.takes(items.len() * id.as_str().len());
+                    self.consume_bytes(items.len() * id.as_str().len());
                     let ids = (0..items.len()).filter_map(|index| item_id(id, index));
                     each.extend(ids.map(|id| (path.clone(), id)));
                 }
@@ -237,42 +243,44 @@ impl Expansion<'_> {
         reference: &Reference,
         item: Option<&ListItem>,
     ) -> Option<Value> {
-        match &reference.place {
-            Place::Item(pointer) => {
+        match &reference.target {
+            ReferenceTarget::Item(pointer) => {
                 let value = self.item(path, pointer, reference, item?)?;
-                self.takes(size(value));
-                (self.room > 0).then(|| plain(value))
+                self.consume_bytes(json_size(value));
+                (self.remaining_bytes > 0).then(|| escape_data(value))
             }
-            Place::Output { step, pointer } if pointer.is_empty() && !self.is_undone(step) => {
+            ReferenceTarget::Output { step, pointer }
+                if pointer.is_empty() && !self.is_compensated(step) =>
+            {
                 let items = self.lists.get(step)?;
-                self.takes(items.len() * REFERENCE_BYTES);
+                self.consume_bytes(items.len() * REFERENCE_BYTES);
                 let ids = (0..items.len()).filter_map(|index| item_id(step, index));
                 let outputs = ids.map(|id| output(&id, "", reference.default.as_ref()));
-                (self.room > 0).then(|| Value::Array(outputs.collect()))
+                (self.remaining_bytes > 0).then(|| Value::Array(outputs.collect()))
             }
-            Place::Output { .. } => {
-                let one = self.redirected(path, reference)?;
-                let Place::Output { step, pointer } = &one.place else {
+            ReferenceTarget::Output { .. } => {
+                let one = self.redirect(path, reference)?;
+                let ReferenceTarget::Output { step, pointer } = &one.target else {
                     return None;
                 };
                 Some(output(step, pointer, one.default.as_ref()))
             }
-            Place::Param(_) => None,
+            ReferenceTarget::Param(_) => None,
         }
     }
 
     fn text(&mut self, path: &str, text: &text::Template, item: Option<&ListItem>) -> Value {
-        let text = text.redirected(|reference| self.redirected(path, reference));
-        let filled = text.filled(|reference| {
-            let Place::Item(pointer) = &reference.place else {
+        let text = text.redirect(|reference| self.redirect(path, reference));
+        let filled = text.substitute(|reference| {
+            let ReferenceTarget::Item(pointer) = &reference.target else {
                 return None;
             };
             let item = item?;
             let value = self.item(path, pointer, reference, item)?;
-            match text::shown_or(value, reference.default.as_ref()) {
+            match text::format_or_default(value, reference.default.as_ref()) {
                 Ok(shown) => {
-                    self.takes(shown.len());
-                    (self.room > 0).then_some(shown)
+                    self.consume_bytes(shown.len());
+                    (self.remaining_bytes > 0).then_some(shown)
                 }
                 Err(found) => {
                     let message = format!(
@@ -280,7 +288,7 @@ impl Expansion<'_> {
                          numbers and booleans",
                         item.list, item.index
                     );
-                    self.fault(path, "BINDING_TYPE", message);
+                    self.add_finding(path, "BINDING_TYPE", message);
                     None
                 }
             }
@@ -301,19 +309,19 @@ impl Expansion<'_> {
                 "the item of `{}-{}` has no value at `{pointer}`",
                 item.list, item.index
             );
-            self.fault(path, "ITEM_MISSING", message);
+            self.add_finding(path, "ITEM_MISSING", message);
         }
         value
     }
 
     /// Redirects a reference to the item's step: `/steps/refund/output/0/id` becomes `/steps/refund-0/output/id`.
-    fn redirected(&mut self, path: &str, reference: &Reference) -> Option<Reference> {
-        let Place::Output { step, pointer } = &reference.place else {
+    fn redirect(&mut self, path: &str, reference: &Reference) -> Option<Reference> {
+        let ReferenceTarget::Output { step, pointer } = &reference.target else {
             return None;
         };
-        if let Some((_, undone)) = self.undone.as_ref().filter(|(list, _)| list == step) {
+        if let Some((_, undone)) = self.compensated.as_ref().filter(|(list, _)| list == step) {
             return Some(Reference {
-                place: Place::Output {
+                target: ReferenceTarget::Output {
                     step: undone.clone(),
                     pointer: pointer.clone(),
                 },
@@ -332,11 +340,11 @@ impl Expansion<'_> {
                 "`{step}` expands to one step for each of {count} items: reference an output by index, such \
                  as `/steps/{step}/output/0`"
             );
-            self.fault(path, "BINDING_UNKNOWN_OUTPUT", message);
+            self.add_finding(path, "BINDING_UNKNOWN_OUTPUT", message);
             return None;
         };
         Some(Reference {
-            place: Place::Output {
+            target: ReferenceTarget::Output {
                 step: id,
                 pointer: rest.map_or_else(String::new, |rest| format!("/{rest}")),
             },
@@ -346,13 +354,13 @@ impl Expansion<'_> {
 
     /// Returns whether the current step compensates an item of this list. If so, references to the list refer to
     /// that item.
-    fn is_undone(&self, list: &StepId) -> bool {
-        self.undone
+    fn is_compensated(&self, list: &StepId) -> bool {
+        self.compensated
             .as_ref()
             .is_some_and(|(undone, _)| undone == list)
     }
 
-    fn fault(&mut self, path: &str, code: &str, message: String) {
+    fn add_finding(&mut self, path: &str, code: &str, message: String) {
         self.findings.add(path, code, message);
         self.reported.insert(path.to_owned());
     }
@@ -376,7 +384,7 @@ fn output(step: &StepId, pointer: &str, default: Option<&Value>) -> Value {
 }
 
 /// Infers a schema from the given values.
-fn described(values: &[&Value]) -> Value {
+fn infer_schema(values: &[&Value]) -> Value {
     let mut types = BTreeSet::new();
     let mut members: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
     let mut items = Vec::new();
@@ -394,12 +402,12 @@ fn described(values: &[&Value]) -> Value {
     }
     let members = members.into_iter();
     let members: Map<String, Value> = members
-        .map(|(name, values)| (name.to_owned(), described(&values)))
+        .map(|(name, values)| (name.to_owned(), infer_schema(&values)))
         .collect();
     let items = if items.is_empty() {
         Value::Bool(true)
     } else {
-        described(&items)
+        infer_schema(&items)
     };
     json!({ "type": types, "properties": members, "items": items })
 }
@@ -407,9 +415,9 @@ fn described(values: &[&Value]) -> Value {
 /// Findings for item steps. A finding shared by all items is reported once. Any other finding lists the affected
 /// items.
 #[derive(Default)]
-pub(super) struct ByItem<'a>(BTreeMap<(&'a StepId, Finding), Vec<usize>>);
+pub(super) struct ItemFindings<'a>(BTreeMap<(&'a StepId, Finding), Vec<usize>>);
 
-impl<'a> ByItem<'a> {
+impl<'a> ItemFindings<'a> {
     pub(super) fn add(&mut self, item: &'a ListItem, check: impl FnOnce(&mut Findings)) {
         let mut found = Findings::default();
         check(&mut found);
@@ -419,7 +427,7 @@ impl<'a> ByItem<'a> {
         }
     }
 
-    pub(super) fn tell(self, steps: &[DraftStep], findings: &mut Findings) {
+    pub(super) fn report(self, steps: &[DraftStep], findings: &mut Findings) {
         let count = |list: &StepId| {
             let items = steps.iter().filter_map(|step| step.item.as_ref());
             items.filter(|item| item.list == *list).count()
@@ -439,9 +447,9 @@ impl<'a> ByItem<'a> {
             let message = if indexes.len() == count(list) {
                 message
             } else {
-                let named = indexes.iter().take(NAMED_MAX);
+                let named = indexes.iter().take(LISTED_STEPS_MAX);
                 let named: Vec<String> = named.map(|index| format!("`{list}-{index}`")).collect();
-                let more = match indexes.len().saturating_sub(NAMED_MAX) {
+                let more = match indexes.len().saturating_sub(LISTED_STEPS_MAX) {
                     0 => String::new(),
                     more => format!(" and {more} more"),
                 };

@@ -15,7 +15,7 @@ use serde_json::{Map, Value};
 use super::Source;
 use crate::{
     binding::{
-        self, Binding, Forms, Place, Reference,
+        self, Binding, BindingForms, Reference, ReferenceTarget,
         text::{self, Template},
     },
     draft::Findings,
@@ -28,7 +28,7 @@ use crate::{
 ///
 /// The findings, including their messages, are hashed into the rejection's facts digest, so rewording them breaks
 /// the replay of existing logs.
-pub fn playbook_of<'a>(
+pub fn find_playbook<'a>(
     text: &str,
     metadata: Option<&Map<String, Value>>,
     workspace: &'a WorkspaceId,
@@ -74,16 +74,16 @@ pub fn playbook_of<'a>(
     }
 }
 
-type Named<'a> = (&'a InstalledSkill, &'a str, &'a Playbook);
+type NamedPlaybook<'a> = (&'a InstalledSkill, &'a str, &'a Playbook);
 
 /// Returns the playbooks of the newest enabled version of each skill.
 fn enabled_playbooks<'a>(
     workspace: &'a WorkspaceId,
     skills: &'a dyn Skills,
-) -> impl Iterator<Item = Named<'a>> {
+) -> impl Iterator<Item = NamedPlaybook<'a>> {
     let mut seen: BTreeSet<&SkillKey> = BTreeSet::new();
     skills
-        .usable(workspace)
+        .available_skills(workspace)
         .filter(|skill| skill.enabled)
         .filter(move |skill| seen.insert(&skill.pin.key))
         .flat_map(|skill| {
@@ -101,7 +101,7 @@ fn find_named<'a>(
     named: &str,
     workspace: &'a WorkspaceId,
     skills: &'a dyn Skills,
-) -> Vec<Named<'a>> {
+) -> Vec<NamedPlaybook<'a>> {
     let (key, name) = match named.rsplit_once('/') {
         Some((key, name)) => (Some(key), name),
         None => (None, named),
@@ -113,7 +113,7 @@ fn find_named<'a>(
         .collect()
 }
 
-fn ambiguous(several: &[Named<'_>]) -> Vec<Finding> {
+fn ambiguous(several: &[NamedPlaybook<'_>]) -> Vec<Finding> {
     let names: Vec<String> = several
         .iter()
         .map(|(skill, name, _)| format!("`{}/{name}`", skill.pin.key))
@@ -132,7 +132,7 @@ fn one_finding(path: &str, code: &str, message: String) -> Vec<Finding> {
 }
 
 /// A playbook's draft with its parameters substituted.
-pub(super) struct Expanded<'a> {
+pub(super) struct ExpandedPlaybook<'a> {
     pub draft: Value,
     pub origin: PlanSource,
     /// Pointers to bindings that already have findings.
@@ -144,22 +144,22 @@ pub(super) struct Expanded<'a> {
 pub(super) struct Params<'a> {
     pub schema: &'a Value,
     /// The supplied parameters, with defaults applied.
-    pub given: Value,
+    pub values: Value,
 }
 
 pub(super) fn expand<'a>(
-    forms: Forms,
+    forms: BindingForms,
     skill: &InstalledSkill,
     name: &str,
     playbook: &'a Playbook,
     params: &Value,
     findings: &mut Findings,
-) -> Expanded<'a> {
+) -> ExpandedPlaybook<'a> {
     let given = match forms {
-        Forms::First => params.clone(),
-        Forms::All => schema::with_defaults(&playbook.params, params),
+        BindingForms::Legacy => params.clone(),
+        BindingForms::All => schema::with_defaults(&playbook.params, params),
     };
-    match schema::faults(&playbook.params, &given) {
+    match schema::validate_instance(&playbook.params, &given) {
         Ok(faults) => {
             for fault in faults {
                 let path = format!("/metadata/params{}", fault.path);
@@ -168,32 +168,32 @@ pub(super) fn expand<'a>(
         }
         Err(error) => findings.add("/metadata/params", "PLAYBOOK_INVALID", error.to_string()),
     }
-    let mut filling = Filling {
+    let mut filling = Substitution {
         params: &given,
-        unfilled: BTreeSet::new(),
+        unresolved: BTreeSet::new(),
         findings,
     };
     let draft = binding::substitute(forms, &playbook.draft, |path, binding| match binding {
         // Never substitute caller input into a condition. Conditions read parameters through `params`.
-        _ if forms == Forms::All && is_condition(path) => None,
+        _ if forms == BindingForms::All && is_condition(path) => None,
         Binding::Value(reference) => filling.param(path, reference),
         Binding::Text(text) => Some(filling.text(path, text)),
         Binding::Literal(_) | Binding::Secret(_) => None,
     });
-    let reported = filling.unfilled;
+    let reported = filling.unresolved;
     let origin = PlanSource::Playbook {
         skill: skill.pin.key.clone(),
         name: name.to_owned(),
         digest: facts_digest(playbook),
         params_digest: facts_digest(params),
     };
-    Expanded {
+    ExpandedPlaybook {
         draft,
         origin,
         reported,
         params: Some(Params {
             schema: &playbook.params,
-            given,
+            values: given,
         }),
     }
 }
@@ -205,20 +205,27 @@ fn is_condition(path: &str) -> bool {
 }
 
 /// State for substituting parameters into a draft.
-struct Filling<'a> {
+struct Substitution<'a> {
     params: &'a Value,
-    unfilled: BTreeSet<String>,
+    unresolved: BTreeSet<String>,
     findings: &'a mut Findings,
 }
 
-impl Filling<'_> {
-    fn param(&mut self, path: &str, Reference { place, default }: &Reference) -> Option<Value> {
-        let Place::Param(pointer) = place else {
+impl Substitution<'_> {
+    fn param(
+        &mut self,
+        path: &str,
+        Reference {
+            target: place,
+            default,
+        }: &Reference,
+    ) -> Option<Value> {
+        let ReferenceTarget::Param(pointer) = place else {
             return None;
         };
         let value = self.params.pointer(pointer).or(default.as_ref());
         if value.is_none() {
-            self.unfilled(
+            self.report_unresolved(
                 path,
                 "PARAM_MISSING",
                 format!("the playbook requires the parameter `{pointer}`, which is missing from `metadata.params`"),
@@ -228,11 +235,11 @@ impl Filling<'_> {
     }
 
     fn text(&mut self, path: &str, text: &Template) -> Value {
-        let filled = text.filled(|reference| {
+        let filled = text.substitute(|reference| {
             let value = self.param(path, reference)?;
-            let shown = text::shown_or(&value, reference.default.as_ref());
+            let shown = text::format_or_default(&value, reference.default.as_ref());
             if let Err(found) = shown {
-                self.unfilled(
+                self.report_unresolved(
                     path,
                     "BINDING_TYPE",
                     format!("a parameter is {found}, but `$text` accepts only strings, numbers and booleans"),
@@ -243,8 +250,8 @@ impl Filling<'_> {
         filled.input()
     }
 
-    fn unfilled(&mut self, path: &str, code: &str, message: String) {
+    fn report_unresolved(&mut self, path: &str, code: &str, message: String) {
         self.findings.add(path, code, message);
-        self.unfilled.insert(path.to_owned());
+        self.unresolved.insert(path.to_owned());
     }
 }

@@ -3,11 +3,11 @@
 use contracts::ids::StepId;
 use serde_json::{Value, json};
 
-use super::Resolved;
+use super::ResolvedStep;
 use crate::{
-    binding::{Binding, Place, Reference, text},
+    binding::{Binding, Reference, ReferenceTarget, text},
     draft::{DraftStep, Findings},
-    schema::{self, Described},
+    schema::{self, SchemaLookup},
 };
 
 /// Checks the binding at `path` in the draft. `input` describes the input that it supplies, if the action is known.
@@ -15,17 +15,17 @@ pub(super) fn check(
     path: &str,
     step: &DraftStep,
     binding: &Binding,
-    input: Option<Described<'_>>,
-    all: &[Resolved<'_>],
+    input: Option<SchemaLookup<'_>>,
+    all: &[ResolvedStep<'_>],
     findings: &mut Findings,
 ) {
     let types = match input {
-        Some(Described::As(schema)) => schema::types(schema),
-        Some(Described::Open | Described::Absent) | None => Vec::new(),
+        Some(SchemaLookup::Found(schema)) => schema::types(schema),
+        Some(SchemaLookup::Open | SchemaLookup::Absent) | None => Vec::new(),
     };
     let taker = match binding {
-        Binding::Value(_) => Taker::Input(types),
-        Binding::Text(_) if binding.is_known() => return,
+        Binding::Value(_) => ValueConsumer::Input(types),
+        Binding::Text(_) if binding.is_constant() => return,
         Binding::Text(_) => {
             if !types.is_empty() && !types.contains(&"string") {
                 let message = format!(
@@ -34,14 +34,18 @@ pub(super) fn check(
                 );
                 findings.add(path, "BINDING_TYPE", message);
             }
-            Taker::Text
+            ValueConsumer::Text
         }
         // Secrets are resolved by the worker, and literals are validated directly.
         Binding::Secret(_) | Binding::Literal(_) => return,
     };
-    for Reference { place, default } in binding.references() {
+    for Reference {
+        target: place,
+        default,
+    } in binding.references()
+    {
         match place {
-            Place::Output {
+            ReferenceTarget::Output {
                 step: from,
                 pointer,
             } if *from == step.id => findings.add(
@@ -49,23 +53,23 @@ pub(super) fn check(
                 "SELF_DEPENDENCY",
                 format!("step `{from}` references `{pointer}` of its own output"),
             ),
-            Place::Output {
+            ReferenceTarget::Output {
                 step: from,
                 pointer,
             } => {
                 check_output(path, from, pointer, &taker, all, findings);
             }
             // The list was invalid and has not been expanded, so its items are unknown.
-            Place::Item(_) if step.for_each.is_some() => {}
-            Place::Item(_) => findings.add(
+            ReferenceTarget::Item(_) if step.for_each.is_some() => {}
+            ReferenceTarget::Item(_) => findings.add(
                 path,
                 "ITEM_OUTSIDE_LIST",
                 "an item can only be referenced in a step with `forEach`",
             ),
-            Place::Param(_) => {
+            ReferenceTarget::Param(_) => {
                 let written = match taker {
-                    Taker::Input(_) => "$param",
-                    Taker::Text => "/params",
+                    ValueConsumer::Input(_) => "$param",
+                    ValueConsumer::Text => "/params",
                 };
                 let message =
                     format!("`{written}` is only available in a playbook: use a literal value");
@@ -73,7 +77,8 @@ pub(super) fn check(
             }
         }
         if let Some(default) = default
-            && let Some(kinds) = taker.refuses(&json!({ "type": schema::type_of(default) }))
+            && let Some(kinds) =
+                taker.describe_mismatch(&json!({ "type": schema::type_of(default) }))
         {
             let message = format!("the default is {}, but {kinds}", text::kind(default));
             findings.add(path, "BINDING_TYPE", message);
@@ -82,15 +87,15 @@ pub(super) fn check(
 }
 
 /// The consumer of a referenced value.
-enum Taker<'a> {
+enum ValueConsumer<'a> {
     /// An input of one of these types, or of any type if the list is empty.
     Input(Vec<&'a str>),
     Text,
 }
 
-impl Taker<'_> {
+impl ValueConsumer<'_> {
     /// Describes the accepted types if no value of `schema` is accepted.
-    fn refuses(&self, schema: &Value) -> Option<String> {
+    fn describe_mismatch(&self, schema: &Value) -> Option<String> {
         let (types, taken) = match self {
             Self::Input(types) => (
                 types.as_slice(),
@@ -101,7 +106,7 @@ impl Taker<'_> {
                 "`$text` accepts only strings, numbers and booleans".to_owned(),
             ),
         };
-        let fits = types.is_empty() || schema::may_fit(schema, &json!({ "type": types }));
+        let fits = types.is_empty() || schema::types_overlap(schema, &json!({ "type": types }));
         (!fits).then_some(taken)
     }
 }
@@ -110,8 +115,8 @@ fn check_output(
     path: &str,
     from: &StepId,
     pointer: &str,
-    taker: &Taker<'_>,
-    all: &[Resolved<'_>],
+    taker: &ValueConsumer<'_>,
+    all: &[ResolvedStep<'_>],
     findings: &mut Findings,
 ) {
     let Some(producer) = super::find(all, from) else {
@@ -126,14 +131,14 @@ fn check_output(
         // The producing step's action is unknown, which is reported separately.
         return;
     };
-    match schema::at(&action.output, pointer) {
-        Described::Absent => findings.add(
+    match schema::subschema_at(&action.output, pointer) {
+        SchemaLookup::Absent => findings.add(
             path,
             "BINDING_UNKNOWN_OUTPUT",
             format!("the output of step `{from}` has no value at `{pointer}`"),
         ),
-        Described::As(schema) => {
-            if let Some(taken) = taker.refuses(schema) {
+        SchemaLookup::Found(schema) => {
+            if let Some(taken) = taker.describe_mismatch(schema) {
                 let types = schema::types(schema).join(" or ");
                 findings.add(
                     path,
@@ -142,6 +147,6 @@ fn check_output(
                 );
             }
         }
-        Described::Open => {}
+        SchemaLookup::Open => {}
     }
 }

@@ -3,8 +3,8 @@
 use contracts::ids::StepId;
 use serde_json::Value;
 
-use super::syntax::{Each, Expression, Function, Literal, Operation, Parsed};
-use crate::schema::{self, Described, join};
+use super::syntax::{ComprehensionKind, Expression, Function, Literal, Operation, ParsedCondition};
+use crate::schema::{self, SchemaLookup, join};
 
 /// Maximum number of field names listed in one finding.
 const NAMES_MAX: usize = 20;
@@ -20,31 +20,31 @@ pub struct Scope<'s, F> {
 }
 
 /// Returns all errors in a condition that can be detected from the schemas.
-pub fn faults<'s>(
-    parsed: &Parsed,
+pub fn type_errors<'s>(
+    parsed: &ParsedCondition,
     scope: Scope<'s, impl Fn(&StepId) -> Option<&'s Value>>,
 ) -> Vec<String> {
-    let mut check = Check {
+    let mut check = TypeChecker {
         scope,
         variables: Vec::new(),
-        faults: Vec::new(),
+        errors: Vec::new(),
     };
     let result = check.kinds(&parsed.expression);
-    if check.faults.is_empty() {
-        check.expect(result, Kinds::BOOL, "a condition");
+    if check.errors.is_empty() {
+        check.expect(result, TypeSet::BOOL, "a condition");
     }
-    check.faults
+    check.errors
 }
 
 /// The set of JSON types that a value may have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Kinds(u8);
+struct TypeSet(u8);
 
-impl Kinds {
+impl TypeSet {
     const NULL: Self = Self(1);
     const BOOL: Self = Self(2);
     const NUMBER: Self = Self(4);
-    const TEXT: Self = Self(8);
+    const STRING: Self = Self(8);
     const LIST: Self = Self(16);
     const OBJECT: Self = Self(32);
     const ANY: Self = Self(63);
@@ -53,7 +53,7 @@ impl Kinds {
         (Self::NULL, "`null`"),
         (Self::BOOL, "a boolean"),
         (Self::NUMBER, "a number"),
-        (Self::TEXT, "a string"),
+        (Self::STRING, "a string"),
         (Self::LIST, "a list"),
         (Self::OBJECT, "an object"),
     ];
@@ -76,7 +76,7 @@ impl Kinds {
             "null" => Self::NULL,
             "boolean" => Self::BOOL,
             "number" | "integer" => Self::NUMBER,
-            "string" => Self::TEXT,
+            "string" => Self::STRING,
             "array" => Self::LIST,
             "object" => Self::OBJECT,
             _ => Self::ANY,
@@ -85,7 +85,7 @@ impl Kinds {
     }
 }
 
-impl std::fmt::Display for Kinds {
+impl std::fmt::Display for TypeSet {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let names = Self::NAMES.iter().filter(|(kind, _)| self.overlaps(*kind));
         let names: Vec<&str> = names.map(|(_, name)| *name).collect();
@@ -95,234 +95,249 @@ impl std::fmt::Display for Kinds {
 
 /// The static type information for a value.
 #[derive(Debug, Clone, Copy)]
-struct Known<'s> {
-    kinds: Kinds,
+struct TypeInfo<'s> {
+    kinds: TypeSet,
     schema: Option<&'s Value>,
 }
 
-impl<'s> Known<'s> {
-    const ANY: Self = Self::of(Kinds::ANY);
+impl<'s> TypeInfo<'s> {
+    const ANY: Self = Self::of(TypeSet::ANY);
 
-    const fn of(kinds: Kinds) -> Self {
+    const fn of(kinds: TypeSet) -> Self {
         Self {
             kinds,
             schema: None,
         }
     }
 
-    fn described(schema: &'s Value) -> Self {
+    fn of_schema(schema: &'s Value) -> Self {
         Self {
-            kinds: Kinds::of_schema(schema),
+            kinds: TypeSet::of_schema(schema),
             schema: Some(schema),
         }
     }
 }
 
-struct Check<'s, F> {
+struct TypeChecker<'s, F> {
     scope: Scope<'s, F>,
-    variables: Vec<Known<'s>>,
-    faults: Vec<String>,
+    variables: Vec<TypeInfo<'s>>,
+    errors: Vec<String>,
 }
 
-impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
-    fn expect(&mut self, found: Kinds, expected: Kinds, taker: &str) {
+impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
+    fn expect(&mut self, found: TypeSet, expected: TypeSet, taker: &str) {
         if !found.overlaps(expected) {
-            let verb = if expected == Kinds::BOOL {
+            let verb = if expected == TypeSet::BOOL {
                 "must be"
             } else {
                 "requires"
             };
-            let expected = if expected == Kinds::BOOL {
+            let expected = if expected == TypeSet::BOOL {
                 "a boolean".to_owned()
             } else {
                 expected.to_string()
             };
-            self.faults
+            self.errors
                 .push(format!("{taker} {verb} {expected}, not {found}"));
         }
     }
 
-    fn kinds(&mut self, expression: &Expression) -> Kinds {
-        self.known(expression).kinds
+    fn kinds(&mut self, expression: &Expression) -> TypeSet {
+        self.infer(expression).kinds
     }
 
-    fn known(&mut self, expression: &Expression) -> Known<'s> {
+    fn infer(&mut self, expression: &Expression) -> TypeInfo<'s> {
         match expression {
-            Expression::Literal(literal) => Known::of(match literal {
-                Literal::Null => Kinds::NULL,
-                Literal::Bool(_) => Kinds::BOOL,
-                Literal::Whole(..) | Literal::Float(_) => Kinds::NUMBER,
-                Literal::Text(_) => Kinds::TEXT,
+            Expression::Literal(literal) => TypeInfo::of(match literal {
+                Literal::Null => TypeSet::NULL,
+                Literal::Bool(_) => TypeSet::BOOL,
+                Literal::Integer(..) | Literal::Float(_) => TypeSet::NUMBER,
+                Literal::Text(_) => TypeSet::STRING,
             }),
             Expression::List(items) => {
                 for item in items {
-                    self.known(item);
+                    self.infer(item);
                 }
-                Known::of(Kinds::LIST)
+                TypeInfo::of(TypeSet::LIST)
             }
             Expression::Output(step) => {
-                (self.scope.output)(step).map_or(Known::ANY, Known::described)
+                (self.scope.output)(step).map_or(TypeInfo::ANY, TypeInfo::of_schema)
             }
-            Expression::Params => self.scope.params.map_or(Known::ANY, Known::described),
-            Expression::StepItem => self.scope.item.map_or(Known::ANY, Known::described),
+            Expression::Params => self.scope.params.map_or(TypeInfo::ANY, TypeInfo::of_schema),
+            Expression::StepItem => self.scope.item.map_or(TypeInfo::ANY, TypeInfo::of_schema),
             Expression::Variable(index, _) => {
-                self.variables.get(*index).copied().unwrap_or(Known::ANY)
+                self.variables.get(*index).copied().unwrap_or(TypeInfo::ANY)
             }
-            Expression::Member(of, name) => self.member(of, name),
+            Expression::Field(of, name) => self.field(of, name),
             Expression::Has(of, name) => {
-                self.member(of, name);
-                Known::of(Kinds::BOOL)
+                self.field(of, name);
+                TypeInfo::of(TypeSet::BOOL)
             }
-            Expression::Item(of, at) => {
-                let list = self.known(of);
-                self.expect(list.kinds, Kinds::LIST.or(Kinds::OBJECT), "`[…]`");
-                self.known(at);
+            Expression::Index(of, at) => {
+                let list = self.infer(of);
+                self.expect(list.kinds, TypeSet::LIST.or(TypeSet::OBJECT), "`[…]`");
+                self.infer(at);
                 item_of(list)
             }
             Expression::Not(of) => {
                 let of = self.kinds(of);
-                self.expect(of, Kinds::BOOL, "the operand of `!`");
-                Known::of(Kinds::BOOL)
+                self.expect(of, TypeSet::BOOL, "the operand of `!`");
+                TypeInfo::of(TypeSet::BOOL)
             }
             Expression::Negative(of) => {
                 let of = self.kinds(of);
-                self.expect(of, Kinds::NUMBER, "`-`");
-                Known::of(Kinds::NUMBER)
+                self.expect(of, TypeSet::NUMBER, "`-`");
+                TypeInfo::of(TypeSet::NUMBER)
             }
             Expression::And(left, right) | Expression::Or(left, right) => {
                 for side in [left, right] {
                     let side = self.kinds(side);
-                    self.expect(side, Kinds::BOOL, "each operand of `&&` and `||`");
+                    self.expect(side, TypeSet::BOOL, "each operand of `&&` and `||`");
                 }
-                Known::of(Kinds::BOOL)
+                TypeInfo::of(TypeSet::BOOL)
             }
             Expression::If(parts) => {
                 let [condition, yes, no] = &**parts;
                 let condition = self.kinds(condition);
-                self.expect(condition, Kinds::BOOL, "the expression before `?`");
-                Known::of(self.kinds(yes).or(self.kinds(no)))
+                self.expect(condition, TypeSet::BOOL, "the expression before `?`");
+                TypeInfo::of(self.kinds(yes).or(self.kinds(no)))
             }
             Expression::Equal(left, right) => {
                 let (left, right) = (self.kinds(left), self.kinds(right));
                 // Optional fields are often compared with `null`.
-                if !left.overlaps(right) && left != Kinds::NULL && right != Kinds::NULL {
-                    self.faults.push(format!("{left} never equals {right}"));
+                if !left.overlaps(right) && left != TypeSet::NULL && right != TypeSet::NULL {
+                    self.errors.push(format!("{left} never equals {right}"));
                 }
-                Known::of(Kinds::BOOL)
+                TypeInfo::of(TypeSet::BOOL)
             }
             Expression::Compare(_, left, right) => {
                 let (left, right) = (self.kinds(left), self.kinds(right));
-                let ordered = Kinds::NUMBER.or(Kinds::TEXT).or(Kinds::BOOL);
+                let ordered = TypeSet::NUMBER.or(TypeSet::STRING).or(TypeSet::BOOL);
                 if !left.and(right).overlaps(ordered) {
-                    self.faults
+                    self.errors
                         .push(format!("cannot compare {left} with {right}"));
                 }
-                Known::of(Kinds::BOOL)
+                TypeInfo::of(TypeSet::BOOL)
             }
             Expression::Calculate(operation, left, right) => {
                 let (left, right) = (self.kinds(left), self.kinds(right));
                 let taken = if *operation == Operation::Add {
-                    Kinds::NUMBER.or(Kinds::TEXT)
+                    TypeSet::NUMBER.or(TypeSet::STRING)
                 } else {
-                    Kinds::NUMBER
+                    TypeSet::NUMBER
                 };
                 let result = left.and(right).and(taken);
                 if result.0 == 0 {
-                    self.faults
+                    self.errors
                         .push(format!("cannot perform arithmetic on {left} and {right}"));
-                    return Known::ANY;
+                    return TypeInfo::ANY;
                 }
-                Known::of(result)
+                TypeInfo::of(result)
             }
             Expression::In(item, list) => {
-                self.known(item);
+                self.infer(item);
                 let list = self.kinds(list);
-                self.expect(list, Kinds::LIST.or(Kinds::OBJECT), "`in`");
-                Known::of(Kinds::BOOL)
+                self.expect(list, TypeSet::LIST.or(TypeSet::OBJECT), "`in`");
+                TypeInfo::of(TypeSet::BOOL)
             }
             Expression::Call(function, args) => self.call(*function, args),
-            Expression::Each(each, list, body) => self.each(*each, list, body),
+            Expression::Comprehension(each, list, body) => self.comprehension(*each, list, body),
         }
     }
 
-    fn member(&mut self, of: &Expression, name: &str) -> Known<'s> {
-        let known = self.known(of);
-        let path = written(of);
-        if !known.kinds.overlaps(Kinds::OBJECT) {
+    fn field(&mut self, of: &Expression, name: &str) -> TypeInfo<'s> {
+        let known = self.infer(of);
+        let path = format_path(of);
+        if !known.kinds.overlaps(TypeSet::OBJECT) {
             let kinds = known.kinds;
-            self.faults
+            self.errors
                 .push(format!("{path} is {kinds} and has no field `{name}`"));
-            return Known::ANY;
+            return TypeInfo::ANY;
         }
         let Some(schema) = known.schema else {
-            return Known::ANY;
+            return TypeInfo::ANY;
         };
-        match schema::at(schema, &join("", name)) {
-            Described::As(schema) => Known::described(schema),
-            Described::Open if !lists_members(schema) => Known::ANY,
-            Described::Open | Described::Absent => {
-                let there = names(schema);
-                self.faults
+        match schema::subschema_at(schema, &join("", name)) {
+            SchemaLookup::Found(schema) => TypeInfo::of_schema(schema),
+            SchemaLookup::Open if !lists_fields(schema) => TypeInfo::ANY,
+            SchemaLookup::Open | SchemaLookup::Absent => {
+                let there = format_field_names(schema);
+                self.errors
                     .push(format!("{path} has no field `{name}`: it has {there}"));
-                Known::ANY
+                TypeInfo::ANY
             }
         }
     }
 
-    fn call(&mut self, function: Function, args: &[Expression]) -> Known<'s> {
+    fn call(&mut self, function: Function, args: &[Expression]) -> TypeInfo<'s> {
         let (takes, name, result) = match function {
             Function::Size => {
-                let sized = Kinds::TEXT.or(Kinds::LIST).or(Kinds::OBJECT);
-                (sized, "`size`", Kinds::NUMBER)
+                let sized = TypeSet::STRING.or(TypeSet::LIST).or(TypeSet::OBJECT);
+                (sized, "`size`", TypeSet::NUMBER)
             }
-            Function::Int => (Kinds::NUMBER.or(Kinds::TEXT), "`int`", Kinds::NUMBER),
-            Function::Double => (Kinds::NUMBER.or(Kinds::TEXT), "`double`", Kinds::NUMBER),
-            Function::Contains => (Kinds::TEXT, "`contains`", Kinds::BOOL),
-            Function::StartsWith => (Kinds::TEXT, "`startsWith`", Kinds::BOOL),
-            Function::EndsWith => (Kinds::TEXT, "`endsWith`", Kinds::BOOL),
+            Function::Int => (
+                TypeSet::NUMBER.or(TypeSet::STRING),
+                "`int`",
+                TypeSet::NUMBER,
+            ),
+            Function::Double => (
+                TypeSet::NUMBER.or(TypeSet::STRING),
+                "`double`",
+                TypeSet::NUMBER,
+            ),
+            Function::Contains => (TypeSet::STRING, "`contains`", TypeSet::BOOL),
+            Function::StartsWith => (TypeSet::STRING, "`startsWith`", TypeSet::BOOL),
+            Function::EndsWith => (TypeSet::STRING, "`endsWith`", TypeSet::BOOL),
         };
         for arg in args {
             let arg = self.kinds(arg);
             self.expect(arg, takes, name);
         }
-        Known::of(result)
+        TypeInfo::of(result)
     }
 
-    fn each(&mut self, each: Each, list: &Expression, body: &Expression) -> Known<'s> {
-        let list = self.known(list);
-        let several = Kinds::LIST.or(Kinds::OBJECT);
+    fn comprehension(
+        &mut self,
+        each: ComprehensionKind,
+        list: &Expression,
+        body: &Expression,
+    ) -> TypeInfo<'s> {
+        let list = self.infer(list);
+        let several = TypeSet::LIST.or(TypeSet::OBJECT);
         self.expect(list.kinds, several, "iteration");
-        let item = if list.kinds.overlaps(Kinds::OBJECT) {
+        let item = if list.kinds.overlaps(TypeSet::OBJECT) {
             // Iteration yields an object's field names or a list's items, so the type is unknown.
-            Known::ANY
+            TypeInfo::ANY
         } else {
             item_of(list)
         };
         self.variables.push(item);
         let body = self.kinds(body);
         self.variables.pop();
-        if each != Each::Map {
-            self.expect(body, Kinds::BOOL, "the predicate");
+        if each != ComprehensionKind::Map {
+            self.expect(body, TypeSet::BOOL, "the predicate");
         }
         match each {
-            Each::All | Each::Exists | Each::ExistsOne => Known::of(Kinds::BOOL),
-            Each::Filter if list.kinds == Kinds::LIST => list,
-            Each::Filter | Each::Map => Known::of(Kinds::LIST),
+            ComprehensionKind::All | ComprehensionKind::Exists | ComprehensionKind::ExistsOne => {
+                TypeInfo::of(TypeSet::BOOL)
+            }
+            ComprehensionKind::Filter if list.kinds == TypeSet::LIST => list,
+            ComprehensionKind::Filter | ComprehensionKind::Map => TypeInfo::of(TypeSet::LIST),
         }
     }
 }
 
-fn item_of(list: Known<'_>) -> Known<'_> {
-    let items = list.schema.filter(|_| list.kinds == Kinds::LIST);
+fn item_of(list: TypeInfo<'_>) -> TypeInfo<'_> {
+    let items = list.schema.filter(|_| list.kinds == TypeSet::LIST);
     match items.and_then(|schema| schema.get("items")) {
-        Some(items) => Known::described(items),
-        None => Known::ANY,
+        Some(items) => TypeInfo::of_schema(items),
+        None => TypeInfo::ANY,
     }
 }
 
 /// Returns whether a schema lists its fields and has no keyword that covers other fields. Reading an unlisted field
 /// of such a schema is treated as a typo.
-fn lists_members(schema: &Value) -> bool {
+fn lists_fields(schema: &Value) -> bool {
     const OTHERS: [&str; 8] = [
         "additionalProperties",
         "patternProperties",
@@ -339,7 +354,7 @@ fn lists_members(schema: &Value) -> bool {
 }
 
 /// Formats the field names of a schema for an error message.
-fn names(schema: &Value) -> String {
+fn format_field_names(schema: &Value) -> String {
     let members = schema.get("properties").and_then(Value::as_object);
     let mut names: Vec<&str> = members
         .into_iter()
@@ -357,7 +372,7 @@ fn names(schema: &Value) -> String {
 }
 
 /// Formats a path expression as written in the condition, or returns a generic label for other expressions.
-fn written(expression: &Expression) -> String {
+fn format_path(expression: &Expression) -> String {
     fn path(expression: &Expression) -> Option<String> {
         #[expect(clippy::wildcard_enum_match_arm, reason = "only these are paths")]
         match expression {
@@ -368,8 +383,8 @@ fn written(expression: &Expression) -> String {
             Expression::Params => Some("params".to_owned()),
             Expression::StepItem => Some("item".to_owned()),
             Expression::Variable(_, name) => Some(name.clone()),
-            Expression::Member(of, name) => Some(format!("{}.{name}", path(of)?)),
-            Expression::Item(of, _) => Some(format!("{}[…]", path(of)?)),
+            Expression::Field(of, name) => Some(format!("{}.{name}", path(of)?)),
+            Expression::Index(of, _) => Some(format!("{}[…]", path(of)?)),
             _ => None,
         }
     }

@@ -17,20 +17,20 @@ use serde_json::{Map, Value};
 
 use super::{
     numbers,
-    syntax::{Each, Expression, Function, Literal, Operation, Order},
+    syntax::{Comparison, ComprehensionKind, Expression, Function, Literal, Operation},
     value::{Type, Val, compare},
 };
-use crate::binding::Given;
+use crate::binding::StepResult;
 
 /// The cost limit for one condition. Visiting a value costs one unit, as do a few bytes of a string. The limit is
 /// enough to visit each of the 250,000 numbers in the largest output, and takes less than 100 ms to reach.
-const WORK_MAX: usize = 3_000_000;
+const COST_MAX: usize = 3_000_000;
 
 /// The cost of allocating a list item, and the number of string bytes that cost one unit.
-const ITEM_WORK: usize = 8;
-const TEXT_BYTES: usize = 16;
+const ITEM_COST: usize = 8;
+const BYTES_PER_COST_UNIT: usize = 16;
 
-pub(super) fn holds<'a>(
+pub(super) fn evaluate<'a>(
     expression: &Expression,
     Condition {
         params,
@@ -39,40 +39,40 @@ pub(super) fn holds<'a>(
         ..
     }: &Condition,
     is_exact: bool,
-    given: impl Fn(&StepId) -> Option<Given<'a>>,
+    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<bool, String> {
-    let mut evaluation = Evaluation {
-        given,
+    let mut evaluation = Evaluator {
+        step_result: given,
         is_exact,
         engine: *engine,
         params,
         item: item.as_ref().unwrap_or(&Value::Null),
         variables: Vec::new(),
-        work: WORK_MAX,
+        cost: COST_MAX,
     };
-    evaluation.truth(expression).map_err(|fault| match fault {
-        Fault::Wrong(why) => why,
-        Fault::TooMuch => {
+    evaluation.boolean(expression).map_err(|fault| match fault {
+        EvaluationError::Invalid(why) => why,
+        EvaluationError::CostExceeded => {
             "the evaluation cost limit was exceeded: process this many values in a step instead"
                 .to_owned()
         }
     })
 }
 
-enum Fault {
-    Wrong(String),
+enum EvaluationError {
+    Invalid(String),
     /// The cost limit was exceeded. Short-circuiting never suppresses this error.
-    TooMuch,
+    CostExceeded,
 }
 
-type Result<T, E = Fault> = std::result::Result<T, E>;
+type Result<T, E = EvaluationError> = std::result::Result<T, E>;
 
-fn wrong<T>(why: impl Into<String>) -> Result<T> {
-    Err(Fault::Wrong(why.into()))
+fn invalid<T>(why: impl Into<String>) -> Result<T> {
+    Err(EvaluationError::Invalid(why.into()))
 }
 
-struct Evaluation<'e, F> {
-    given: F,
+struct Evaluator<'e, F> {
+    step_result: F,
     /// Whether a conversion that would round a number is an error.
     is_exact: bool,
     engine: u32,
@@ -81,75 +81,79 @@ struct Evaluation<'e, F> {
     item: &'e Value,
     /// The current values of the iteration variables, outermost first.
     variables: Vec<Val<'e>>,
-    work: usize,
+    cost: usize,
 }
 
-impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
-    fn work(&mut self, amount: usize) -> Result<()> {
-        self.work = self.work.checked_sub(amount).ok_or(Fault::TooMuch)?;
+impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
+    fn charge(&mut self, amount: usize) -> Result<()> {
+        self.cost = self
+            .cost
+            .checked_sub(amount)
+            .ok_or(EvaluationError::CostExceeded)?;
         Ok(())
     }
 
     fn value(&mut self, expression: &'e Expression) -> Result<Val<'e>> {
-        self.work(1)?;
+        self.charge(1)?;
         match expression {
             Expression::Literal(literal) => Ok(match literal {
                 Literal::Null => Val::Null,
                 Literal::Bool(value) => Val::Bool(*value),
-                Literal::Whole(whole, kind) => Val::Whole(*whole, *kind),
+                Literal::Integer(whole, kind) => Val::Integer(*whole, *kind),
                 Literal::Float(float) => Val::Float(*float),
                 Literal::Text(text) => Val::Text(text),
             }),
             Expression::List(items) => {
-                self.work(items.len() * ITEM_WORK)?;
+                self.charge(items.len() * ITEM_COST)?;
                 let items = items.iter().map(|item| self.value(item));
-                Ok(Val::Made(items.collect::<Result<_>>()?))
+                Ok(Val::OwnedList(items.collect::<Result<_>>()?))
             }
-            Expression::Output(step) => match (self.given)(step) {
-                Some(Given::Output(output)) => Ok(Val::of(output)),
-                Some(Given::Nothing) | None => wrong(format!("step `{step}` has no output")),
+            Expression::Output(step) => match (self.step_result)(step) {
+                Some(StepResult::Output(output)) => Ok(Val::of(output)),
+                Some(StepResult::Skipped) | None => invalid(format!("step `{step}` has no output")),
             },
             Expression::Params => Ok(Val::Object(self.params)),
             Expression::StepItem => Ok(Val::of(self.item)),
             Expression::Variable(index, name) => match self.variables.get(*index) {
                 Some(item) => Ok(item.clone()),
-                None => wrong(format!("unknown variable `{name}`")),
+                None => invalid(format!("unknown variable `{name}`")),
             },
-            Expression::Member(of, name) => {
+            Expression::Field(of, name) => {
                 let of = self.value(of)?;
-                match member(&of, name)? {
+                match get_field(&of, name)? {
                     Some(value) => Ok(Val::of(value)),
-                    None => wrong(format!("field `{name}` does not exist")),
+                    None => invalid(format!("field `{name}` does not exist")),
                 }
             }
             Expression::Has(of, name) => {
                 let of = self.value(of)?;
-                Ok(Val::Bool(member(&of, name)?.is_some()))
+                Ok(Val::Bool(get_field(&of, name)?.is_some()))
             }
-            Expression::Item(of, at) => self.item(of, at),
-            Expression::Not(of) => Ok(Val::Bool(!self.truth(of)?)),
+            Expression::Index(of, at) => self.item(of, at),
+            Expression::Not(of) => Ok(Val::Bool(!self.boolean(of)?)),
             Expression::Negative(of) => match self.value(of)? {
-                Val::Whole(_, Type::Uint) if self.engine > 1 => {
-                    wrong("`-` cannot be applied to a `uint`")
+                Val::Integer(_, Type::Uint) if self.engine > 1 => {
+                    invalid("`-` cannot be applied to a `uint`")
                 }
-                Val::Whole(whole, Type::Int) if self.engine > 1 => {
-                    numbers::in_range(Some(-whole), Type::Int, self.engine).map_err(Fault::Wrong)
+                Val::Integer(whole, Type::Int) if self.engine > 1 => {
+                    numbers::check_range(Some(-whole), Type::Int, self.engine)
+                        .map_err(EvaluationError::Invalid)
                 }
-                Val::Whole(whole, kind) => Ok(Val::Whole(-whole, kind)),
+                Val::Integer(whole, kind) => Ok(Val::Integer(-whole, kind)),
                 Val::Float(float) => Ok(Val::Float(-float)),
-                other => wrong(format!("`-` requires a number, not {}", other.kind())),
+                other => invalid(format!("`-` requires a number, not {}", other.kind())),
             },
             Expression::And(left, right) => {
-                let (left, right) = (self.truth(left), |it: &mut Self| it.truth(right));
-                Ok(Val::Bool(self.decided(false, left, right)?))
+                let (left, right) = (self.boolean(left), |it: &mut Self| it.boolean(right));
+                Ok(Val::Bool(self.short_circuit(false, left, right)?))
             }
             Expression::Or(left, right) => {
-                let (left, right) = (self.truth(left), |it: &mut Self| it.truth(right));
-                Ok(Val::Bool(self.decided(true, left, right)?))
+                let (left, right) = (self.boolean(left), |it: &mut Self| it.boolean(right));
+                Ok(Val::Bool(self.short_circuit(true, left, right)?))
             }
             Expression::If(parts) => {
                 let [condition, yes, no] = &**parts;
-                let chosen = if self.truth(condition)? { yes } else { no };
+                let chosen = if self.boolean(condition)? { yes } else { no };
                 self.value(chosen)
             }
             Expression::Equal(left, right) => {
@@ -173,22 +177,22 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                 let args: Vec<Val<'e>> = args.collect::<Result<_>>()?;
                 self.call(*function, &args)
             }
-            Expression::Each(each, list, body) => {
+            Expression::Comprehension(each, list, body) => {
                 let list = self.value(list)?;
-                self.each(*each, &list, body)
+                self.comprehension(*each, &list, body)
             }
         }
     }
 
-    fn truth(&mut self, expression: &'e Expression) -> Result<bool> {
+    fn boolean(&mut self, expression: &'e Expression) -> Result<bool> {
         match self.value(expression)? {
             Val::Bool(value) => Ok(value),
-            other => wrong(format!("expected a boolean, found {}", other.kind())),
+            other => invalid(format!("expected a boolean, found {}", other.kind())),
         }
     }
 
     /// Combines two operands of `&&` or `||`. If either equals `deciding`, that is the result.
-    fn decided(
+    fn short_circuit(
         &mut self,
         deciding: bool,
         left: Result<bool>,
@@ -196,12 +200,12 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
     ) -> Result<bool> {
         match left {
             Ok(left) if left == deciding => Ok(deciding),
-            Err(Fault::TooMuch) => Err(Fault::TooMuch),
+            Err(EvaluationError::CostExceeded) => Err(EvaluationError::CostExceeded),
             Ok(_) => right(self),
             Err(why) => match right(self) {
                 Ok(right) if right == deciding => Ok(deciding),
-                Err(Fault::TooMuch) => Err(Fault::TooMuch),
-                Ok(_) | Err(Fault::Wrong(_)) => Err(why),
+                Err(EvaluationError::CostExceeded) => Err(EvaluationError::CostExceeded),
+                Ok(_) | Err(EvaluationError::Invalid(_)) => Err(why),
             },
         }
     }
@@ -209,22 +213,22 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
     fn item(&mut self, of: &'e Expression, at: &'e Expression) -> Result<Val<'e>> {
         let (of, at) = (self.value(of)?, self.value(at)?);
         if let Some(name) = at.text() {
-            return match member(&of, name)? {
+            return match get_field(&of, name)? {
                 Some(value) => Ok(Val::of(value)),
-                None => wrong(format!("field `{name}` does not exist")),
+                None => invalid(format!("field `{name}` does not exist")),
             };
         }
         let Some(length) = of.length() else {
-            return wrong(format!("cannot index into {}", of.kind()));
+            return invalid(format!("cannot index into {}", of.kind()));
         };
         let at = match at {
             Val::Float(float) if self.engine > 1 && float.fract() == 0.0 => {
-                numbers::int(&at, self.engine).map_err(Fault::Wrong)?
+                numbers::int(&at, self.engine).map_err(EvaluationError::Invalid)?
             }
             other => other,
         };
-        let Val::Whole(at, _) = at else {
-            return wrong(format!(
+        let Val::Integer(at, _) = at else {
+            return invalid(format!(
                 "a list index must be an integer, not {}",
                 at.kind()
             ));
@@ -232,7 +236,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
         let item = usize::try_from(at).ok().and_then(|at| of.item(at));
         item.map_or_else(
             || {
-                wrong(format!(
+                invalid(format!(
                     "index {at} is out of range for a list of length {length}"
                 ))
             },
@@ -240,65 +244,71 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
         )
     }
 
-    fn each(&mut self, each: Each, list: &Val<'e>, body: &'e Expression) -> Result<Val<'e>> {
+    fn comprehension(
+        &mut self,
+        each: ComprehensionKind,
+        list: &Val<'e>,
+        body: &'e Expression,
+    ) -> Result<Val<'e>> {
         let items = Items::of(list)?;
-        self.work(items.length() * if items.is_made() { ITEM_WORK } else { 1 })?;
-        let (mut answer, mut count) = (Ok(each == Each::All), 0_usize);
+        self.charge(items.length() * if items.is_allocated() { ITEM_COST } else { 1 })?;
+        let (mut answer, mut count) = (Ok(each == ComprehensionKind::All), 0_usize);
         let mut made: Vec<Val<'e>> = Vec::new();
         for index in 0..items.length() {
             let Some(item) = items.at(index) else { break };
             self.variables.push(item.clone());
             let said = match each {
-                Each::Map => self.value(body),
-                Each::All | Each::Exists | Each::ExistsOne | Each::Filter => {
-                    self.truth(body).map(Val::Bool)
-                }
+                ComprehensionKind::Map => self.value(body),
+                ComprehensionKind::All
+                | ComprehensionKind::Exists
+                | ComprehensionKind::ExistsOne
+                | ComprehensionKind::Filter => self.boolean(body).map(Val::Bool),
             };
             self.variables.pop();
             let holds = matches!(said, Ok(Val::Bool(true)));
             match each {
-                Each::All | Each::Exists => {
-                    let deciding = each == Each::Exists;
+                ComprehensionKind::All | ComprehensionKind::Exists => {
+                    let deciding = each == ComprehensionKind::Exists;
                     let said = said.map(|_| holds);
-                    answer = self.decided(deciding, answer, |_| said);
+                    answer = self.short_circuit(deciding, answer, |_| said);
                     if matches!(answer, Ok(answer) if answer == deciding)
-                        || matches!(answer, Err(Fault::TooMuch))
+                        || matches!(answer, Err(EvaluationError::CostExceeded))
                     {
                         break;
                     }
                 }
-                Each::ExistsOne => {
+                ComprehensionKind::ExistsOne => {
                     said?;
                     count += usize::from(holds);
                 }
-                Each::Filter => {
+                ComprehensionKind::Filter => {
                     said?;
                     if holds {
-                        self.work(ITEM_WORK)?;
+                        self.charge(ITEM_COST)?;
                         made.push(item);
                     }
                 }
-                Each::Map => {
-                    self.work(ITEM_WORK)?;
+                ComprehensionKind::Map => {
+                    self.charge(ITEM_COST)?;
                     made.push(said?);
                 }
             }
         }
         match each {
-            Each::All | Each::Exists => answer.map(Val::Bool),
-            Each::ExistsOne => Ok(Val::Bool(count == 1)),
-            Each::Filter | Each::Map => Ok(Val::Made(made.into())),
+            ComprehensionKind::All | ComprehensionKind::Exists => answer.map(Val::Bool),
+            ComprehensionKind::ExistsOne => Ok(Val::Bool(count == 1)),
+            ComprehensionKind::Filter | ComprehensionKind::Map => Ok(Val::OwnedList(made.into())),
         }
     }
 
-    fn text_work(&mut self, text: &str) -> Result<()> {
-        self.work(text.len() / TEXT_BYTES)
+    fn charge_string(&mut self, text: &str) -> Result<()> {
+        self.charge(text.len() / BYTES_PER_COST_UNIT)
     }
 
     fn is_equal(&mut self, left: &Val<'_>, right: &Val<'_>) -> Result<bool> {
-        self.work(1)?;
+        self.charge(1)?;
         if let (Some(left), Some(right)) = (left.text(), right.text()) {
-            self.text_work(left)?;
+            self.charge_string(left)?;
             return Ok(left == right);
         }
         if let (Some(length), Some(other)) = (left.length(), right.length()) {
@@ -332,8 +342,8 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                 }
                 Ok(true)
             }
-            (Val::Whole(..) | Val::Float(_), Val::Whole(..) | Val::Float(_)) => {
-                unrounded([left, right])?;
+            (Val::Integer(..) | Val::Float(_), Val::Integer(..) | Val::Float(_)) => {
+                check_exact([left, right])?;
                 Ok(compare(left, right) == Some(Ordering::Equal))
             }
             // Values of different types are never equal.
@@ -341,10 +351,10 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
         }
     }
 
-    fn compare(&mut self, order: Order, left: &Val<'_>, right: &Val<'_>) -> Result<bool> {
-        unrounded([left, right])?;
+    fn compare(&mut self, order: Comparison, left: &Val<'_>, right: &Val<'_>) -> Result<bool> {
+        check_exact([left, right])?;
         let found = if let (Some(left), Some(right)) = (left.text(), right.text()) {
-            self.text_work(left)?;
+            self.charge_string(left)?;
             left.cmp(right)
         } else if let (Val::Bool(left), Val::Bool(right)) = (left, right) {
             left.cmp(right)
@@ -352,13 +362,13 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             found
         } else {
             let (left, right) = (left.kind(), right.kind());
-            return wrong(format!("cannot compare {left} with {right}"));
+            return invalid(format!("cannot compare {left} with {right}"));
         };
         Ok(match order {
-            Order::Less => found.is_lt(),
-            Order::LessOrEqual => found.is_le(),
-            Order::Greater => found.is_gt(),
-            Order::GreaterOrEqual => found.is_ge(),
+            Comparison::Less => found.is_lt(),
+            Comparison::LessOrEqual => found.is_le(),
+            Comparison::Greater => found.is_gt(),
+            Comparison::GreaterOrEqual => found.is_ge(),
         })
     }
 
@@ -368,27 +378,27 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
         left: &Val<'_>,
         right: &Val<'_>,
     ) -> Result<Val<'e>> {
-        unrounded([left, right])?;
+        check_exact([left, right])?;
         if let (Operation::Add, Some(left), Some(right)) = (operation, left.text(), right.text()) {
-            self.work(left.len() + right.len())?;
-            return Ok(Val::Joined(Rc::from(format!("{left}{right}"))));
+            self.charge(left.len() + right.len())?;
+            return Ok(Val::Concatenated(Rc::from(format!("{left}{right}"))));
         }
-        if let (whole @ Val::Whole(..), Val::Float(_)) | (Val::Float(_), whole @ Val::Whole(..)) =
-            (left, right)
+        if let (whole @ Val::Integer(..), Val::Float(_))
+        | (Val::Float(_), whole @ Val::Integer(..)) = (left, right)
         {
-            self.convertible(whole)?;
+            self.check_convertible(whole)?;
         }
-        if numbers::is_on_doubles(operation, left, right, self.engine) {
-            self.convertible(left)?;
-            self.convertible(right)?;
+        if numbers::uses_floating_point(operation, left, right, self.engine) {
+            self.check_convertible(left)?;
+            self.check_convertible(right)?;
         }
-        numbers::calculate(operation, left, right, self.engine).map_err(Fault::Wrong)
+        numbers::calculate(operation, left, right, self.engine).map_err(EvaluationError::Invalid)
     }
 
     /// Fails if a conversion between integer and double would change the digits of a number.
-    fn convertible(&self, number: &Val<'_>) -> Result<()> {
+    fn check_convertible(&self, number: &Val<'_>) -> Result<()> {
         if self.is_exact && !numbers::is_convertible(number) {
-            return wrong(
+            return invalid(
                 "a number has more digits than a double can hold and would be rounded: compare it directly, or use only integers",
             );
         }
@@ -403,7 +413,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             };
         }
         let Some(length) = list.length() else {
-            return wrong(format!(
+            return invalid(format!(
                 "`in` requires a list or an object, not {}",
                 list.kind()
             ));
@@ -419,9 +429,9 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
     }
 
     fn call(&mut self, function: Function, args: &[Val<'e>]) -> Result<Val<'e>> {
-        unrounded(args)?;
+        check_exact(args)?;
         for text in args.iter().filter_map(Val::text) {
-            self.work(text.len() / TEXT_BYTES)?;
+            self.charge(text.len() / BYTES_PER_COST_UNIT)?;
         }
         match (function, args) {
             (Function::Size, [of]) => {
@@ -430,26 +440,26 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                     other => (other.length()).or_else(|| Some(other.text()?.chars().count())),
                 };
                 match size.and_then(|size| i128::try_from(size).ok()) {
-                    Some(size) => Ok(Val::Whole(size, Type::Int)),
-                    None => wrong(format!("{} has no size", of.kind())),
+                    Some(size) => Ok(Val::Integer(size, Type::Int)),
+                    None => invalid(format!("{} has no size", of.kind())),
                 }
             }
             (Function::Int, [of]) => {
-                let whole = numbers::int(of, self.engine).map_err(Fault::Wrong)?;
+                let whole = numbers::int(of, self.engine).map_err(EvaluationError::Invalid)?;
                 if matches!(of, Val::Float(_)) {
-                    self.convertible(&whole)?;
+                    self.check_convertible(&whole)?;
                 }
                 Ok(whole)
             }
             (Function::Double, [of]) => {
-                let float = numbers::double(of).map_err(Fault::Wrong)?;
-                self.convertible(of)?;
+                let float = numbers::double(of).map_err(EvaluationError::Invalid)?;
+                self.check_convertible(of)?;
                 Ok(float)
             }
             (function, [of, part]) => {
                 let (Some(of), Some(part)) = (of.text(), part.text()) else {
                     let (of, part) = (of.kind(), part.kind());
-                    return wrong(format!("cannot search for {part} in {of}"));
+                    return invalid(format!("cannot search for {part} in {of}"));
                 };
                 Ok(Val::Bool(match function {
                     Function::StartsWith => of.starts_with(part),
@@ -459,7 +469,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                     }
                 }))
             }
-            _ => wrong("wrong number of arguments in a function call"),
+            _ => invalid("wrong number of arguments in a function call"),
         }
     }
 }
@@ -480,11 +490,11 @@ impl<'v, 'e> Items<'v, 'e> {
         }
         match value.length() {
             Some(length) => Ok(Self::List(value, length)),
-            None => wrong(format!("cannot iterate over {}", value.kind())),
+            None => invalid(format!("cannot iterate over {}", value.kind())),
         }
     }
 
-    const fn is_made(&self) -> bool {
+    const fn is_allocated(&self) -> bool {
         matches!(self, Self::Names(_))
     }
 
@@ -503,18 +513,18 @@ impl<'v, 'e> Items<'v, 'e> {
     }
 }
 
-fn unrounded<'v>(values: impl IntoIterator<Item = &'v Val<'v>>) -> Result<()> {
-    if values.into_iter().any(Val::is_too_long) {
-        return wrong(
+fn check_exact<'v>(values: impl IntoIterator<Item = &'v Val<'v>>) -> Result<()> {
+    if values.into_iter().any(Val::is_inexact) {
+        return invalid(
             "a number has more digits than a double can hold and would be rounded: evaluate it in a step instead",
         );
     }
     Ok(())
 }
 
-fn member<'e>(of: &Val<'e>, name: &str) -> Result<Option<&'e Value>> {
+fn get_field<'e>(of: &Val<'e>, name: &str) -> Result<Option<&'e Value>> {
     match of {
         Val::Object(members) => Ok(members.get(name)),
-        other => wrong(format!("{} has no field `{name}`", other.kind())),
+        other => invalid(format!("{} has no field `{name}`", other.kind())),
     }
 }

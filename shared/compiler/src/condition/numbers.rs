@@ -7,18 +7,18 @@ use super::{
     value::{Type, Val},
 };
 
-fn wrong<T>(why: &str) -> Result<T, String> {
+fn invalid<T>(why: &str) -> Result<T, String> {
     Err(why.to_owned())
 }
 
 /// Returns whether an operation on two whole numbers uses floating-point arithmetic.
-pub(super) fn is_on_doubles(
+pub(super) fn uses_floating_point(
     operation: Operation,
     left: &Val<'_>,
     right: &Val<'_>,
     engine: u32,
 ) -> bool {
-    let is_double = |it: &Val<'_>| matches!(it, Val::Whole(_, Type::Double));
+    let is_double = |it: &Val<'_>| matches!(it, Val::Integer(_, Type::Double));
     engine > 1 && matches!(operation, Operation::Divide) && (is_double(left) || is_double(right))
 }
 
@@ -29,26 +29,26 @@ pub(super) fn calculate<'e>(
     right: &Val<'_>,
     engine: u32,
 ) -> Result<Val<'e>, String> {
-    if let (Val::Whole(of, one), Val::Whole(by, other)) = (left, right)
-        && !is_on_doubles(operation, left, right, engine)
+    if let (Val::Integer(of, one), Val::Integer(by, other)) = (left, right)
+        && !uses_floating_point(operation, left, right, engine)
     {
         let kind = match (one, other) {
             (Type::Double, _) | (_, Type::Double) => Type::Double,
             (Type::Uint, Type::Uint) => Type::Uint,
             (Type::Int, _) | (_, Type::Int) => Type::Int,
         };
-        return in_range(whole(operation, *of, *by)?, kind, engine);
+        return check_range(calculate_integer(operation, *of, *by)?, kind, engine);
     }
     let (Some(of), Some(by)) = (float(left), float(right)) else {
         let (left, right) = (left.kind(), right.kind());
         return Err(format!("cannot perform arithmetic on {left} and {right}"));
     };
-    finite(match operation {
+    check_finite(match operation {
         Operation::Add => of + by,
         Operation::Subtract => of - by,
         Operation::Multiply => of * by,
         Operation::Divide => of / by,
-        Operation::Remainder => return wrong("`%` requires whole numbers"),
+        Operation::Remainder => return invalid("`%` requires whole numbers"),
     })
 }
 
@@ -56,7 +56,7 @@ pub(super) fn calculate<'e>(
 pub(super) fn is_convertible(number: &Val<'_>) -> bool {
     let is_safe = |whole: i128| whole.unsigned_abs() <= 1 << 53;
     match (number, number.text()) {
-        (Val::Whole(whole, _), _) => is_safe(*whole),
+        (Val::Integer(whole, _), _) => is_safe(*whole),
         (_, Some(text)) => text
             .parse()
             .map_or_else(|_| is_exact(text.trim_start_matches('+')), is_safe),
@@ -66,19 +66,23 @@ pub(super) fn is_convertible(number: &Val<'_>) -> bool {
 
 pub(super) fn double<'e>(of: &Val<'e>) -> Result<Val<'e>, String> {
     match (float(of), of.text()) {
-        (Some(float), _) => finite(float),
-        (None, Some(text)) => text.parse().map_or_else(|_| no_number(), finite),
+        (Some(float), _) => check_finite(float),
+        (None, Some(text)) => text.parse().map_or_else(|_| invalid_number(), check_finite),
         (None, None) => Err(format!("cannot convert {} to a number", of.kind())),
     }
 }
 
-fn whole(operation: Operation, left: i128, right: i128) -> Result<Option<i128>, String> {
+fn calculate_integer(
+    operation: Operation,
+    left: i128,
+    right: i128,
+) -> Result<Option<i128>, String> {
     let result = match operation {
         Operation::Add => left.checked_add(right),
         Operation::Subtract => left.checked_sub(right),
         Operation::Multiply => left.checked_mul(right),
         Operation::Divide | Operation::Remainder if right == 0 => {
-            return wrong("division by zero");
+            return invalid("division by zero");
         }
         Operation::Divide => left.checked_div(right),
         Operation::Remainder => left.checked_rem(right),
@@ -87,7 +91,7 @@ fn whole(operation: Operation, left: i128, right: i128) -> Result<Option<i128>, 
 }
 
 /// Checks that a whole number is within the range of its type. Engine 1 uses one range for all types.
-pub(super) fn in_range<'e>(
+pub(super) fn check_range<'e>(
     whole: Option<i128>,
     kind: Type,
     engine: u32,
@@ -99,8 +103,8 @@ pub(super) fn in_range<'e>(
         Type::Int | Type::Uint | Type::Double => least..=most,
     };
     match whole.filter(|whole| range.contains(whole)) {
-        Some(whole) => Ok(Val::Whole(whole, kind)),
-        None => wrong("a number is out of range"),
+        Some(whole) => Ok(Val::Integer(whole, kind)),
+        None => invalid("a number is out of range"),
     }
 }
 
@@ -110,35 +114,35 @@ pub(super) fn in_range<'e>(
 )]
 fn float(value: &Val<'_>) -> Option<f64> {
     match value {
-        Val::Whole(whole, _) => Some(*whole as f64),
+        Val::Integer(whole, _) => Some(*whole as f64),
         Val::Float(float) => Some(*float),
         Val::Null
         | Val::Bool(_)
         | Val::Text(_)
-        | Val::Joined(_)
+        | Val::Concatenated(_)
         | Val::List(_)
-        | Val::Made(_)
+        | Val::OwnedList(_)
         | Val::Object(_) => None,
     }
 }
 
-fn finite<'e>(float: f64) -> Result<Val<'e>, String> {
+fn check_finite<'e>(float: f64) -> Result<Val<'e>, String> {
     if float.is_finite() {
         Ok(Val::Float(float))
     } else {
-        wrong("numeric overflow or division by zero")
+        invalid("numeric overflow or division by zero")
     }
 }
 
 pub(super) fn int<'e>(of: &Val<'e>, engine: u32) -> Result<Val<'e>, String> {
-    let in_range = |whole| in_range(whole, Type::Int, engine);
+    let in_range = |whole| check_range(whole, Type::Int, engine);
     if let Some(text) = of.text() {
         return text
             .parse()
-            .map_or_else(|_| no_number(), |whole| in_range(Some(whole)));
+            .map_or_else(|_| invalid_number(), |whole| in_range(Some(whole)));
     }
     match of {
-        Val::Whole(whole, _) => in_range(Some(*whole)),
+        Val::Integer(whole, _) => in_range(Some(*whole)),
         Val::Float(float) if float.abs() < 1e30 => {
             #[expect(clippy::cast_possible_truncation, reason = "truncation is intended")]
             let whole = float.trunc() as i128;
@@ -148,14 +152,14 @@ pub(super) fn int<'e>(of: &Val<'e>, engine: u32) -> Result<Val<'e>, String> {
         Val::Null
         | Val::Bool(_)
         | Val::Text(_)
-        | Val::Joined(_)
+        | Val::Concatenated(_)
         | Val::List(_)
-        | Val::Made(_)
+        | Val::OwnedList(_)
         | Val::Object(_) => Err(format!("cannot convert {} to a number", of.kind())),
     }
 }
 
 /// Returns a parse error that omits the string, which may be confidential.
-fn no_number<'e>() -> Result<Val<'e>, String> {
-    wrong("the string is not a valid number")
+fn invalid_number<'e>() -> Result<Val<'e>, String> {
+    invalid("the string is not a valid number")
 }

@@ -16,11 +16,11 @@ use super::{LENGTH_MAX, value::Type};
 
 /// Maximum nesting depth of expressions, and of iteration macros such as `all` and `exists`.
 const DEPTH_MAX: usize = 40;
-const EACH_DEPTH_MAX: usize = 2;
+const COMPREHENSION_DEPTH_MAX: usize = 2;
 
 /// A parsed condition, ready for evaluation.
 #[derive(Debug)]
-pub struct Parsed {
+pub struct ParsedCondition {
     pub(super) expression: Expression,
     /// The steps whose outputs it reads.
     pub steps: BTreeSet<StepId>,
@@ -33,7 +33,7 @@ pub struct Parsed {
 /// An error from parsing a condition.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Malformed(String);
+pub struct MalformedCondition(String);
 
 #[derive(Debug)]
 pub(super) enum Expression {
@@ -48,35 +48,35 @@ pub(super) enum Expression {
     /// The iteration variable of a macro such as `all` or `exists`: its index, counted from the outermost macro,
     /// and its name.
     Variable(usize, String),
-    Member(Box<Expression>, String),
+    Field(Box<Expression>, String),
     /// A test for the presence of a field.
     Has(Box<Expression>, String),
-    Item(Box<Expression>, Box<Expression>),
+    Index(Box<Expression>, Box<Expression>),
     Not(Box<Expression>),
     Negative(Box<Expression>),
     And(Box<Expression>, Box<Expression>),
     Or(Box<Expression>, Box<Expression>),
     If(Box<[Expression; 3]>),
     Equal(Box<Expression>, Box<Expression>),
-    Compare(Order, Box<Expression>, Box<Expression>),
+    Compare(Comparison, Box<Expression>, Box<Expression>),
     Calculate(Operation, Box<Expression>, Box<Expression>),
     In(Box<Expression>, Box<Expression>),
     Call(Function, Vec<Expression>),
     /// An iteration macro, with its list and the expression applied to each item.
-    Each(Each, Box<Expression>, Box<Expression>),
+    Comprehension(ComprehensionKind, Box<Expression>, Box<Expression>),
 }
 
 #[derive(Debug)]
 pub(super) enum Literal {
     Null,
     Bool(bool),
-    Whole(i128, Type),
+    Integer(i128, Type),
     Float(f64),
     Text(String),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum Comparison {
     Less,
     LessOrEqual,
     Greater,
@@ -103,7 +103,7 @@ pub(super) enum Function {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Each {
+pub(super) enum ComprehensionKind {
     All,
     Exists,
     ExistsOne,
@@ -111,8 +111,8 @@ pub(super) enum Each {
     Map,
 }
 
-impl Parsed {
-    pub(super) fn of(text: &str) -> Result<Self, Malformed> {
+impl ParsedCondition {
+    pub(super) fn of(text: &str) -> Result<Self, MalformedCondition> {
         if text.len() > LENGTH_MAX {
             return malformed(format!(
                 "the condition is {} bytes long, but the limit is {LENGTH_MAX}: move the logic into a separate step",
@@ -128,7 +128,7 @@ impl Parsed {
         };
         let read = read.map_err(|errors| {
             let first = errors.errors.first();
-            Malformed(first.map_or_else(
+            MalformedCondition(first.map_or_else(
                 || "the condition cannot be parsed".to_owned(),
                 |error| {
                     // Drop the list of expected tokens, which uses the grammar's internal names.
@@ -137,7 +137,7 @@ impl Parsed {
                 },
             ))
         })?;
-        let mut reading = Reading::default();
+        let mut reading = Converter::default();
         let expression = reading.expression(&read, 0)?;
         Ok(Self {
             expression,
@@ -148,12 +148,12 @@ impl Parsed {
     }
 }
 
-fn malformed<T>(text: impl Into<String>) -> Result<T, Malformed> {
-    Err(Malformed(text.into()))
+fn malformed<T>(text: impl Into<String>) -> Result<T, MalformedCondition> {
+    Err(MalformedCondition(text.into()))
 }
 
 #[derive(Default)]
-struct Reading {
+struct Converter {
     steps: BTreeSet<StepId>,
     params: BTreeSet<String>,
     reads_item: bool,
@@ -161,15 +161,19 @@ struct Reading {
     variables: Vec<String>,
 }
 
-impl Reading {
-    fn expression(&mut self, read: &IdedExpr, depth: usize) -> Result<Expression, Malformed> {
+impl Converter {
+    fn expression(
+        &mut self,
+        read: &IdedExpr,
+        depth: usize,
+    ) -> Result<Expression, MalformedCondition> {
         if depth > DEPTH_MAX {
             return malformed(format!(
                 "the condition is nested more than {DEPTH_MAX} levels deep"
             ));
         }
-        if let Some((of, name)) = member(read) {
-            return self.member(of, name, depth);
+        if let Some((of, name)) = match_field_access(read) {
+            return self.field(of, name, depth);
         }
         match &read.expr {
             Expr::Literal(value) => literal(value),
@@ -189,14 +193,19 @@ impl Reading {
     }
 
     /// Converts the field access `of.name`.
-    fn member(&mut self, of: &IdedExpr, name: &str, depth: usize) -> Result<Expression, Malformed> {
+    fn field(
+        &mut self,
+        of: &IdedExpr,
+        name: &str,
+        depth: usize,
+    ) -> Result<Expression, MalformedCondition> {
         if is_name(of, "steps") {
             return malformed(format!(
                 "only the `output` of `steps.{name}` can be read: use `steps.{name}.output`, or \
                  `steps[\"an-id\"].output` for an ID that contains `-`"
             ));
         }
-        if let Some((steps, id)) = member(of)
+        if let Some((steps, id)) = match_field_access(of)
             && is_name(steps, "steps")
         {
             let id: StepId = match id.parse() {
@@ -217,10 +226,10 @@ impl Reading {
         } else {
             self.expression(of, depth + 1)?
         };
-        Ok(Expression::Member(Box::new(of), name.to_owned()))
+        Ok(Expression::Field(Box::new(of), name.to_owned()))
     }
 
-    fn variable(&mut self, name: &str) -> Result<Expression, Malformed> {
+    fn variable(&mut self, name: &str) -> Result<Expression, MalformedCondition> {
         if let Some(index) = self.variables.iter().rposition(|known| known == name) {
             return Ok(Expression::Variable(index, name.to_owned()));
         }
@@ -238,7 +247,7 @@ impl Reading {
         }
     }
 
-    fn call(&mut self, call: &CallExpr, depth: usize) -> Result<Expression, Malformed> {
+    fn call(&mut self, call: &CallExpr, depth: usize) -> Result<Expression, MalformedCondition> {
         let name = call.func_name.as_str();
         let (target, args) = (call.target.as_deref(), call.args.as_slice());
         if let (operators::CONDITIONAL, [condition, yes, no]) = (name, args) {
@@ -248,15 +257,15 @@ impl Reading {
                 self.expression(no, depth)?,
             ])));
         }
-        if let (Some(each), Some(list), [item, body]) = (each(name), target, args) {
-            return self.each(each, list, item, body, depth);
+        if let (Some(each), Some(list), [item, body]) = (comprehension_kind(name), target, args) {
+            return self.comprehension(each, list, item, body, depth);
         }
         if let ("has", None, [of]) = (name, target, args) {
-            let read = match member(of) {
-                Some((of, name)) => self.member(of, name, depth)?,
+            let read = match match_field_access(of) {
+                Some((of, name)) => self.field(of, name, depth)?,
                 None => self.expression(of, depth)?,
             };
-            let Expression::Member(of, name) = read else {
+            let Expression::Field(of, name) = read else {
                 return malformed("`has` requires a field, as in `has(steps.order.output.note)`");
             };
             return Ok(Expression::Has(of, name));
@@ -293,14 +302,14 @@ impl Reading {
         }
     }
 
-    fn each(
+    fn comprehension(
         &mut self,
-        each: Each,
+        each: ComprehensionKind,
         list: &IdedExpr,
         item: &IdedExpr,
         body: &IdedExpr,
         depth: usize,
-    ) -> Result<Expression, Malformed> {
+    ) -> Result<Expression, MalformedCondition> {
         let list = self.expression(list, depth)?;
         let Expr::Ident(name) = &item.expr else {
             return malformed(
@@ -312,21 +321,25 @@ impl Reading {
                 "`{name}` is reserved: choose a different variable name"
             ));
         }
-        if self.variables.len() >= EACH_DEPTH_MAX {
+        if self.variables.len() >= COMPREHENSION_DEPTH_MAX {
             return malformed(format!(
-                "`all`, `exists`, `exists_one`, `filter` and `map` can be nested at most {EACH_DEPTH_MAX} \
+                "`all`, `exists`, `exists_one`, `filter` and `map` can be nested at most {COMPREHENSION_DEPTH_MAX} \
                  levels deep"
             ));
         }
         self.variables.push(name.clone());
         let body = self.expression(body, depth);
         self.variables.pop();
-        Ok(Expression::Each(each, Box::new(list), Box::new(body?)))
+        Ok(Expression::Comprehension(
+            each,
+            Box::new(list),
+            Box::new(body?),
+        ))
     }
 }
 
 /// Matches `of.name` and `of["name"]`.
-fn member(read: &IdedExpr) -> Option<(&IdedExpr, &str)> {
+fn match_field_access(read: &IdedExpr) -> Option<(&IdedExpr, &str)> {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "only these two expressions access a field"
@@ -348,12 +361,12 @@ fn is_name(read: &IdedExpr, name: &str) -> bool {
     matches!(&read.expr, Expr::Ident(found) if found == name)
 }
 
-fn literal(value: &LiteralValue) -> Result<Expression, Malformed> {
+fn literal(value: &LiteralValue) -> Result<Expression, MalformedCondition> {
     Ok(Expression::Literal(match value {
         LiteralValue::Null => Literal::Null,
         LiteralValue::Boolean(value) => Literal::Bool(*value.inner()),
-        LiteralValue::Int(value) => Literal::Whole(i128::from(*value.inner()), Type::Int),
-        LiteralValue::UInt(value) => Literal::Whole(i128::from(*value.inner()), Type::Uint),
+        LiteralValue::Int(value) => Literal::Integer(i128::from(*value.inner()), Type::Int),
+        LiteralValue::UInt(value) => Literal::Integer(i128::from(*value.inner()), Type::Uint),
         LiteralValue::Double(value) => Literal::Float(*value.inner()),
         LiteralValue::String(value) => Literal::Text(value.inner().to_owned()),
         LiteralValue::Bytes(_) => {
@@ -364,13 +377,13 @@ fn literal(value: &LiteralValue) -> Result<Expression, Malformed> {
     }))
 }
 
-fn each(name: &str) -> Option<Each> {
+fn comprehension_kind(name: &str) -> Option<ComprehensionKind> {
     match name {
-        "all" => Some(Each::All),
-        "exists" => Some(Each::Exists),
-        "exists_one" => Some(Each::ExistsOne),
-        "filter" => Some(Each::Filter),
-        "map" => Some(Each::Map),
+        "all" => Some(ComprehensionKind::All),
+        "exists" => Some(ComprehensionKind::Exists),
+        "exists_one" => Some(ComprehensionKind::ExistsOne),
+        "filter" => Some(ComprehensionKind::Filter),
+        "map" => Some(ComprehensionKind::Map),
         _ => None,
     }
 }
@@ -391,7 +404,7 @@ fn operator(
     name: &str,
     left: Box<Expression>,
     right: Box<Expression>,
-) -> Result<Expression, Malformed> {
+) -> Result<Expression, MalformedCondition> {
     let compare = |order, left, right| Ok(Expression::Compare(order, left, right));
     let calculate = |operation, left, right| Ok(Expression::Calculate(operation, left, right));
     match name {
@@ -402,22 +415,22 @@ fn operator(
             let equal = Expression::Equal(left, right);
             Ok(Expression::Not(Box::new(equal)))
         }
-        operators::LESS => compare(Order::Less, left, right),
-        operators::LESS_EQUALS => compare(Order::LessOrEqual, left, right),
-        operators::GREATER => compare(Order::Greater, left, right),
-        operators::GREATER_EQUALS => compare(Order::GreaterOrEqual, left, right),
+        operators::LESS => compare(Comparison::Less, left, right),
+        operators::LESS_EQUALS => compare(Comparison::LessOrEqual, left, right),
+        operators::GREATER => compare(Comparison::Greater, left, right),
+        operators::GREATER_EQUALS => compare(Comparison::GreaterOrEqual, left, right),
         operators::ADD => calculate(Operation::Add, left, right),
         operators::SUBSTRACT => calculate(Operation::Subtract, left, right),
         operators::MULTIPLY => calculate(Operation::Multiply, left, right),
         operators::DIVIDE => calculate(Operation::Divide, left, right),
         operators::MODULO => calculate(Operation::Remainder, left, right),
         operators::IN => Ok(Expression::In(left, right)),
-        operators::INDEX => Ok(Expression::Item(left, right)),
+        operators::INDEX => Ok(Expression::Index(left, right)),
         _ => unknown(name),
     }
 }
 
-fn unknown<T>(name: &str) -> Result<T, Malformed> {
+fn unknown<T>(name: &str) -> Result<T, MalformedCondition> {
     malformed(format!(
         "unknown function `{name}`; supported functions: `has`, `size`, `int`, `double`, `contains`, \
          `startsWith`, `endsWith`, `all`, `exists`, `exists_one`, `filter` and `map`"

@@ -9,15 +9,15 @@ use serde_json::{Map, Value};
 pub(super) enum Val<'a> {
     Null,
     Bool(bool),
-    Whole(i128, Type),
+    Integer(i128, Type),
     /// NaN represents a number with more digits than a double can hold.
     Float(f64),
     Text(&'a str),
     /// The result of a string concatenation.
-    Joined(Rc<str>),
+    Concatenated(Rc<str>),
     List(&'a [Value]),
     /// A list built during evaluation.
-    Made(Rc<[Val<'a>]>),
+    OwnedList(Rc<[Val<'a>]>),
     Object(&'a Map<String, Value>),
 }
 
@@ -36,8 +36,8 @@ impl<'a> Val<'a> {
             Value::Null => Self::Null,
             Value::Bool(value) => Self::Bool(*value),
             Value::Number(number) => match (number.as_i64(), number.as_u64()) {
-                (Some(whole), _) => Self::Whole(i128::from(whole), Type::Double),
-                (None, Some(whole)) => Self::Whole(i128::from(whole), Type::Double),
+                (Some(whole), _) => Self::Integer(i128::from(whole), Type::Double),
+                (None, Some(whole)) => Self::Integer(i128::from(whole), Type::Double),
                 (None, None) => Self::Float(number.as_f64().unwrap_or(f64::NAN)),
             },
             Value::String(text) if decimal::digits(text).is_some() => Self::Float(f64::NAN),
@@ -48,7 +48,7 @@ impl<'a> Val<'a> {
     }
 
     /// Returns whether this number cannot be used without rounding it.
-    pub const fn is_too_long(&self) -> bool {
+    pub const fn is_inexact(&self) -> bool {
         matches!(self, Self::Float(float) if float.is_nan())
     }
 
@@ -56,9 +56,9 @@ impl<'a> Val<'a> {
         match self {
             Self::Null => "`null`",
             Self::Bool(_) => "a boolean",
-            Self::Whole(..) | Self::Float(_) => "a number",
-            Self::Text(_) | Self::Joined(_) => "a string",
-            Self::List(_) | Self::Made(_) => "a list",
+            Self::Integer(..) | Self::Float(_) => "a number",
+            Self::Text(_) | Self::Concatenated(_) => "a string",
+            Self::List(_) | Self::OwnedList(_) => "a list",
             Self::Object(_) => "an object",
         }
     }
@@ -66,13 +66,13 @@ impl<'a> Val<'a> {
     pub fn text(&self) -> Option<&str> {
         match self {
             Self::Text(text) => Some(text),
-            Self::Joined(text) => Some(text),
+            Self::Concatenated(text) => Some(text),
             Self::Null
             | Self::Bool(_)
-            | Self::Whole(..)
+            | Self::Integer(..)
             | Self::Float(_)
             | Self::List(_)
-            | Self::Made(_)
+            | Self::OwnedList(_)
             | Self::Object(_) => None,
         }
     }
@@ -81,13 +81,13 @@ impl<'a> Val<'a> {
     pub fn length(&self) -> Option<usize> {
         match self {
             Self::List(items) => Some(items.len()),
-            Self::Made(items) => Some(items.len()),
+            Self::OwnedList(items) => Some(items.len()),
             Self::Null
             | Self::Bool(_)
-            | Self::Whole(..)
+            | Self::Integer(..)
             | Self::Float(_)
             | Self::Text(_)
-            | Self::Joined(_)
+            | Self::Concatenated(_)
             | Self::Object(_) => None,
         }
     }
@@ -95,13 +95,13 @@ impl<'a> Val<'a> {
     pub fn item(&self, index: usize) -> Option<Self> {
         match self {
             Self::List(items) => items.get(index).map(Self::of),
-            Self::Made(items) => items.get(index).cloned(),
+            Self::OwnedList(items) => items.get(index).cloned(),
             Self::Null
             | Self::Bool(_)
-            | Self::Whole(..)
+            | Self::Integer(..)
             | Self::Float(_)
             | Self::Text(_)
-            | Self::Joined(_)
+            | Self::Concatenated(_)
             | Self::Object(_) => None,
         }
     }
@@ -110,11 +110,11 @@ impl<'a> Val<'a> {
 /// Compares two numbers exactly. Returns `None` if either value is not a number.
 pub(super) fn compare(left: &Val<'_>, right: &Val<'_>) -> Option<Ordering> {
     match (left, right) {
-        (Val::Whole(left, _), Val::Whole(right, _)) => Some(left.cmp(right)),
+        (Val::Integer(left, _), Val::Integer(right, _)) => Some(left.cmp(right)),
         (Val::Float(left), Val::Float(right)) => left.partial_cmp(right),
-        (Val::Whole(left, _), Val::Float(right)) => whole_to_float(*left, *right),
-        (Val::Float(left), Val::Whole(right, _)) => {
-            whole_to_float(*right, *left).map(Ordering::reverse)
+        (Val::Integer(left, _), Val::Float(right)) => compare_integer_to_float(*left, *right),
+        (Val::Float(left), Val::Integer(right, _)) => {
+            compare_integer_to_float(*right, *left).map(Ordering::reverse)
         }
         _ => None,
     }
@@ -122,7 +122,7 @@ pub(super) fn compare(left: &Val<'_>, right: &Val<'_>) -> Option<Ordering> {
 
 /// Compares an integer with a double. Integers here have at most 64 bits, so a double beyond 10^30 exceeds all of
 /// them in magnitude.
-fn whole_to_float(whole: i128, float: f64) -> Option<Ordering> {
+fn compare_integer_to_float(whole: i128, float: f64) -> Option<Ordering> {
     const BEYOND: f64 = 1e30;
     if float.is_nan() {
         return None;

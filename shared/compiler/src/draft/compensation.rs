@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::{DraftStep, Findings, read_retry, read_timeout, read_uses, read_with};
 use crate::schema::join;
 
-const MEMBERS: [&str; 4] = ["uses", "with", "retry", "timeoutMs"];
+const COMPENSATION_FIELDS: [&str; 4] = ["uses", "with", "retry", "timeoutMs"];
 
 /// Returns the compensation step for `step`, if `members` defines one.
 pub(super) fn read(
@@ -24,14 +24,14 @@ pub(super) fn read(
     };
     for key in members
         .keys()
-        .filter(|key| !MEMBERS.contains(&key.as_str()))
+        .filter(|key| !COMPENSATION_FIELDS.contains(&key.as_str()))
     {
         findings.add(
             join(&path, key),
             "UNKNOWN_MEMBER",
             format!(
                 "unknown field `{key}` in `compensate`: expected one of `{}`",
-                MEMBERS.join("`, `")
+                COMPENSATION_FIELDS.join("`, `")
             ),
         );
     }
@@ -46,7 +46,7 @@ pub(super) fn read(
     Some(DraftStep {
         id,
         uses: read_uses(&path, members, findings),
-        undoes: Some(step.id.clone()),
+        compensates: Some(step.id.clone()),
         needs: Vec::new(),
         after: Vec::new(),
         when: None,

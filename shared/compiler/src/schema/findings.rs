@@ -3,7 +3,7 @@
 use contracts::{ids::ExecutionId, plan::Finding, time::Timestamp};
 use serde_json::{Map, Value};
 
-use super::{Fault, join};
+use super::{SchemaViolation, join};
 
 pub const MISSING_MEMBER: &str = "MISSING_MEMBER";
 pub const UNKNOWN_MEMBER: &str = "UNKNOWN_MEMBER";
@@ -18,13 +18,13 @@ pub const FINDINGS_MAX: usize = 100;
 const FINDING_CHARS_MAX: usize = 256;
 
 /// Returns every error in `input` with its path, sorted.
-pub fn faults(schema: &Value, input: &Value) -> Vec<Finding> {
-    let mut findings = ill_formatted(schema, input);
-    match super::faults(schema, input) {
+pub fn validate_document(schema: &Value, input: &Value) -> Vec<Finding> {
+    let mut findings = check_formats(schema, input);
+    match super::validate_instance(schema, input) {
         Ok(faults) => findings.extend(
             faults
                 .into_iter()
-                .flat_map(|fault| explained(schema, input, fault)),
+                .flat_map(|fault| explain_violation(schema, input, fault)),
         ),
         Err(error) => findings.push(finding(String::new(), INVALID_VALUE, error.to_string())),
     }
@@ -33,23 +33,25 @@ pub fn faults(schema: &Value, input: &Value) -> Vec<Finding> {
     findings
 }
 
-fn explained(schema: &Value, input: &Value, fault: Fault) -> Vec<Finding> {
-    let described = described(schema, &fault.path);
+fn explain_violation(schema: &Value, input: &Value, fault: SchemaViolation) -> Vec<Finding> {
+    let described = find_subschema(schema, &fault.path);
     match (
         fault.keyword.as_str(),
         described,
         input.pointer(&fault.path),
     ) {
         ("required" | "additionalProperties", Some(described), Some(Value::Object(found))) => {
-            members(described, &fault, found)
+            field_findings(described, &fault, found)
         }
         // An optional field may be null or valid. If it is neither, report only the errors in its value.
-        ("anyOf", Some(described), Some(found)) => within(described, schema, found, &fault.path),
+        ("anyOf", Some(described), Some(found)) => {
+            validate_subschema(described, schema, found, &fault.path)
+        }
         ("oneOf", Some(described), Some(found)) if !variants(described).is_empty() => {
             let variants = variants(described);
             let mut present = variants.iter().filter(|(tag, _)| found.get(tag).is_some());
             if let (Some((_, variant)), None) = (present.next(), present.next()) {
-                return within(variant, schema, found, &fault.path);
+                return validate_subschema(variant, schema, found, &fault.path);
             }
             let tags: Vec<_> = variants.iter().map(|(tag, _)| *tag).collect();
             let message = format!(
@@ -60,7 +62,11 @@ fn explained(schema: &Value, input: &Value, fault: Fault) -> Vec<Finding> {
         }
         ("oneOf", Some(described), _) => {
             let choices = described.get("oneOf").and_then(Value::as_array);
-            let choices: Vec<_> = choices.into_iter().flatten().flat_map(named).collect();
+            let choices: Vec<_> = choices
+                .into_iter()
+                .flatten()
+                .flat_map(accepted_strings)
+                .collect();
             let message = format!("use one of `{}`", choices.join("`, `"));
             vec![finding(fault.path, INVALID_VALUE, message)]
         }
@@ -70,8 +76,8 @@ fn explained(schema: &Value, input: &Value, fault: Fault) -> Vec<Finding> {
 }
 
 /// Validates the value at `path` against one subschema.
-fn within(part: &Value, whole: &Value, value: &Value, path: &str) -> Vec<Finding> {
-    let findings = faults(&with_definitions(part, whole), value).into_iter();
+fn validate_subschema(part: &Value, whole: &Value, value: &Value, path: &str) -> Vec<Finding> {
+    let findings = validate_document(&with_definitions(part, whole), value).into_iter();
     findings
         .map(|found| Finding {
             path: format!("{path}{}", found.path),
@@ -94,7 +100,7 @@ fn variants(schema: &Value) -> Vec<(&str, &Value)> {
 }
 
 /// Returns the strings that an alternative accepts. Strings without their own description share one alternative.
-fn named(choice: &Value) -> impl Iterator<Item = &str> {
+fn accepted_strings(choice: &Value) -> impl Iterator<Item = &str> {
     let several = choice.get("enum").and_then(Value::as_array);
     let several = several.into_iter().flatten();
     several.chain(choice.get("const")).filter_map(Value::as_str)
@@ -109,7 +115,11 @@ fn with_definitions(part: &Value, whole: &Value) -> Value {
 }
 
 /// Returns one finding for each missing or unknown field, at that field's path.
-fn members(described: &Value, fault: &Fault, found: &Map<String, Value>) -> Vec<Finding> {
+fn field_findings(
+    described: &Value,
+    fault: &SchemaViolation,
+    found: &Map<String, Value>,
+) -> Vec<Finding> {
     if fault.keyword == "required" {
         let required = described.get("required").and_then(Value::as_array);
         return required
@@ -134,33 +144,35 @@ fn members(described: &Value, fault: &Fault, found: &Map<String, Value>) -> Vec<
             finding(
                 path,
                 UNKNOWN_MEMBER,
-                unknown(name, known.map(String::as_str)),
+                describe_unknown_field(name, known.map(String::as_str)),
             )
         })
         .collect()
 }
 
 /// Returns the subschema of `root` for a path in the input, following references.
-fn described<'a>(root: &'a Value, pointer: &str) -> Option<&'a Value> {
+fn find_subschema<'a>(root: &'a Value, pointer: &str) -> Option<&'a Value> {
     super::tokens(pointer)
         .try_fold(root, |schema, token| {
-            let schema = resolved(root, schema)?;
+            let schema = resolve_references(root, schema)?;
             let member = schema.get("properties").and_then(|all| all.get(&token));
             member
                 .or_else(|| schema.get("items"))
                 .or_else(|| schema.get("additionalProperties"))
         })
-        .and_then(|schema| resolved(root, schema))
+        .and_then(|schema| resolve_references(root, schema))
 }
 
-fn resolved<'a>(root: &'a Value, schema: &'a Value) -> Option<&'a Value> {
+fn resolve_references<'a>(root: &'a Value, schema: &'a Value) -> Option<&'a Value> {
     // An optional field is written as `anyOf` its schema or null.
     let schema = match schema.get("anyOf").and_then(Value::as_array) {
         // If there are several alternatives, use the first one that is a reference or is itself optional.
         Some(choices) => choices.iter().find_map(|choice| {
             let nested = choice.get("anyOf").map(|_| choice);
             let named = choice.get("$ref").map(|_| choice);
-            nested.and_then(|choice| resolved(root, choice)).or(named)
+            nested
+                .and_then(|choice| resolve_references(root, choice))
+                .or(named)
         })?,
         None => schema,
     };
@@ -171,7 +183,7 @@ fn resolved<'a>(root: &'a Value, schema: &'a Value) -> Option<&'a Value> {
 }
 
 /// Validates the `uuid` and `date-time` formats, which JSON Schema treats only as annotations.
-fn ill_formatted(schema: &Value, input: &Value) -> Vec<Finding> {
+fn check_formats(schema: &Value, input: &Value) -> Vec<Finding> {
     let properties = schema.get("properties").and_then(Value::as_object);
     let mut findings = Vec::new();
     for (name, described) in properties.into_iter().flatten() {
@@ -198,13 +210,13 @@ fn ill_formatted(schema: &Value, input: &Value) -> Vec<Finding> {
 
 pub fn finding(path: String, code: &str, message: String) -> Finding {
     Finding {
-        path: clipped(path),
+        path: truncate_text(path),
         code: code.to_owned(),
-        message: clipped(message),
+        message: truncate_text(message),
     }
 }
 
-fn clipped(mut text: String) -> String {
+fn truncate_text(mut text: String) -> String {
     if let Some((end, _)) = text.char_indices().nth(FINDING_CHARS_MAX) {
         text.truncate(end);
         text.push('…');
@@ -213,7 +225,7 @@ fn clipped(mut text: String) -> String {
 }
 
 /// Returns the error message for an unknown field name.
-pub fn unknown<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+pub fn describe_unknown_field<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     match nearest(name, known) {
         Some(nearest) => format!("unknown field; did you mean `{nearest}`?"),
         None => "unknown field".to_owned(),
@@ -229,10 +241,10 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
     let name = plain(name);
     known
         .into_iter()
-        .find(|known| is_slip(&name, &plain(known)))
+        .find(|known| is_typo(&name, &plain(known)))
 }
 
-fn is_slip(one: &[char], other: &[char]) -> bool {
+fn is_typo(one: &[char], other: &[char]) -> bool {
     // All two-letter names are close to each other.
     if one.len().min(other.len()) < 3 {
         return false;

@@ -12,22 +12,22 @@ use serde_json::{Map, Value};
 const REPEATED_CHARS_MAX: usize = 160;
 
 /// Maximum number of characters inspected across all strings of one instance: half a second in the worst case.
-const LOOKED_AT_MAX: usize = 1 << 29;
+const INSPECTED_CHARS_MAX: usize = 1 << 29;
 
 /// The range of backtracking limits, from large inputs to small ones.
-const TRIES: std::ops::RangeInclusive<usize> = 512..=131_072;
+const BACKTRACK_LIMITS: std::ops::RangeInclusive<usize> = 512..=131_072;
 
 /// Returns whether any pattern in the schema uses lookaround or backreferences. Fails if a pattern could be too
 /// slow.
-pub(super) fn are_bounded(schema: &Value) -> Result<bool, String> {
+pub(super) fn needs_backtracking(schema: &Value) -> Result<bool, String> {
     match schema {
-        Value::Array(parts) => any(parts.iter().map(are_bounded)),
+        Value::Array(parts) => any(parts.iter().map(needs_backtracking)),
         Value::Object(members) => {
             let own = members.get("pattern").and_then(Value::as_str);
             let names = members.get("patternProperties").and_then(Value::as_object);
             let names = names.into_iter().flat_map(Map::keys).map(String::as_str);
-            let patterns = any(own.into_iter().chain(names).map(is_bounded))?;
-            Ok(any(members.values().map(are_bounded))? || patterns)
+            let patterns = any(own.into_iter().chain(names).map(pattern_needs_backtracking))?;
+            Ok(any(members.values().map(needs_backtracking))? || patterns)
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Ok(false),
     }
@@ -37,70 +37,74 @@ fn any(mut found: impl Iterator<Item = Result<bool, String>>) -> Result<bool, St
     found.try_fold(false, |all, one| Ok(all | one?))
 }
 
-fn is_bounded(pattern: &str) -> Result<bool, String> {
+fn pattern_needs_backtracking(pattern: &str) -> Result<bool, String> {
     // Invalid patterns are reported when the schema is compiled.
     let Ok(tree) = Expr::parse_tree(pattern) else {
         return Ok(false);
     };
-    let looks = look(&tree.expr).map_err(|why| {
+    let looks = analyze(&tree.expr).map_err(|why| {
         let pattern: String = pattern.chars().take(100).collect();
         format!("the pattern `{pattern}` {why}")
     })?;
-    Ok(looks.is_around)
+    Ok(looks.has_lookaround)
 }
 
 /// The maximum length of one match of a subpattern, and whether it uses lookaround.
 #[derive(Clone, Copy)]
-struct Looks {
+struct PatternInfo {
     chars: usize,
-    is_around: bool,
+    has_lookaround: bool,
 }
 
-const ONE: Looks = Looks {
+const SINGLE_CHAR: PatternInfo = PatternInfo {
     chars: 1,
-    is_around: false,
+    has_lookaround: false,
 };
 
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "JSON Schema patterns do not support the remaining syntax"
 )]
-fn look(part: &Expr) -> Result<Looks, &'static str> {
+fn analyze(part: &Expr) -> Result<PatternInfo, &'static str> {
     match part {
-        Expr::Empty | Expr::Assertion(_) | Expr::Any { .. } | Expr::Delegate { .. } => Ok(ONE),
-        Expr::Literal { val, .. } => Ok(Looks {
-            chars: val.chars().count(),
-            ..ONE
-        }),
-        Expr::Concat(parts) | Expr::Alt(parts) => {
-            parts
-                .iter()
-                .try_fold(Looks { chars: 0, ..ONE }, |all, part| {
-                    let one = look(part)?;
-                    Ok(Looks {
-                        chars: all.chars.saturating_add(one.chars),
-                        is_around: all.is_around || one.is_around,
-                    })
-                })
+        Expr::Empty | Expr::Assertion(_) | Expr::Any { .. } | Expr::Delegate { .. } => {
+            Ok(SINGLE_CHAR)
         }
-        Expr::Group(part) => look(part),
-        Expr::LookAround(part, _) => Ok(Looks {
-            is_around: true,
-            ..look(part)?
+        Expr::Literal { val, .. } => Ok(PatternInfo {
+            chars: val.chars().count(),
+            ..SINGLE_CHAR
         }),
-        Expr::Backref { .. } => Ok(Looks {
+        Expr::Concat(parts) | Expr::Alt(parts) => parts.iter().try_fold(
+            PatternInfo {
+                chars: 0,
+                ..SINGLE_CHAR
+            },
+            |all, part| {
+                let one = analyze(part)?;
+                Ok(PatternInfo {
+                    chars: all.chars.saturating_add(one.chars),
+                    has_lookaround: all.has_lookaround || one.has_lookaround,
+                })
+            },
+        ),
+        Expr::Group(part) => analyze(part),
+        Expr::LookAround(part, _) => Ok(PatternInfo {
+            has_lookaround: true,
+            ..analyze(part)?
+        }),
+        Expr::Backref { .. } => Ok(PatternInfo {
             chars: usize::MAX,
-            is_around: true,
+            has_lookaround: true,
         }),
         Expr::Repeat { child, hi, .. } => {
-            let once = look(child)?;
-            if once.is_around && *hi > 1 && once.chars > REPEATED_CHARS_MAX {
+            let once = analyze(child)?;
+            if once.has_lookaround && *hi > 1 && once.chars > REPEATED_CHARS_MAX {
                 return Err(
                     "repeats a lookaround over too many characters: shorten the repeated group, or move the \
                      lookaround out of it",
                 );
             }
-            Ok(Looks {
+            Ok(PatternInfo {
                 chars: once.chars.saturating_mul(*hi),
                 ..once
             })
@@ -111,23 +115,25 @@ fn look(part: &Expr) -> Result<Looks, &'static str> {
 
 /// Returns the backtracking limit for this instance. More text means a lower limit. There are only a few distinct
 /// limits, because each needs its own compiled schema.
-pub(super) fn tries(instance: &Value) -> usize {
-    let steps = bytes(instance)
+pub(super) fn backtrack_limit_for(instance: &Value) -> usize {
+    let steps = string_bytes(instance)
         .max(1)
         .next_power_of_two()
         .ilog2()
         .div_ceil(2);
-    (LOOKED_AT_MAX >> (2 * steps)).clamp(*TRIES.start(), *TRIES.end())
+    (INSPECTED_CHARS_MAX >> (2 * steps)).clamp(*BACKTRACK_LIMITS.start(), *BACKTRACK_LIMITS.end())
 }
 
 /// Returns the total size of all strings, including field names.
-fn bytes(instance: &Value) -> usize {
+fn string_bytes(instance: &Value) -> usize {
     match instance {
         Value::String(text) => text.len(),
-        Value::Array(items) => items.iter().map(bytes).sum(),
+        Value::Array(items) => items.iter().map(string_bytes).sum(),
         Value::Object(members) => {
             let members = members.iter();
-            members.map(|(name, item)| name.len() + bytes(item)).sum()
+            members
+                .map(|(name, item)| name.len() + string_bytes(item))
+                .sum()
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => 0,
     }

@@ -25,7 +25,7 @@ pub fn fields<'a>(schema: &'a Value, original: &Value, edited: &Value) -> Vec<(S
         if schemas.is_empty() || original == edited {
             continue;
         }
-        let schemas = expanded(schema, schemas);
+        let schemas = expand_schemas(schema, schemas);
         if let Some(new) = edited.as_array() {
             let of_items: Vec<_> = schemas.iter().filter_map(|it| it.get("items")).collect();
             let items = new
@@ -75,7 +75,7 @@ pub fn fields<'a>(schema: &'a Value, original: &Value, edited: &Value) -> Vec<(S
 }
 
 /// Adds the schemas that `schemas` refer to or are composed of.
-fn expanded<'a>(root: &'a Value, mut schemas: Vec<&'a Value>) -> Vec<&'a Value> {
+fn expand_schemas<'a>(root: &'a Value, mut schemas: Vec<&'a Value>) -> Vec<&'a Value> {
     for next in 0..SCHEMAS_MAX {
         let Some(&schema) = schemas.get(next) else {
             break;

@@ -7,7 +7,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_enco
 use serde_json::Value;
 
 /// Keywords whose values are data, even if they look like schemas.
-const DATA: [&str; 4] = ["const", "default", "enum", "examples"];
+const DATA_KEYWORDS: [&str; 4] = ["const", "default", "enum", "examples"];
 
 /// Maximum depth to which schemas are traversed.
 const DEPTH_MAX: usize = 512;
@@ -30,25 +30,25 @@ const ENCODED: &AsciiSet = &CONTROLS
 /// An index of a schema's named subschemas, and of the schema resource that each subschema belongs to.
 pub(super) struct References<'s> {
     /// Subschemas by `$id`.
-    wholes: HashMap<&'s str, &'s Value>,
+    resources: HashMap<&'s str, &'s Value>,
     /// Subschemas by enclosing resource and `$anchor`.
     anchors: HashMap<(*const Value, &'s str), &'s Value>,
     /// For each subschema, the nearest enclosing schema with an `$id`.
-    around: HashMap<*const Value, &'s Value>,
+    enclosing: HashMap<*const Value, &'s Value>,
 }
 
 impl<'s> References<'s> {
     pub fn of(root: &'s Value) -> Result<Self, String> {
         let mut references = Self {
-            wholes: HashMap::new(),
+            resources: HashMap::new(),
             anchors: HashMap::new(),
-            around: HashMap::new(),
+            enclosing: HashMap::new(),
         };
-        references.look_through(root, root, 0)?;
+        references.index_subschemas(root, root, 0)?;
         Ok(references)
     }
 
-    fn look_through(
+    fn index_subschemas(
         &mut self,
         part: &'s Value,
         whole: &'s Value,
@@ -62,7 +62,7 @@ impl<'s> References<'s> {
         match part {
             Value::Array(parts) => {
                 for part in parts {
-                    self.look_through(part, whole, depth + 1)?;
+                    self.index_subschemas(part, whole, depth + 1)?;
                 }
             }
             Value::Object(members) => {
@@ -75,18 +75,18 @@ impl<'s> References<'s> {
                         Some(_) | None => {
                             whole = part;
                             let id = id.trim_end_matches('#');
-                            let other = self.wholes.insert(id, part);
-                            one_only(id, other, part)?;
+                            let other = self.resources.insert(id, part);
+                            check_unique(id, other, part)?;
                         }
                     }
                 }
                 if let Some(anchor) = text("$anchor") {
                     self.anchor(whole, anchor, part)?;
                 }
-                self.around.insert(from_ref(part), whole);
+                self.enclosing.insert(from_ref(part), whole);
                 for (name, part) in members {
-                    if !DATA.contains(&name.as_str()) {
-                        self.look_through(part, whole, depth + 1)?;
+                    if !DATA_KEYWORDS.contains(&name.as_str()) {
+                        self.index_subschemas(part, whole, depth + 1)?;
                     }
                 }
             }
@@ -97,16 +97,16 @@ impl<'s> References<'s> {
 
     fn anchor(&mut self, whole: &'s Value, name: &'s str, part: &'s Value) -> Result<(), String> {
         let other = self.anchors.insert((from_ref(whole), name), part);
-        one_only(name, other, part)
+        check_unique(name, other, part)
     }
 
     /// Resolves a reference that appears in `from`.
     pub fn resolve(&self, from: &Value, reference: &str) -> Option<&'s Value> {
         let (id, fragment) = reference.split_once('#').unwrap_or((reference, ""));
         let whole = if id.is_empty() {
-            self.around.get(&from_ref(from)).copied()?
+            self.enclosing.get(&from_ref(from)).copied()?
         } else {
-            self.wholes.get(id).copied()?
+            self.resources.get(id).copied()?
         };
         let fragment = percent_decode_str(fragment).decode_utf8().ok()?;
         if fragment.is_empty() {
@@ -121,7 +121,7 @@ impl<'s> References<'s> {
 }
 
 /// Rejects two different subschemas with the same name, which would make references ambiguous.
-fn one_only(name: &str, other: Option<&Value>, part: &Value) -> Result<(), String> {
+fn check_unique(name: &str, other: Option<&Value>, part: &Value) -> Result<(), String> {
     if other.is_none_or(|other| other == part) {
         return Ok(());
     }
@@ -131,41 +131,42 @@ fn one_only(name: &str, other: Option<&Value>, part: &Value) -> Result<(), Strin
 
 /// Returns the schema with its references percent-encoded. Generators embed type names verbatim, as in
 /// `#/definitions/List<Item>`.
-pub(super) fn spelt(schema: &Value) -> Cow<'_, Value> {
-    if !has_unspelt(schema) {
+pub(super) fn with_encoded_references(schema: &Value) -> Cow<'_, Value> {
+    if !has_unencoded_references(schema) {
         return Cow::Borrowed(schema);
     }
     let mut schema = schema.clone();
-    spell(&mut schema);
+    encode_references(&mut schema);
     Cow::Owned(schema)
 }
 
-fn is_unspelt(reference: &str) -> bool {
+fn needs_encoding(reference: &str) -> bool {
     Cow::<str>::from(utf8_percent_encode(reference, ENCODED)) != reference
 }
 
-fn has_unspelt(schema: &Value) -> bool {
+fn has_unencoded_references(schema: &Value) -> bool {
     match schema {
-        Value::Array(parts) => parts.iter().any(has_unspelt),
+        Value::Array(parts) => parts.iter().any(has_unencoded_references),
         Value::Object(members) => members.iter().any(|(name, part)| {
             let reference = part.as_str().filter(|_| name == "$ref");
-            reference.is_some_and(is_unspelt) || !DATA.contains(&name.as_str()) && has_unspelt(part)
+            reference.is_some_and(needs_encoding)
+                || !DATA_KEYWORDS.contains(&name.as_str()) && has_unencoded_references(part)
         }),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
     }
 }
 
-fn spell(schema: &mut Value) {
+fn encode_references(schema: &mut Value) {
     match schema {
-        Value::Array(parts) => parts.iter_mut().for_each(spell),
+        Value::Array(parts) => parts.iter_mut().for_each(encode_references),
         Value::Object(members) => {
             for (name, part) in members.iter_mut() {
                 if name == "$ref"
                     && let Value::String(reference) = part
                 {
                     *reference = utf8_percent_encode(reference, ENCODED).to_string();
-                } else if !DATA.contains(&name.as_str()) {
-                    spell(part);
+                } else if !DATA_KEYWORDS.contains(&name.as_str()) {
+                    encode_references(part);
                 }
             }
         }

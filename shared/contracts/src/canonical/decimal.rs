@@ -75,7 +75,7 @@ pub fn untag_bytes(json: Vec<u8>) -> Vec<u8> {
 }
 
 /// Returns the value with each tagged number replaced by a double, for schema validation.
-pub fn approximated(value: &Value) -> Cow<'_, Value> {
+pub fn approximate_tagged(value: &Value) -> Cow<'_, Value> {
     fn has_tag(value: &Value) -> bool {
         match value {
             Value::String(text) => digits(text).is_some(),
@@ -88,7 +88,7 @@ pub fn approximated(value: &Value) -> Cow<'_, Value> {
         match value {
             Value::String(text) => {
                 if let Some(number) = digits(text) {
-                    *value = approximation(number).into();
+                    *value = approximate_number(number).into();
                 }
             }
             Value::Array(items) => items.iter_mut().for_each(replace),
@@ -105,7 +105,7 @@ pub fn approximated(value: &Value) -> Cow<'_, Value> {
 
 /// Returns a double that compares with every short number in the same way as `number`. For example,
 /// `100.00000000000000000001` must neither satisfy `"maximum": 100` nor count as an integer.
-fn approximation(number: &str) -> f64 {
+fn approximate_number(number: &str) -> f64 {
     let signed: f64 = number.parse().unwrap_or_default();
     let nearest = signed.abs().min(f64::MAX);
     let rounded = Decimal::of(&format!("{nearest:e}"));

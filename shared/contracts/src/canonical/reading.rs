@@ -12,7 +12,7 @@ use std::{borrow::Cow, cell::Cell, fmt};
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
-use self::places::Fault;
+use self::places::ContentError;
 use super::decimal;
 use crate::size::{INPUT_VALUES_MAX, VALUES_MAX};
 
@@ -36,7 +36,7 @@ pub struct Reader {
 pub enum Digits {
     /// Decimals that lose no digits, and decimals that represent a double with up to 17 digits, as many programs
     /// print them. For example, C prints 0.1 as `0.10000000000000001`.
-    Kept,
+    Exact,
     /// Every decimal, rounded to the nearest double.
     Nearest,
     /// Every number. Numbers that would lose digits are tagged (see [`decimal`]).
@@ -47,7 +47,7 @@ pub enum Digits {
 
 /// The reason a JSON document was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unreadable {
+pub enum JsonParseError {
     #[error("{why}, at line {line}, column {column}")]
     NotJson {
         why: String,
@@ -57,10 +57,10 @@ pub enum Unreadable {
     #[error("arrays and objects are nested more than {0} levels deep")]
     TooDeep(usize),
     #[error("more than {0} values; send large data by reference")]
-    TooMany(usize),
+    TooManyValues(usize),
     /// Errors in well-formed JSON. The list is never empty.
     #[error("{}", places::told(.0))]
-    Faulty(Vec<Fault>),
+    InvalidContent(Vec<ContentError>),
 }
 
 impl Reader {
@@ -69,7 +69,7 @@ impl Reader {
     pub const INPUT: Self = Self {
         depth_max: 64,
         values_max: 20_000,
-        digits: Digits::Kept,
+        digits: Digits::Exact,
     };
 
     /// Limits for requests and files that carry the inputs or the output of a step.
@@ -82,12 +82,12 @@ impl Reader {
     /// Limits for manifests and other large documents. They are signed and hashed, and so cannot contain
     /// tagged numbers.
     pub const DOCUMENT: Self = Self {
-        digits: Digits::Kept,
+        digits: Digits::Exact,
         ..Self::LARGE_INPUT
     };
 
     /// Limits for worker replies, which may contain an output and a native result.
-    pub const ANSWER: Self = Self {
+    pub const WORKER_REPLY: Self = Self {
         depth_max: 127,
         values_max: 2 * VALUES_MAX,
         digits: Digits::Tagged,
@@ -102,17 +102,17 @@ impl Reader {
     };
 
     /// Limits for general-purpose documents from other systems, such as tokens. Their decimals never become inputs.
-    pub const FOREIGN: Self = Self {
+    pub const THIRD_PARTY: Self = Self {
         digits: Digits::Nearest,
         ..Self::INPUT
     };
 
     /// Parses one UTF-8 encoded value. A leading byte-order mark is ignored.
-    pub fn value(self, bytes: &[u8]) -> Result<Value, Unreadable> {
-        let bytes = bytes.strip_prefix(text::MARK).unwrap_or(bytes);
-        let seen = Seen::default();
+    pub fn value(self, bytes: &[u8]) -> Result<Value, JsonParseError> {
+        let bytes = bytes.strip_prefix(text::BOM_UTF8).unwrap_or(bytes);
+        let seen = ParseStats::default();
         let mut deserializer = serde_json::Deserializer::from_slice(bytes);
-        let whole = Strict {
+        let whole = StrictVisitor {
             reader: self,
             depth: 0,
             seen: &seen,
@@ -120,18 +120,18 @@ impl Reader {
         let read = whole
             .deserialize(&mut deserializer)
             .and_then(|value| deserializer.end().map(|()| value));
-        let value = match (read, seen.beyond.take()) {
+        let value = match (read, seen.exceeded_limit.take()) {
             (_, Some(beyond)) => return Err(beyond),
             (Err(error), None) => return Err(cause::of(bytes, &error)),
             (Ok(value), None) => value,
         };
-        let is_doubtful = (seen.is_twice.get() && self.digits != Digits::Lenient)
-            || (seen.has_float.get() && self.digits == Digits::Kept);
+        let is_doubtful = (seen.has_duplicate.get() && self.digits != Digits::Lenient)
+            || (seen.has_float.get() && self.digits == Digits::Exact);
         if is_doubtful {
             // This second pass is rare: most valid documents are parsed only once.
-            let faults = places::faults(bytes, self.digits);
+            let faults = places::find_errors(bytes, self.digits);
             if !faults.is_empty() {
-                return Err(Unreadable::Faulty(faults));
+                return Err(JsonParseError::InvalidContent(faults));
             }
         }
         if seen.has_float.get()
@@ -148,58 +148,58 @@ impl Reader {
 
 /// Returns whether parsing a decimal number keeps all its digits.
 pub fn is_exact(number: &str) -> bool {
-    places::is_kept(number, Digits::Kept)
+    places::round_trips(number, Digits::Exact)
 }
 
 /// Observations collected during parsing.
 #[derive(Default)]
-struct Seen {
+struct ParseStats {
     values: Cell<usize>,
-    is_twice: Cell<bool>,
+    has_duplicate: Cell<bool>,
     has_float: Cell<bool>,
     /// The exceeded limit that aborted parsing.
-    beyond: Cell<Option<Unreadable>>,
+    exceeded_limit: Cell<Option<JsonParseError>>,
 }
 
 #[derive(Clone, Copy)]
-struct Strict<'a> {
+struct StrictVisitor<'a> {
     reader: Reader,
     depth: usize,
-    seen: &'a Seen,
+    seen: &'a ParseStats,
 }
 
-impl<'a> Strict<'a> {
-    fn deeper<E: serde::de::Error>(self) -> Result<Strict<'a>, E> {
+impl<'a> StrictVisitor<'a> {
+    fn descend<E: serde::de::Error>(self) -> Result<StrictVisitor<'a>, E> {
         if self.depth < self.reader.depth_max {
-            Ok(Strict {
+            Ok(StrictVisitor {
                 depth: self.depth + 1,
                 ..self
             })
         } else {
-            Err(self.give_up(Unreadable::TooDeep(self.reader.depth_max)))
+            Err(self.abort(JsonParseError::TooDeep(self.reader.depth_max)))
         }
     }
 
-    fn give_up<E: serde::de::Error>(self, why: Unreadable) -> E {
-        self.seen.beyond.set(Some(why));
+    fn abort<E: serde::de::Error>(self, why: JsonParseError) -> E {
+        self.seen.exceeded_limit.set(Some(why));
         E::custom("refused")
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Strict<'_> {
+impl<'de> DeserializeSeed<'de> for StrictVisitor<'_> {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
         let values = &self.seen.values;
         if values.get() >= self.reader.values_max {
-            return Err(self.give_up(Unreadable::TooMany(self.reader.values_max)));
+            return Err(self.abort(JsonParseError::TooManyValues(self.reader.values_max)));
         }
         values.set(values.get() + 1);
         deserializer.deserialize_any(self)
     }
 }
 
-impl<'de> Visitor<'de> for Strict<'_> {
+impl<'de> Visitor<'de> for StrictVisitor<'_> {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -245,7 +245,7 @@ impl<'de> Visitor<'de> for Strict<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
-        let item = self.deeper()?;
+        let item = self.descend()?;
         let mut read = Vec::new();
         while let Some(value) = items.next_element_seed(item)? {
             read.push(value);
@@ -254,12 +254,12 @@ impl<'de> Visitor<'de> for Strict<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
-        let member = self.deeper()?;
+        let member = self.descend()?;
         let mut read = Map::new();
         while let Some(name) = members.next_key::<String>()? {
             let value = members.next_value_seed(member)?;
             if read.insert(name, value).is_some() {
-                self.seen.is_twice.set(true);
+                self.seen.has_duplicate.set(true);
             }
         }
         Ok(Value::Object(read))

@@ -9,24 +9,24 @@ use std::{
 
 use serde_json::ser::{CharEscape, Formatter};
 
-use super::{NotCanonical, Version, ecmascript};
+use super::{NotCanonical, Version, format_ecmascript};
 
 const INTEGER_MAX: i64 = 1 << 53;
 
 /// The output so far, and the current position in the document.
 #[derive(Default)]
-pub(super) struct Writing {
+pub(super) struct CanonicalWriter {
     version: Version,
     pub(super) out: Vec<u8>,
     /// The arrays and objects that enclose the next value, outermost first.
-    within: Vec<Within>,
+    within: Vec<Container>,
     /// The fields of all open objects, in the order they were written.
-    members: Vec<Member>,
+    fields: Vec<FieldSpan>,
     is_in_key: bool,
     pub(super) refused: Option<NotCanonical>,
 }
 
-enum Within {
+enum Container {
     /// The index of the current item.
     Array(usize),
     /// The index in `members` of the object's first field.
@@ -34,7 +34,7 @@ enum Within {
 }
 
 /// The position of an object field in the output.
-struct Member {
+struct FieldSpan {
     start: usize,
     /// The end of the key, including its closing quote.
     key_end: usize,
@@ -42,10 +42,10 @@ struct Member {
     /// Whether the key is ASCII and contains no escapes.
     is_plain: bool,
     /// The first bytes of the key as a number, which is enough to order most keys.
-    rank: u64,
+    sort_prefix: u64,
 }
 
-impl Writing {
+impl CanonicalWriter {
     pub(super) fn new(version: Version) -> Self {
         Self {
             version,
@@ -67,11 +67,11 @@ impl Writing {
         {
             write!(self.out, "{number}")
         } else {
-            self.refuse(number.to_string())
+            self.reject_number(number.to_string())
         }
     }
 
-    fn refuse(&mut self, number: String) -> io::Result<()> {
+    fn reject_number(&mut self, number: String) -> io::Result<()> {
         self.refused = Some(NotCanonical {
             path: self.path(),
             number,
@@ -81,16 +81,16 @@ impl Writing {
 
     /// Returns the JSON pointer to the value being written.
     fn path(&self) -> String {
-        let mut members = self.members.len();
+        let mut members = self.fields.len();
         let mut places: Vec<String> = Vec::with_capacity(self.within.len());
         for within in self.within.iter().rev() {
             places.push(match within {
-                Within::Array(index) => format!("/{index}"),
-                Within::Object(first) => {
+                Container::Array(index) => format!("/{index}"),
+                Container::Object(first) => {
                     // The last field is the one being written.
-                    let member = members.checked_sub(1).and_then(|it| self.members.get(it));
+                    let member = members.checked_sub(1).and_then(|it| self.fields.get(it));
                     members = *first;
-                    let key = member.map(|member| self.unquoted(member));
+                    let key = member.map(|member| self.unquoted_key(member));
                     let key = key.unwrap_or_default();
                     format!("/{}", key.replace('~', "~0").replace('/', "~1"))
                 }
@@ -105,52 +105,53 @@ impl Writing {
     }
 
     /// Returns the key without its quotes.
-    fn key(&self, member: &Member) -> &[u8] {
+    fn key(&self, member: &FieldSpan) -> &[u8] {
         self.written(member.start + 1..member.key_end - 1)
     }
 
-    fn unquoted(&self, member: &Member) -> String {
+    fn unquoted_key(&self, member: &FieldSpan) -> String {
         // This module wrote the key, so it always parses.
         serde_json::from_slice(self.written(member.start..member.key_end)).unwrap_or_default()
     }
 
-    fn key_is_not_plain(&mut self) {
-        if let Some(member) = self.members.last_mut() {
+    fn mark_key_not_plain(&mut self) {
+        if let Some(member) = self.fields.last_mut() {
             member.is_plain = false;
         }
     }
 
     /// Orders keys by their UTF-16 code units.
-    fn order(&self, a: &Member, b: &Member) -> Ordering {
+    fn order(&self, a: &FieldSpan, b: &FieldSpan) -> Ordering {
         if a.is_plain && b.is_plain {
-            let rank = a.rank.cmp(&b.rank);
+            let rank = a.sort_prefix.cmp(&b.sort_prefix);
             rank.then_with(|| self.key(a).cmp(self.key(b)))
         } else {
-            let [a, b] = [a, b].map(|member| self.unquoted(member));
+            let [a, b] = [a, b].map(|member| self.unquoted_key(member));
             a.encode_utf16().cmp(b.encode_utf16())
         }
     }
 
     /// Sorts the fields of a completed object by key. For duplicate keys, the last field wins, as in a map.
-    fn arrange(&mut self, first: usize) {
-        let members = self.members.get(first..).unwrap_or_default();
+    fn sort_fields(&mut self, first: usize) {
+        let members = self.fields.get(first..).unwrap_or_default();
         if members.is_sorted_by(|a, b| self.order(a, b).is_lt()) {
-            self.members.truncate(first);
+            self.fields.truncate(first);
             return;
         }
-        let mut members = self.members.split_off(first);
+        let mut members = self.fields.split_off(first);
         let start = members.first().map_or(self.out.len(), |it| it.start);
         if members.iter().all(|member| member.is_plain) {
             members.sort_by(|a, b| self.order(a, b));
         } else {
             // Each key is decoded only once.
-            let units = |member: &Member| self.unquoted(member).encode_utf16().collect::<Vec<_>>();
+            let units =
+                |member: &FieldSpan| self.unquoted_key(member).encode_utf16().collect::<Vec<_>>();
             members.sort_by_cached_key(units);
         }
         let mut arranged = Vec::with_capacity(self.out.len() - start);
         let mut members = members.iter().peekable();
         while let Some(member) = members.next() {
-            let is_same = |next: &&Member| self.order(member, next).is_eq();
+            let is_same = |next: &&FieldSpan| self.order(member, next).is_eq();
             if members.peek().is_some_and(is_same) {
                 continue;
             }
@@ -173,7 +174,7 @@ macro_rules! integers {
 }
 
 /// Keeps all output in `out` and writes nothing to the given writer.
-impl Formatter for &mut Writing {
+impl Formatter for &mut CanonicalWriter {
     fn write_null<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
         self.text("null");
         Ok(())
@@ -197,10 +198,10 @@ impl Formatter for &mut Writing {
     fn write_f64<W: ?Sized + io::Write>(&mut self, _: &mut W, value: f64) -> io::Result<()> {
         if self.is_in_key {
             // Other languages would format this key differently.
-            return self.refuse(value.to_string());
+            return self.reject_number(value.to_string());
         }
         if value.fract() != 0.0 || self.version == Version::Lossless {
-            self.text(&ecmascript(value));
+            self.text(&format_ecmascript(value));
             return Ok(());
         }
         #[expect(
@@ -211,7 +212,7 @@ impl Formatter for &mut Writing {
         if value.abs() <= INTEGER_MAX as f64 {
             self.integer(value as i64)
         } else {
-            self.refuse(serde_json::Value::from(value).to_string())
+            self.reject_number(serde_json::Value::from(value).to_string())
         }
     }
 
@@ -222,12 +223,12 @@ impl Formatter for &mut Writing {
         _: &mut W,
         digits: &str,
     ) -> io::Result<()> {
-        self.refuse(digits.to_owned())
+        self.reject_number(digits.to_owned())
     }
 
     /// Rejects raw JSON, because it may not be canonical.
     fn write_raw_fragment<W: ?Sized + io::Write>(&mut self, _: &mut W, _: &str) -> io::Result<()> {
-        self.refuse("raw JSON".to_owned())
+        self.reject_number("raw JSON".to_owned())
     }
 
     fn begin_string<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
@@ -246,7 +247,7 @@ impl Formatter for &mut Writing {
         fragment: &str,
     ) -> io::Result<()> {
         if self.is_in_key && !fragment.is_ascii() {
-            self.key_is_not_plain();
+            self.mark_key_not_plain();
         }
         self.text(fragment);
         Ok(())
@@ -259,14 +260,14 @@ impl Formatter for &mut Writing {
         escape: CharEscape,
     ) -> io::Result<()> {
         if self.is_in_key {
-            self.key_is_not_plain();
+            self.mark_key_not_plain();
         }
         serde_json::ser::CompactFormatter.write_char_escape(&mut self.out, escape)
     }
 
     fn begin_array<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
         self.out.push(b'[');
-        self.within.push(Within::Array(0));
+        self.within.push(Container::Array(0));
         Ok(())
     }
 
@@ -282,7 +283,7 @@ impl Formatter for &mut Writing {
     }
 
     fn end_array_value<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
-        if let Some(Within::Array(index)) = self.within.last_mut() {
+        if let Some(Container::Array(index)) = self.within.last_mut() {
             *index += 1;
         }
         Ok(())
@@ -296,8 +297,8 @@ impl Formatter for &mut Writing {
 
     fn begin_object<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
         self.out.push(b'{');
-        let first = self.members.len();
-        self.within.push(Within::Object(first));
+        let first = self.fields.len();
+        self.within.push(Container::Object(first));
         Ok(())
     }
 
@@ -310,12 +311,12 @@ impl Formatter for &mut Writing {
             self.out.push(b',');
         }
         let start = self.out.len();
-        self.members.push(Member {
+        self.fields.push(FieldSpan {
             start,
             key_end: start,
             end: start,
             is_plain: true,
-            rank: 0,
+            sort_prefix: 0,
         });
         self.is_in_key = true;
         Ok(())
@@ -324,14 +325,14 @@ impl Formatter for &mut Writing {
     fn end_object_key<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
         self.is_in_key = false;
         let end = self.out.len();
-        if let Some(mut member) = self.members.pop() {
+        if let Some(mut member) = self.fields.pop() {
             member.key_end = end;
             let mut first = [0; 8];
             for (first, byte) in first.iter_mut().zip(self.key(&member)) {
                 *first = *byte;
             }
-            member.rank = u64::from_be_bytes(first);
-            self.members.push(member);
+            member.sort_prefix = u64::from_be_bytes(first);
+            self.fields.push(member);
         }
         Ok(())
     }
@@ -343,15 +344,15 @@ impl Formatter for &mut Writing {
 
     fn end_object_value<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
         let end = self.out.len();
-        if let Some(member) = self.members.last_mut() {
+        if let Some(member) = self.fields.last_mut() {
             member.end = end;
         }
         Ok(())
     }
 
     fn end_object<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
-        if let Some(Within::Object(first)) = self.within.pop() {
-            self.arrange(first);
+        if let Some(Container::Object(first)) = self.within.pop() {
+            self.sort_fields(first);
         }
         self.out.push(b'}');
         Ok(())

@@ -115,14 +115,15 @@ impl fmt::Display for Deputy {
 impl ApprovalRule {
     /// Returns whether `voter` may vote at any time on a request by `requester` that has been pending since
     /// `opened`.
-    pub fn names(&self, voter: &Actor, requester: &Actor, opened: Timestamp) -> bool {
+    pub fn is_ever_eligible(&self, voter: &Actor, requester: &Actor, opened: Timestamp) -> bool {
         voter.kind != ActorType::Agent
-            && !voter.shares_a_person_with(requester)
-            && (self.is_approver(voter) || self.periods(opened).any(|it| it.who.includes(voter)))
+            && !voter.shares_principal_with(requester)
+            && (self.is_approver(voter)
+                || self.deputy_periods(opened).any(|it| it.who.includes(voter)))
     }
 
     /// Returns whether `voter` may vote at time `at`. The caller must check for expiry.
-    pub fn admits(
+    pub fn is_eligible_at(
         &self,
         voter: &Actor,
         requester: &Actor,
@@ -131,22 +132,22 @@ impl ApprovalRule {
     ) -> bool {
         let is_on_duty =
             |it: DeputyPeriod| it.who.includes(voter) && (it.from..it.until).contains(&at);
-        self.names(voter, requester, opened)
-            && (self.is_approver(voter) || self.periods(opened).any(is_on_duty))
+        self.is_ever_eligible(voter, requester, opened)
+            && (self.is_approver(voter) || self.deputy_periods(opened).any(is_on_duty))
     }
 
     /// Returns the deputies' periods for a step that has been pending since `opened`. Empty periods are omitted.
-    pub fn periods(&self, opened: Timestamp) -> impl Iterator<Item = DeputyPeriod> {
+    pub fn deputy_periods(&self, opened: Timestamp) -> impl Iterator<Item = DeputyPeriod> {
         self.deputies
             .iter()
-            .filter_map(move |deputy| self.period(deputy, opened))
+            .filter_map(move |deputy| self.deputy_period(deputy, opened))
     }
 
     /// Returns the time of the first escalation for a step that has been pending since `opened`.
     pub fn escalates_at(&self, opened: Timestamp) -> Option<Timestamp> {
         let escalations = self.deputies.iter().filter(|it| it.after_percent.is_some());
         escalations
-            .filter_map(|it| Some(self.period(it, opened)?.from))
+            .filter_map(|it| Some(self.deputy_period(it, opened)?.from))
             .min()
     }
 
@@ -154,7 +155,7 @@ impl ApprovalRule {
         self.eligible.iter().any(|it| it.includes(voter))
     }
 
-    fn period(&self, deputy: &Deputy, opened: Timestamp) -> Option<DeputyPeriod> {
+    fn deputy_period(&self, deputy: &Deputy, opened: Timestamp) -> Option<DeputyPeriod> {
         let percent = u64::from(deputy.after_percent.unwrap_or(0));
         let escalated = opened.plus_ms(self.expires_after_ms.saturating_mul(percent) / 100);
         let expires = opened.plus_ms(self.expires_after_ms);

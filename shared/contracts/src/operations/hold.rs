@@ -1,7 +1,7 @@
 //! `controlPlane.hold.*`
 
 use crate::{
-    hold::{Hold, HoldScope, PER_SECOND_MAX, REASON_CHARS_MAX},
+    hold::{Hold, HoldScope, REASON_CHARS_MAX, RESUMES_PER_SECOND_MAX},
     position::Positions,
     time::Timestamp,
 };
@@ -34,7 +34,7 @@ message! {
         #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
         reason: String,
         /// The number of held executions to resume per second. Defaults to 1,000.
-        #[schemars(extend("minimum" = 1, "maximum" = PER_SECOND_MAX))]
+        #[schemars(extend("minimum" = 1, "maximum" = RESUMES_PER_SECOND_MAX))]
         per_second: u32,
     }
 

@@ -8,7 +8,7 @@ pub struct Capability {
     pub version: &'static str,
     pub kind: &'static str,
     pub requires: &'static [Requirement],
-    pub provides: &'static [Provided],
+    pub provides: &'static [ProvidedItem],
 }
 
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub struct Requirement {
 }
 
 #[derive(Debug)]
-pub struct Provided {
+pub struct ProvidedItem {
     pub surface: Surface,
     pub key: &'static str,
     pub version: &'static str,
@@ -46,16 +46,16 @@ impl Capability {
     }
 }
 
-const fn operation(key: &'static str) -> Provided {
-    Provided {
+const fn operation(key: &'static str) -> ProvidedItem {
+    ProvidedItem {
         surface: Surface::Operation,
         key,
         version: "1.0.0",
     }
 }
 
-const fn event(key: &'static str) -> Provided {
-    Provided {
+const fn event(key: &'static str) -> ProvidedItem {
+    ProvidedItem {
         surface: Surface::Event,
         key,
         version: "1.0.0",

@@ -11,7 +11,7 @@ use super::OperationName;
 pub const WORKSPACE: &str = "demo";
 
 /// The principal who sends the examples.
-pub const PERSON: &str = "jane";
+pub const PRINCIPAL: &str = "jane";
 
 pub const EXECUTION: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192";
 pub const INTENT: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708193";
@@ -55,9 +55,9 @@ pub(super) fn schedule() -> Value {
 }
 
 /// A hold scope that covers everything one client requests.
-pub(super) const HELD: &str = "actor:nightly-import";
+pub(super) const HOLD_SCOPE: &str = "actor:nightly-import";
 
-pub(super) const READS: &str = "@id(\"reads-run-by-themselves\")\n@reason(\"reading changes nothing\")\n\
+pub(super) const READ_POLICY: &str = "@id(\"reads-run-by-themselves\")\n@reason(\"reading changes nothing\")\n\
     permit (principal, action in Action::\"run\", resource)\n\
     when { resource.effect == Effect::\"read\" };\n";
 

@@ -15,7 +15,7 @@ pub struct Feed {
     pub path: &'static str,
     /// The `operationId` in the API description.
     pub key: &'static str,
-    pub what: &'static str,
+    pub description: &'static str,
     /// The grant required to open the feed. Individual messages may require more; see `what`.
     pub grant: Grant,
     pub parameters: &'static [Parameter],
@@ -34,19 +34,19 @@ impl Feed {
 #[derive(Debug)]
 pub struct Parameter {
     pub name: &'static str,
-    pub place: Place,
-    pub what: &'static str,
+    pub location: ParameterLocation,
+    pub description: &'static str,
     schema: fn() -> Schema,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum ParameterLocation {
     Path,
     Query,
     Header,
 }
 
-impl Place {
+impl ParameterLocation {
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Path => "path",
@@ -98,7 +98,7 @@ impl FeedName {
 static WORKSPACE: Feed = Feed {
     path: "/v1/events",
     key: "events.feed",
-    what: "Streams all events in the workspace that match the filters, starting from the specified position or, \
+    description: "Streams all events in the workspace that match the filters, starting from the specified position or, \
      by default, from now. Events from the same stream are delivered in order. Skill events require the \
      `skill.read` grant and policy events require `policy.read`; otherwise they are omitted. Unless the \
      caller has `trace.read` and `trace.payloads`, `data` includes personal data only for the caller's own \
@@ -109,28 +109,28 @@ static WORKSPACE: Feed = Feed {
         AFTER,
         Parameter {
             name: "back",
-            place: Place::Query,
-            what: "Starts this many events earlier in each stream, relative to the specified position or, by \
+            location: ParameterLocation::Query,
+            description: "Starts this many events earlier in each stream, relative to the specified position or, by \
              default, to now. Events from other workspaces count toward this number.",
             schema: || schemars::schema_for!(u32),
         },
         Parameter {
             name: "type",
-            place: Place::Query,
-            what: "Filters by event name, such as `execution.completed`. Repeat the parameter or separate names \
+            location: ParameterLocation::Query,
+            description: "Filters by event name, such as `execution.completed`. Repeat the parameter or separate names \
              with commas. A trailing `*` matches a prefix, as in `execution.step.*`.",
             schema: || schemars::schema_for!(Several<String>),
         },
         Parameter {
             name: "executionId",
-            place: Place::Query,
-            what: "Returns only the events of this execution.",
+            location: ParameterLocation::Query,
+            description: "Returns only the events of this execution.",
             schema: || schemars::schema_for!(ExecutionId),
         },
         Parameter {
             name: "status",
-            place: Place::Query,
-            what: "Returns only events after which the execution has one of these statuses.",
+            location: ParameterLocation::Query,
+            description: "Returns only events after which the execution has one of these statuses.",
             schema: || schemars::schema_for!(Several<Status>),
         },
     ],
@@ -141,23 +141,23 @@ static WORKSPACE: Feed = Feed {
 static EXECUTION: Feed = Feed {
     path: "/v1/executions/{executionId}/events",
     key: "execution.feed",
-    what: "Streams the events of an execution until it finishes, starting from the specified position or, by \
+    description: "Streams the events of an execution until it finishes, starting from the specified position or, by \
      default, from the first event. Unless the caller has `trace.read` and `trace.payloads`, `data` includes \
      personal data only if the caller is the requester.",
     grant: Grant::ExecutionRead,
     parameters: &[
         Parameter {
             name: "executionId",
-            place: Place::Path,
-            what: "The execution ID.",
+            location: ParameterLocation::Path,
+            description: "The execution ID.",
             schema: || schemars::schema_for!(ExecutionId),
         },
         LAST_EVENT_ID,
         AFTER,
         Parameter {
             name: "progress",
-            place: Place::Query,
-            what: "Whether to include the progress that workers report for running steps. Progress messages have \
+            location: ParameterLocation::Query,
+            description: "Whether to include the progress that workers report for running steps. Progress messages have \
              the SSE event type `progress` and no ID. They are not stored, may be lost, and are sent only to \
              clients that are allowed to read payloads.",
             schema: || schemars::schema_for!(bool),
@@ -170,7 +170,7 @@ static EXECUTION: Feed = Feed {
 static APPROVALS: Feed = Feed {
     path: "/v1/approvals/events",
     key: "approval.feed",
-    what: "Streams the events that change the result of `controlPlane.approval.list`: approval requests that the \
+    description: "Streams the events that change the result of `controlPlane.approval.list`: approval requests that the \
      caller may vote on, votes, and events that close a request. It starts from the specified position or, \
      by default, from now. Unless the caller has `trace.read` and `trace.payloads`, `data` includes personal \
      data only for the caller's own requests.",
@@ -182,15 +182,15 @@ static APPROVALS: Feed = Feed {
 
 const LAST_EVENT_ID: Parameter = Parameter {
     name: "Last-Event-ID",
-    place: Place::Header,
-    what: "The `id` of the last message received. The feed resumes after it.",
+    location: ParameterLocation::Header,
+    description: "The `id` of the last message received. The feed resumes after it.",
     schema: || schemars::schema_for!(Positions),
 };
 
 const AFTER: Parameter = Parameter {
     name: "after",
-    place: Place::Query,
-    what: "An alternative to `Last-Event-ID` for clients that cannot send headers. If both are specified, the \
+    location: ParameterLocation::Query,
+    description: "An alternative to `Last-Event-ID` for clients that cannot send headers. If both are specified, the \
      header takes precedence. Use `v1` to start from the beginning.",
     schema: || schemars::schema_for!(Positions),
 };

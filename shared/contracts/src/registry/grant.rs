@@ -90,7 +90,7 @@ impl Grant {
     }
 
     /// Returns the other grants that imply this one.
-    pub const fn included_in(self) -> &'static [Self] {
+    pub const fn implied_by(self) -> &'static [Self] {
         if matches!(self, Self::ExecutionComment) {
             &[Self::ExecutionSignal, Self::ExecutionApprove]
         } else {
@@ -99,7 +99,7 @@ impl Grant {
     }
 
     pub fn is_held_by(self, actor: &Actor) -> bool {
-        let is_included = self.included_in().iter().any(|it| it.is_held_by(actor));
+        let is_included = self.implied_by().iter().any(|it| it.is_held_by(actor));
         is_included || (self.may_be_held_by(actor.kind) && actor.grants.contains(self.as_str()))
     }
 }

@@ -29,7 +29,7 @@ pub struct Operation {
     pub capability: Option<&'static str>,
     pub grant: Grant,
     /// Input fields that change the required grant.
-    pub variations: &'static [Variation],
+    pub grant_variations: &'static [GrantVariation],
     /// Input fields that contain personal data.
     pub pii: &'static [&'static str],
     /// Output paths that contain personal data. `*` matches every item.
@@ -46,7 +46,7 @@ pub struct Operation {
     /// The path to the input values that may exceed the usual size limits. `*` matches every item of an array.
     pub large_values: Option<&'static [&'static str]>,
     /// Whether the operation accepts an idempotency key.
-    pub takes_key: bool,
+    pub accepts_idempotency_key: bool,
     pub(super) example: fn() -> Value,
     input: fn() -> Schema,
     output: fn() -> Schema,
@@ -76,17 +76,17 @@ impl Kind {
 
 /// A change to the required grant that depends on an input field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Variation {
+pub enum GrantVariation {
     /// This grant is sufficient if the field is present.
-    Suffices { member: &'static str, grant: Grant },
+    SufficientIfPresent { member: &'static str, grant: Grant },
     /// If the field is true, this grant is also required for other principals' executions. The requester is known
     /// only after the execution is loaded, so the service that handles the request performs the check.
-    NeededForOthers { member: &'static str, grant: Grant },
+    RequiredForOthers { member: &'static str, grant: Grant },
 }
 
 /// An operation of the reference contract that this build recognizes but does not implement.
 #[derive(Debug)]
-pub struct NotServed {
+pub struct UnimplementedOperation {
     pub key: &'static str,
     pub version: &'static str,
     pub kind: Kind,
@@ -115,7 +115,7 @@ pub const COMMON_ERRORS: [Code; 17] = [
 
 impl OperationName {
     /// Returns the name used in paths and subjects, without the `controlPlane.` prefix.
-    pub fn short(self) -> &'static str {
+    pub fn short_name(self) -> &'static str {
         let key = self.entry().key;
         key.strip_prefix(ROOT)
             .and_then(|rest| rest.strip_prefix('.'))
@@ -139,7 +139,7 @@ impl Operation {
             section: Section::Reference,
             capability: None,
             grant,
-            variations: &[],
+            grant_variations: &[],
             pii: &[],
             output_pii: &[],
             idempotent: matches!(kind, Kind::Query),
@@ -148,7 +148,7 @@ impl Operation {
             route: None,
             actor_field: None,
             large_values: None,
-            takes_key: false,
+            accepts_idempotency_key: false,
             example: || Value::Null,
             input,
             output,
@@ -171,38 +171,38 @@ impl Operation {
     }
 
     /// Checks that `actor` may call this operation with `input`. On failure, returns the missing grant.
-    pub fn authorise(&self, actor: &Actor, input: &Map<String, Value>) -> Result<(), Grant> {
+    pub fn authorize(&self, actor: &Actor, input: &Map<String, Value>) -> Result<(), Grant> {
         let given = |member: &str| input.get(member).is_some_and(|value| !value.is_null());
         let mut enough = self.grant.is_held_by(actor);
-        for variation in self.variations {
+        for variation in self.grant_variations {
             match *variation {
-                Variation::Suffices { member, grant } => {
+                GrantVariation::SufficientIfPresent { member, grant } => {
                     enough |= given(member) && grant.is_held_by(actor);
                 }
-                Variation::NeededForOthers { .. } => {}
+                GrantVariation::RequiredForOthers { .. } => {}
             }
         }
         if enough { Ok(()) } else { Err(self.grant) }
     }
 }
 
-const fn command(key: &'static str) -> NotServed {
-    NotServed {
+const fn command(key: &'static str) -> UnimplementedOperation {
+    UnimplementedOperation {
         key,
         version: "1.0.0",
         kind: Kind::Command,
     }
 }
 
-const fn query(key: &'static str) -> NotServed {
-    NotServed {
+const fn query(key: &'static str) -> UnimplementedOperation {
+    UnimplementedOperation {
         key,
         version: "1.0.0",
         kind: Kind::Query,
     }
 }
 
-pub static NOT_SERVED: [NotServed; 3] = [
+pub static UNIMPLEMENTED: [UnimplementedOperation; 3] = [
     command("controlPlane.execution.evidence.export"),
     query("controlPlane.execution.lane.get"),
     query("controlPlane.execution.lane.list"),

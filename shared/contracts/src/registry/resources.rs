@@ -14,7 +14,7 @@ pub struct Resource {
 
 impl Resource {
     /// Returns the input fields that are path parameters.
-    pub fn in_path(&self) -> &'static [&'static str] {
+    pub fn path_parameters(&self) -> &'static [&'static str] {
         if self.path.contains("{stepId}") {
             &["executionId", "stepId"]
         } else if self.path.contains("{executionId}") {

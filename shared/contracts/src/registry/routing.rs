@@ -5,7 +5,7 @@ use super::{Kind, OperationName, RESOURCES, Resource};
 use crate::subject::ROOT;
 
 /// The paths of the published API descriptions, which are outside [`PREFIX`].
-pub const PUBLISHED: [&str; 2] = ["/openapi.json", "/asyncapi.json"];
+pub const API_DOCUMENT_PATHS: [&str; 2] = ["/openapi.json", "/asyncapi.json"];
 
 /// The prefix of every operation and resource.
 pub const PREFIX: &str = "/v1/";
@@ -34,24 +34,26 @@ pub const SESSION: &str = "/session";
 
 /// The path that redirects a browser to an identity provider, and the callback path.
 pub const SIGN_IN: &str = "/session/oidc";
-pub const SIGN_IN_ANSWER: &str = "/session/oidc/callback";
+pub const SIGN_IN_CALLBACK: &str = "/session/oidc/callback";
 
 /// Returns whether the path is a page of the web console.
 pub fn is_page(path: &str) -> bool {
-    PAGES.iter().any(|page| fits(page, path))
+    PAGES.iter().any(|page| matches_pattern(page, path))
 }
 
 /// Returns whether the path belongs to the web console, which is outside the API.
-pub fn is_of_console(path: &str) -> bool {
+pub fn is_console_path(path: &str) -> bool {
     let paths = PAGES.iter();
-    let paths = paths.chain([&ASSETS, &SESSION, &SIGN_IN, &SIGN_IN_ANSWER]);
-    paths.into_iter().any(|wanted| fits(wanted, path))
+    let paths = paths.chain([&ASSETS, &SESSION, &SIGN_IN, &SIGN_IN_CALLBACK]);
+    paths
+        .into_iter()
+        .any(|wanted| matches_pattern(wanted, path))
 }
 
 /// Returns the kind of operation that a request belongs to, or `None` for a path outside the API. Queries go to the
 /// projector regardless of method. Any other `POST` is a command and goes to intake.
-pub fn served_by(method: &str, path: &str) -> Option<Kind> {
-    if PUBLISHED.contains(&path) {
+pub fn request_kind(method: &str, path: &str) -> Option<Kind> {
+    if API_DOCUMENT_PATHS.contains(&path) {
         return Some(Kind::Query);
     }
     let name = path.strip_prefix(PREFIX)?;
@@ -69,11 +71,13 @@ pub fn operation(name: &str) -> Option<OperationName> {
 
 /// Returns the resource that matches this path.
 pub fn resource(path: &str) -> Option<&'static Resource> {
-    RESOURCES.iter().find(|resource| fits(resource.path, path))
+    RESOURCES
+        .iter()
+        .find(|resource| matches_pattern(resource.path, path))
 }
 
 /// Matches a path against a pattern in which a name in braces matches any segment.
-fn fits(pattern: &str, path: &str) -> bool {
+fn matches_pattern(pattern: &str, path: &str) -> bool {
     let mut parts = path.split('/');
     let mut wanted = pattern.split('/');
     loop {

@@ -42,7 +42,7 @@ impl EventName {
     pub fn section(self) -> Section {
         match required_by_reference(self) {
             Some(_) => Section::Reference,
-            None => Section::Ours,
+            None => Section::Extension,
         }
     }
 }

@@ -8,5 +8,5 @@ pub const VERSION: &str = "1.0.0";
 pub enum Section {
     /// The reference contract. Fields may be added, but existing fields never change.
     Reference,
-    Ours,
+    Extension,
 }

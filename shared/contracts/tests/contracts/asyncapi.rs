@@ -97,7 +97,7 @@ fn every_event_has_a_receive_operation() {
 #[test]
 fn every_operation_has_a_request_a_response_and_an_error_response() {
     for operation in OperationName::ALL {
-        let (entry, short) = (operation.entry(), operation.short());
+        let (entry, short) = (operation.entry(), operation.short_name());
         let described = &part("/operations")[&format!("operation.{short}")];
         assert_eq!(described["action"], "send", "{short}");
         assert_eq!(described["x-grant"], entry.grant.as_str());

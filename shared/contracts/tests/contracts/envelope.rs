@@ -9,9 +9,9 @@ use contracts::{
         InvalidHeaders, percent_decode, percent_encode,
     },
     event::{EventName, Service},
-    events::{RULES, host::IncidentRaised},
+    events::{RULES_VERSION, host::IncidentRaised},
     ids::EventId,
-    record::{Cause, Recorded, Undecodable, seal},
+    record::{Cause, EventDecodeError, RecordedEvent, seal},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -150,7 +150,10 @@ fn a_duplicate_header_is_rejected() {
         "ce-id".to_owned(),
         "5f1c2b3a-0000-5000-8000-000000000001".to_owned(),
     ));
-    assert_eq!(refuses(pairs), InvalidHeaders::Twice("ce-id".to_owned()));
+    assert_eq!(
+        refuses(pairs),
+        InvalidHeaders::Duplicate("ce-id".to_owned())
+    );
 }
 
 #[test]
@@ -217,7 +220,7 @@ fn incident(cause: &str) -> IncidentRaised {
         event_id: None,
         service: "intake".to_owned(),
         raised_at: Timestamp::from_millis(0),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
 }
 
@@ -263,7 +266,7 @@ fn sealed_events_are_chained_and_never_go_back_in_time() {
     assert_eq!(next.attributes.prev_hash, Some(first.hash()));
     assert_eq!(next.attributes.causation, Some(recorded.id()));
     assert_ne!(next.id(), recorded.id());
-    assert_eq!(Recorded::decode(&second).unwrap(), next);
+    assert_eq!(RecordedEvent::decode(&second).unwrap(), next);
 }
 
 #[test]
@@ -302,8 +305,11 @@ fn the_type_header_must_match_the_subject() {
         ..recorded.attributes
     };
     envelope.headers = attributes.to_headers();
-    let error = Recorded::decode(&envelope).unwrap_err();
-    assert!(matches!(error, Undecodable::TypeDiffers { .. }), "{error}");
+    let error = RecordedEvent::decode(&envelope).unwrap_err();
+    assert!(
+        matches!(error, EventDecodeError::TypeMismatch { .. }),
+        "{error}"
+    );
 }
 
 #[test]
@@ -329,8 +335,8 @@ fn a_payload_that_does_not_match_the_event_type_is_undecodable() {
             payload: payload.to_vec().into(),
             ..envelope.clone()
         };
-        let error = Recorded::decode(&broken).unwrap_err();
-        assert!(matches!(error, Undecodable::Payload(_)), "{error}");
+        let error = RecordedEvent::decode(&broken).unwrap_err();
+        assert!(matches!(error, EventDecodeError::Payload(_)), "{error}");
     }
 }
 
@@ -352,15 +358,15 @@ fn a_large_payload_is_stored_by_digest_and_verified_against_it() {
         Some(Digest::of(&envelope.payload))
     );
     assert!(envelope.stored_payload().is_empty());
-    assert_eq!(Recorded::decode(&envelope).unwrap(), recorded);
+    assert_eq!(RecordedEvent::decode(&envelope).unwrap(), recorded);
 
     // The hash covers the reference, so the reference must cover the payload.
     let other = contracts::event::Event::from(incident(&"y".repeat(INLINE_PAYLOAD_BYTES_MAX)));
     envelope.payload = other.encode().unwrap().into();
     assert_eq!(envelope.hash(), recorded.hash);
-    let error = Recorded::decode(&envelope).unwrap_err();
+    let error = RecordedEvent::decode(&envelope).unwrap_err();
     assert!(
-        matches!(error, Undecodable::PayloadDiffers { .. }),
+        matches!(error, EventDecodeError::PayloadMismatch { .. }),
         "{error}"
     );
 }

@@ -18,7 +18,7 @@ fn catalogue(sequence: u64) -> Position {
 }
 
 fn set(positions: &[Position]) -> Positions {
-    let mut set = Positions::beginning();
+    let mut set = Positions::start();
     for position in positions {
         set.advance(*position);
     }
@@ -27,7 +27,7 @@ fn set(positions: &[Position]) -> Positions {
 
 #[test]
 fn a_token_has_one_spelling() {
-    assert_eq!(Positions::beginning().to_string(), "v1");
+    assert_eq!(Positions::start().to_string(), "v1");
     assert_eq!(
         set(&[catalogue(9), log(0, 500)]).to_string(),
         "v1.00-1f4.c-9"
@@ -69,7 +69,7 @@ fn a_position_never_moves_backward() {
 #[test]
 fn tokens_are_compared_stream_by_stream() {
     let reader = set(&[log(0, 7), catalogue(2)]);
-    assert!(reader.covers(&Positions::beginning()));
+    assert!(reader.covers(&Positions::start()));
     assert!(reader.covers(&set(&[log(0, 7)])));
     assert!(!reader.covers(&set(&[log(0, 8)])));
     assert!(!reader.covers(&set(&[log(0, 1), log(1, 1)])));

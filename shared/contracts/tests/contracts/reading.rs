@@ -1,11 +1,11 @@
 //! JSON from clients, workers and users is either parsed without loss or rejected with the location of the error.
 
 use contracts::canonical::decimal;
-use contracts::canonical::reading::{Reader, Unreadable, places, text};
+use contracts::canonical::reading::{JsonParseError, Reader, places, text};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-fn read(json: &str) -> Result<Value, Unreadable> {
+fn read(json: &str) -> Result<Value, JsonParseError> {
     Reader::INPUT.value(json.as_bytes())
 }
 
@@ -13,7 +13,7 @@ fn read(json: &str) -> Result<Value, Unreadable> {
 fn faults(reader: Reader, json: &str) -> Vec<String> {
     match reader.value(json.as_bytes()) {
         Ok(_) => Vec::new(),
-        Err(Unreadable::Faulty(faults)) => {
+        Err(JsonParseError::InvalidContent(faults)) => {
             let told = faults
                 .iter()
                 .map(|it| format!("{} {} {}", it.code(), it.line, it.path));
@@ -45,8 +45,8 @@ fn all_duplicate_fields_are_reported_with_their_lines() {
             "DUPLICATE_MEMBER 5 /with",
         ]
     );
-    assert_eq!(faults(Reader::FOREIGN, json).len(), 3);
-    assert_eq!(faults(Reader::ANSWER, json).len(), 3);
+    assert_eq!(faults(Reader::THIRD_PARTY, json).len(), 3);
+    assert_eq!(faults(Reader::WORKER_REPLY, json).len(), 3);
     assert_eq!(
         read(r#"{"a":"\"a\":1,","b":{"a":1},"c":{"a":1}}"#).unwrap()["b"]["a"],
         1
@@ -103,13 +103,13 @@ fn a_number_keeps_every_digit_or_is_rejected() {
             "{lost}"
         );
         // Worker replies preserve such a number as a tagged string.
-        assert_eq!(faults(Reader::ANSWER, lost), [""; 0], "{lost}");
-        assert_eq!(faults(Reader::FOREIGN, lost), [""; 0], "{lost}");
+        assert_eq!(faults(Reader::WORKER_REPLY, lost), [""; 0], "{lost}");
+        assert_eq!(faults(Reader::THIRD_PARTY, lost), [""; 0], "{lost}");
     }
     // C prints 0.1 and 19.99 like this, with 17 digits.
     for spelt in ["0.10000000000000001", "19.989999999999998", "4.9e-324"] {
         assert_eq!(faults(Reader::INPUT, spelt), [""; 0]);
-        assert_eq!(faults(Reader::ANSWER, spelt), [""; 0]);
+        assert_eq!(faults(Reader::WORKER_REPLY, spelt), [""; 0]);
     }
     assert!(read("1e400").is_err());
 }
@@ -189,10 +189,10 @@ fn a_file_is_decoded_according_to_its_byte_order_mark() {
         utf16(u16::to_le_bytes),
         utf16(u16::to_be_bytes),
     ] {
-        assert_eq!(text::decoded(&bytes).unwrap(), clean);
+        assert_eq!(text::decode_text(&bytes).unwrap(), clean);
     }
     assert_eq!(read("\u{feff}{}").unwrap(), json!({}));
-    let refused = |bytes: &[u8]| text::decoded(bytes).unwrap_err().to_string();
+    let refused = |bytes: &[u8]| text::decode_text(bytes).unwrap_err().to_string();
     assert!(refused(b"{\n\"name\": \"Zo\xeb\"}").starts_with("line 2 is not valid UTF-8"));
     assert!(refused(b"{\0}\0").contains("UTF-16 without a byte-order mark"));
     assert!(refused(b"\0{\0}").contains("UTF-16 without a byte-order mark"));
@@ -226,7 +226,7 @@ proptest! {
         prop_assume!(number.is_finite());
         for text in [
             json!(number).to_string(),
-            contracts::canonical::ecmascript(number),
+            contracts::canonical::format_ecmascript(number),
             format!("{number:e}"),
         ] {
             let read = read(&text).unwrap();
@@ -239,14 +239,14 @@ proptest! {
     #[test]
     fn arbitrary_bytes_never_cause_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
         let _ = Reader::INPUT.value(&bytes).map_err(|refused| refused.to_string());
-        let _ = text::decoded(&bytes).map_err(|refused| refused.to_string());
+        let _ = text::decode_text(&bytes).map_err(|refused| refused.to_string());
     }
 }
 
 #[test]
 fn long_numbers_survive_a_round_trip() {
     let sent = r#"{"z":18446744073709551615,"s":"\"1.00000000000000000001","a":[0.123456789012345678,-18446744073709551617,100000000000000000000,1.00000000000000000001e5,1e-999,0.5]}"#;
-    for reader in [Reader::LARGE_INPUT, Reader::ANSWER, Reader::RESULT] {
+    for reader in [Reader::LARGE_INPUT, Reader::WORKER_REPLY, Reader::RESULT] {
         let value = reader.value(sent.as_bytes()).unwrap();
         assert_eq!(decimal::untag(&value.to_string()), sent);
         let canonical = contracts::canonical::to_bytes(&value["a"][0]).unwrap();
@@ -261,7 +261,7 @@ fn long_numbers_survive_a_round_trip() {
 #[test]
 fn a_user_string_is_never_mistaken_for_a_number() {
     let tag = decimal::TAG;
-    for reader in [Reader::INPUT, Reader::LARGE_INPUT, Reader::ANSWER] {
+    for reader in [Reader::INPUT, Reader::LARGE_INPUT, Reader::WORKER_REPLY] {
         let escaped = format!("\"\\u0024{}1\"", tag.trim_start_matches('$'));
         let error = reader.value(escaped.as_bytes()).unwrap_err();
         assert!(error.to_string().contains("reserved prefix"), "{error}");
@@ -276,7 +276,7 @@ fn a_user_string_is_never_mistaken_for_a_number() {
 fn an_approximation_stays_on_its_side_of_a_bound() {
     let approximated = |number: &str| {
         let value = Reader::RESULT.value(number.as_bytes()).unwrap();
-        decimal::approximated(&value).as_f64().unwrap()
+        decimal::approximate_tagged(&value).as_f64().unwrap()
     };
     assert!(approximated("100.00000000000000000001") > 100.0);
     assert!(approximated("99.99999999999999999999") < 100.0);

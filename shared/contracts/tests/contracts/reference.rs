@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     event::EventName,
     registry::{
-        CAPABILITIES, Kind, NOT_SERVED, Operation, OperationName, Section, event_key, event_schema,
+        CAPABILITIES, Kind, Operation, OperationName, Section, UNIMPLEMENTED, event_key,
+        event_schema,
     },
 };
 use serde_json::Value;
@@ -37,7 +38,7 @@ fn every_baseline_operation_is_served_and_the_rest_are_recognized() {
     let expected: BTreeSet<_> = reference.operations.keys().map(String::as_str).collect();
     assert_eq!(keys, expected);
 
-    let known: BTreeSet<_> = NOT_SERVED
+    let known: BTreeSet<_> = UNIMPLEMENTED
         .iter()
         .map(|row| format!("{} {} {}", row.kind.as_str(), row.key, row.version))
         .collect();

@@ -9,8 +9,8 @@ use contracts::{
     plan::Finding,
     problem::{Code, Problem},
     registry::{
-        CAPABILITIES, Capability, Grant, NOT_SERVED, Operation, OperationName, Role, Surface,
-        Variation, cloud_events, event_key,
+        CAPABILITIES, Capability, Grant, GrantVariation, Operation, OperationName, Role, Surface,
+        UNIMPLEMENTED, cloud_events, event_key,
     },
 };
 use expect_test::{expect, expect_file};
@@ -36,7 +36,7 @@ fn members(value: Value) -> Map<String, Value> {
 fn authorise(operation: OperationName, grants: &[Grant], input: Value) -> Result<(), Grant> {
     operation
         .entry()
-        .authorise(&actor(ActorType::User, grants), &members(input))
+        .authorize(&actor(ActorType::User, grants), &members(input))
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn operation_keys_round_trip_and_are_unique() {
         assert_eq!(OperationName::parse(key), Some(operation));
         assert!(keys.insert(key), "{key}");
     }
-    for row in &NOT_SERVED {
+    for row in &UNIMPLEMENTED {
         assert_eq!(OperationName::parse(row.key), None);
         assert!(keys.insert(row.key), "{}", row.key);
     }
@@ -114,7 +114,7 @@ fn approving_and_rejecting_require_the_same_grant() {
 fn an_agent_cannot_approve_or_resolve_regardless_of_its_grants() {
     let agent = actor(ActorType::Agent, &Grant::ALL);
     for operation in OperationName::ALL {
-        let allowed = operation.entry().authorise(&agent, &Map::new());
+        let allowed = operation.entry().authorize(&agent, &Map::new());
         let grant = operation.entry().grant;
         let expected = if PEOPLES.contains(&grant) {
             Err(grant)
@@ -293,20 +293,20 @@ fn as_str_matches_the_serialized_form() {
 fn the_grants_page_matches_the_committed_file() {
     let needs = |operation: &Operation| {
         let variations = operation
-            .variations
+            .grant_variations
             .iter()
             .map(|variation| match variation {
-                Variation::Suffices { member, grant } => {
+                GrantVariation::SufficientIfPresent { member, grant } => {
                     format!("; with `{member}`, `{grant}` is sufficient")
                 }
-                Variation::NeededForOthers { member, grant } => {
+                GrantVariation::RequiredForOthers { member, grant } => {
                     format!("; with `{member}`, also `{grant}` for other principals' requests")
                 }
             });
         let all: Vec<String> = variations.collect();
         let sufficient = operation
             .grant
-            .included_in()
+            .implied_by()
             .iter()
             .chain([&operation.grant]);
         let sufficient: Vec<String> = sufficient.map(|it| format!("`{it}`")).collect();

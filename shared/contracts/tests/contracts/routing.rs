@@ -11,7 +11,7 @@ fn the_ingress_examples_list_every_query() {
         .into_iter()
         .filter(|operation| operation.entry().kind == Kind::Query)
         .flat_map(|operation| {
-            let short = operation.short();
+            let short = operation.short_name();
             [format!("/v1/{short}"), format!("/v1/controlPlane.{short}")]
         })
         .collect();
@@ -26,7 +26,7 @@ fn the_ingress_examples_list_every_query() {
             .map(str::to_owned)
             .collect();
         assert_eq!(named, queries, "deploy/ingress/{example}");
-        for path in routing::PUBLISHED {
+        for path in routing::API_DOCUMENT_PATHS {
             assert!(
                 text.split_whitespace().any(|word| word == path),
                 "deploy/ingress/{example}: {path}"
@@ -55,8 +55,8 @@ fn console_paths_do_not_overlap_with_api_paths() {
         "/assets/app.js",
         "/session",
     ] {
-        assert!(routing::is_of_console(path), "{path}");
-        assert_eq!(routing::served_by("GET", path), None, "{path}");
+        assert!(routing::is_console_path(path), "{path}");
+        assert_eq!(routing::request_kind("GET", path), None, "{path}");
     }
     for path in [
         "/v1/executions",
@@ -66,18 +66,18 @@ fn console_paths_do_not_overlap_with_api_paths() {
         "/assets/a/b",
         "",
     ] {
-        assert!(!routing::is_of_console(path), "{path}");
+        assert!(!routing::is_console_path(path), "{path}");
     }
 }
 
 #[test]
 fn a_request_is_routed_by_its_operation_and_then_by_its_method() {
-    let by = routing::served_by;
+    let by = routing::request_kind;
     assert_eq!(by("POST", "/v1/intent.submit"), Some(Kind::Command));
     assert_eq!(by("POST", "/v1/execution.list"), Some(Kind::Query));
     assert_eq!(by("POST", "/v1/executions/7/approve"), Some(Kind::Command));
     assert_eq!(by("GET", "/v1/executions/7/approve"), Some(Kind::Query));
-    for path in routing::PUBLISHED {
+    for path in routing::API_DOCUMENT_PATHS {
         assert_eq!(by("GET", path), Some(Kind::Query), "{path}");
     }
     for path in ["/", "/v1", "/readyz", "/metrics", "/v10/intents"] {

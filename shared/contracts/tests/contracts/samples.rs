@@ -16,7 +16,7 @@ use contracts::{
     envelope::{Envelope, Headers},
     event::{Event, EventName},
     ids::EventId,
-    record::{Cause, Head, Recorded, seal},
+    record::{Cause, Head, RecordedEvent, seal},
     registry::event_schema,
     subject::{AggregateId, AggregateKind, Subject},
     time::Timestamp,
@@ -147,7 +147,7 @@ fn every_sample_decodes_and_keeps_its_hash() {
         let envelope = sample.envelope();
         assert_eq!(envelope.subject.event, event);
         assert_eq!(envelope.hash(), sample.hash, "{event}");
-        let recorded = Recorded::decode(&envelope).unwrap();
+        let recorded = RecordedEvent::decode(&envelope).unwrap();
         assert_eq!(recorded.hash, sample.hash);
         assert_eq!(recorded.event.to_json().unwrap(), sample.json, "{event}");
     }
@@ -169,7 +169,7 @@ fn every_sample_belongs_to_a_known_event() {
 fn events_round_trip_through_encoding() {
     for event in EventName::ALL {
         let sample = sample(event);
-        let decoded = Recorded::decode(&sample.envelope()).unwrap();
+        let decoded = RecordedEvent::decode(&sample.envelope()).unwrap();
         let encoded = decoded.event.encode().unwrap();
         assert_eq!(
             Event::decode(event, &encoded).unwrap(),
@@ -247,7 +247,7 @@ fn a_field_added_by_a_newer_writer_is_ignored() {
 /// decode.
 #[test]
 fn an_event_with_newer_rules_is_distinguished_from_a_corrupt_one() {
-    use contracts::record::{Recorded, Undecodable};
+    use contracts::record::{EventDecodeError, RecordedEvent};
     let sample = sample(EventName::ExecutionFailed);
     let read = |rules: u32| {
         let mut json = sample.json.clone();
@@ -255,26 +255,26 @@ fn an_event_with_newer_rules_is_distinguished_from_a_corrupt_one() {
         json["rules"] = Value::from(rules);
         let mut envelope = sample.envelope();
         envelope.payload = rmp_serde::to_vec_named(&json).unwrap().into();
-        Recorded::decode(&envelope).unwrap_err()
+        RecordedEvent::decode(&envelope).unwrap_err()
     };
-    let newer = contracts::events::RULES + 1;
-    assert!(matches!(read(newer), Undecodable::Newer { rules } if rules == newer));
+    let newer = contracts::events::RULES_VERSION + 1;
+    assert!(matches!(read(newer), EventDecodeError::NewerRules { rules } if rules == newer));
     assert!(matches!(
-        read(contracts::events::RULES),
-        Undecodable::Payload(_)
+        read(contracts::events::RULES_VERSION),
+        EventDecodeError::Payload(_)
     ));
 }
 
 /// The decoder is recursive. Its depth limit applies long before the stack would overflow.
 #[test]
 fn a_deeply_nested_payload_is_rejected_without_a_stack_overflow() {
-    use contracts::record::{Recorded, Undecodable};
+    use contracts::record::{EventDecodeError, RecordedEvent};
     let mut envelope = sample(EventName::IntentReceived).envelope();
     for level in [0x91_u8, 0x81] {
         let mut payload = b"\x81\xa8metadata\x81\xa1a".to_vec();
         payload.extend([level, 0xa0].repeat(100_000));
         envelope.payload = payload.into();
-        let broken = Recorded::decode(&envelope).unwrap_err();
-        assert!(matches!(broken, Undecodable::Payload(_)), "{broken}");
+        let broken = RecordedEvent::decode(&envelope).unwrap_err();
+        assert!(matches!(broken, EventDecodeError::Payload(_)), "{broken}");
     }
 }

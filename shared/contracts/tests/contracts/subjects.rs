@@ -142,7 +142,7 @@ fn only_two_events_have_more_than_one_writer() {
         [Service::Planner, Service::Verifier]
     );
     assert_eq!(
-        Service::Projector.writes().collect::<Vec<_>>(),
+        Service::Projector.writable_events().collect::<Vec<_>>(),
         [EventName::IncidentRaised]
     );
 }

@@ -1,10 +1,10 @@
 //! Redaction of the request values that are quoted in reasons.
 
-use contracts::wording::{quoted, without_quoted};
+use contracts::wording::{quote_value, redact_quoted};
 
 #[test]
 fn only_values_from_a_request_are_removed_from_a_reason() {
-    let payee = format!("budget `b` for payee {} today", quoted("Ann ” DE02 “"));
+    let payee = format!("budget `b` for payee {} today", quote_value("Ann ” DE02 “"));
     for (reason, expected) in [
         (payee.as_str(), "budget `b` for payee “…” today"),
         (
@@ -19,6 +19,6 @@ fn only_values_from_a_request_are_removed_from_a_reason() {
         ("(the error was: “timeout”)", "(the error was: “timeout”)"),
         ("ask “Finance” first", "ask “Finance” first"),
     ] {
-        assert_eq!(without_quoted(reason), expected);
+        assert_eq!(redact_quoted(reason), expected);
     }
 }

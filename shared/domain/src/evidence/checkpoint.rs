@@ -23,7 +23,7 @@ use contracts::{
 use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
 use sha2::{Digest as _, Sha256};
 
-use super::shown::Shown;
+use super::shown::CompletenessClaim;
 
 /// The second line of a note. It prevents other text signed with the same key from being accepted as a checkpoint.
 const KIND: &str = "control plane checkpoint v1";
@@ -39,7 +39,7 @@ const SIZE_MAX: u64 = 1 << 53;
 
 /// The first word of the line that describes the evidence of an execution. All other lines start with a stream
 /// name.
-const SHOWN: &str = "shown";
+const CLAIM_PREFIX: &str = "shown";
 
 /// Maximum length of a name in a note.
 const NAME_CHARS_MAX: usize = 128;
@@ -51,7 +51,7 @@ pub struct Checkpoint {
     /// Every stream of the log.
     pub trees: BTreeMap<StreamId, Tree>,
     /// Set if the checkpoint was signed for the evidence of one execution.
-    pub shown: Option<Shown>,
+    pub claim: Option<CompletenessClaim>,
 }
 
 /// The event count and Merkle root of a stream.
@@ -66,7 +66,7 @@ pub struct Tree {
 pub struct Name(String);
 
 /// A signer name and its private key.
-pub struct Signatory {
+pub struct CheckpointSigner {
     name: Name,
     key: SigningKey,
 }
@@ -92,7 +92,7 @@ pub struct InvalidVerifier;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidCheckpoint {
     #[error("not a valid control plane checkpoint")]
-    Form,
+    Malformed,
     #[error("the checkpoint is not signed by `{name}` with this key")]
     Unsigned { name: String },
 }
@@ -107,7 +107,7 @@ impl FromStr for Name {
     }
 }
 
-impl Signatory {
+impl CheckpointSigner {
     pub fn new(name: Name, key: SigningKey) -> Self {
         Self { name, key }
     }
@@ -143,23 +143,27 @@ impl Verifier {
     /// Verifies a note's signature and returns its checkpoint. Signatures by other signers are ignored.
     pub fn open(&self, note: &str) -> Result<Checkpoint, InvalidCheckpoint> {
         if note.len() > CHARS_MAX {
-            return Err(InvalidCheckpoint::Form);
+            return Err(InvalidCheckpoint::Malformed);
         }
         // Editors and email clients append blank lines.
         let note = note.trim_end();
-        let (body, signatures) = note.rsplit_once("\n\n").ok_or(InvalidCheckpoint::Form)?;
+        let (body, signatures) = note
+            .rsplit_once("\n\n")
+            .ok_or(InvalidCheckpoint::Malformed)?;
         let text = format!("{body}\n");
-        let mut signatures = signatures.lines().filter_map(|line| self.own(line));
+        let mut signatures = signatures
+            .lines()
+            .filter_map(|line| self.parse_own_signature(line));
         if !signatures.any(|it| self.key.verify_strict(text.as_bytes(), &it).is_ok()) {
             let name = self.name.0.clone();
             return Err(InvalidCheckpoint::Unsigned { name });
         }
         let checkpoint = text.strip_prefix(&self.name.0);
         let checkpoint = checkpoint.and_then(|rest| rest.strip_prefix('\n'));
-        checkpoint.ok_or(InvalidCheckpoint::Form)?.parse()
+        checkpoint.ok_or(InvalidCheckpoint::Malformed)?.parse()
     }
 
-    fn own(&self, line: &str) -> Option<Signature> {
+    fn parse_own_signature(&self, line: &str) -> Option<Signature> {
         let line = line.strip_prefix("\u{2014} ")?;
         let signature = line.strip_prefix(&self.name.0)?.strip_prefix(' ')?;
         let bytes = STANDARD.decode(signature).ok()?;
@@ -200,7 +204,7 @@ impl FromStr for Verifier {
 impl Checkpoint {
     /// Returns the position of each stream at this checkpoint.
     pub fn positions(&self) -> Positions {
-        let mut positions = Positions::beginning();
+        let mut positions = Positions::start();
         // A stream has no position before its first event.
         for (stream, tree) in self.trees.iter().filter(|(_, tree)| tree.size > 0) {
             positions.advance(Position {
@@ -220,17 +224,20 @@ impl fmt::Display for Checkpoint {
             let root = STANDARD.encode(root.bytes());
             writeln!(f, "{} {size} {root}", stream.name())?;
         }
-        let Some(shown) = &self.shown else {
+        let Some(shown) = &self.claim else {
             return Ok(());
         };
-        let Shown {
+        let CompletenessClaim {
             workspace,
             execution,
             events,
             digest,
         } = shown;
         let digest = STANDARD.encode(digest.bytes());
-        writeln!(f, "{SHOWN} {workspace} {execution} {events} {digest}")
+        writeln!(
+            f,
+            "{CLAIM_PREFIX} {workspace} {execution} {events} {digest}"
+        )
     }
 }
 
@@ -244,47 +251,51 @@ impl FromStr for Checkpoint {
             let at = lines.next()?.parse().ok()?;
             let (mut trees, mut shown) = (BTreeMap::new(), None);
             for line in lines {
-                match line.strip_prefix(SHOWN) {
-                    Some(line) => shown = Some(read_shown(line)?),
-                    None => trees.extend([tree(line)?]),
+                match line.strip_prefix(CLAIM_PREFIX) {
+                    Some(line) => shown = Some(parse_claim(line)?),
+                    None => trees.extend([parse_tree(line)?]),
                 }
             }
-            (kind == KIND && is_whole(&trees)).then_some(Self { at, trees, shown })
+            (kind == KIND && has_all_streams(&trees)).then_some(Self {
+                at,
+                trees,
+                claim: shown,
+            })
         };
         // Only the canonical text is accepted: no duplicate streams, and no alternative number formats.
         let checkpoint = read().filter(|checkpoint| checkpoint.to_string() == text);
-        checkpoint.ok_or(InvalidCheckpoint::Form)
+        checkpoint.ok_or(InvalidCheckpoint::Malformed)
     }
 }
 
 /// Returns whether the list of streams is complete: a power-of-two number of log streams, plus the catalog. Without
 /// this check, a missing stream would go unnoticed.
-fn is_whole(trees: &BTreeMap<StreamId, Tree>) -> bool {
+fn has_all_streams(trees: &BTreeMap<StreamId, Tree>) -> bool {
     let logs = trees.len().saturating_sub(1);
     let all = (0..SHARDS).map(StreamId::Log).take(logs);
     logs.is_power_of_two() && trees.keys().copied().eq(all.chain([StreamId::Catalogue]))
 }
 
-fn read_shown(line: &str) -> Option<Shown> {
+fn parse_claim(line: &str) -> Option<CompletenessClaim> {
     let mut words = line.trim_start().split(' ');
-    Some(Shown {
+    Some(CompletenessClaim {
         workspace: words.next()?.parse().ok()?,
         execution: words.next()?.parse().ok()?,
         events: words.next()?.parse().ok()?,
-        digest: digest(words.next()?)?,
+        digest: parse_digest(words.next()?)?,
     })
 }
 
-fn digest(text: &str) -> Option<Digest> {
+fn parse_digest(text: &str) -> Option<Digest> {
     let bytes = STANDARD.decode(text).ok()?;
     Some(Digest::from_bytes(bytes.try_into().ok()?))
 }
 
-fn tree(line: &str) -> Option<(StreamId, Tree)> {
+fn parse_tree(line: &str) -> Option<(StreamId, Tree)> {
     let mut words = line.split(' ');
-    let stream = StreamId::named(words.next()?)?;
+    let stream = StreamId::parse_name(words.next()?)?;
     let size = words.next()?.parse().ok();
-    let root = digest(words.next()?)?;
+    let root = parse_digest(words.next()?)?;
     // No real log approaches this limit. It prevents overflow in calculations that double a size.
     let size = size.filter(|size| *size <= SIZE_MAX)?;
     Some((stream, Tree { size, root }))

@@ -14,7 +14,7 @@ pub type Proofs = BTreeMap<String, Vec<Digest>>;
 
 /// The reason why a later checkpoint is not consistent with an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Break {
+pub enum Inconsistency {
     /// Both checkpoints are signed, but they cannot both be correct.
     Contradicts(Contradiction),
     /// The stream may be a valid extension, but there is no valid proof of it.
@@ -28,26 +28,35 @@ pub enum Contradiction {
         before: u64,
         now: u64,
     },
-    Exchanged {
+    Rewritten {
         stream: StreamId,
         size: u64,
     },
     /// The set of streams differs, although it is fixed when a log is created.
-    OtherStreams,
+    StreamsChanged,
 }
 
 /// Returns every inconsistency between `before` and `now`.
-pub fn breaks(before: &Checkpoint, now: &Checkpoint, proofs: &Proofs) -> Vec<Break> {
+pub fn find_inconsistencies(
+    before: &Checkpoint,
+    now: &Checkpoint,
+    proofs: &Proofs,
+) -> Vec<Inconsistency> {
     if !before.trees.keys().eq(now.trees.keys()) {
-        return vec![Break::Contradicts(Contradiction::OtherStreams)];
+        return vec![Inconsistency::Contradicts(Contradiction::StreamsChanged)];
     }
     let streams = before.trees.iter().zip(now.trees.values());
     streams
-        .filter_map(|((stream, before), now)| of_stream(*stream, before, now, proofs))
+        .filter_map(|((stream, before), now)| check_stream(*stream, before, now, proofs))
         .collect()
 }
 
-fn of_stream(stream: StreamId, before: &Tree, now: &Tree, proofs: &Proofs) -> Option<Break> {
+fn check_stream(
+    stream: StreamId,
+    before: &Tree,
+    now: &Tree,
+    proofs: &Proofs,
+) -> Option<Inconsistency> {
     let contradiction = if now.size < before.size {
         Contradiction::Shrunk {
             stream,
@@ -56,16 +65,17 @@ fn of_stream(stream: StreamId, before: &Tree, now: &Tree, proofs: &Proofs) -> Op
         }
     } else if now.size == before.size && now.root != before.root {
         let size = now.size;
-        Contradiction::Exchanged { stream, size }
+        Contradiction::Rewritten { stream, size }
     } else {
         let proof = proofs.get(&stream.name()).map_or(&[][..], Vec::as_slice);
         let (before, now) = ((before.size, &before.root), (now.size, &now.root));
-        return (!tree::grew(before, now, proof)).then_some(Break::Unproved(stream));
+        return (!tree::verify_consistency(before, now, proof))
+            .then_some(Inconsistency::Unproved(stream));
     };
-    Some(Break::Contradicts(contradiction))
+    Some(Inconsistency::Contradicts(contradiction))
 }
 
-impl fmt::Display for Break {
+impl fmt::Display for Inconsistency {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Contradicts(contradiction) => contradiction.fmt(f),
@@ -91,14 +101,14 @@ impl fmt::Display for Contradiction {
                 let stream = stream.name();
                 write!(f, "`{stream}` shrank from {before} to {now} events")
             }
-            Self::Exchanged { stream, size } => {
+            Self::Rewritten { stream, size } => {
                 let stream = stream.name();
                 write!(
                     f,
                     "`{stream}` still has {size} events, but their content has changed"
                 )
             }
-            Self::OtherStreams => f.write_str("the log has a different set of streams"),
+            Self::StreamsChanged => f.write_str("the log has a different set of streams"),
         }
     }
 }

@@ -7,18 +7,18 @@
 use contracts::{
     canonical::Digest,
     ids::{ExecutionId, WorkspaceId},
-    record::Recorded,
+    record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
 
 /// Maximum expected clock skew between services. Some decisions do not record the catalog position that they used,
 /// so the relevant catalog events are selected by time.
-const CLOCKS_APART_MS: u64 = 60_000;
+const CLOCK_SKEW_MS_MAX: u64 = 60_000;
 
 /// An assertion that a set of events is the complete evidence of an execution.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Shown {
+pub struct CompletenessClaim {
     pub workspace: WorkspaceId,
     pub execution: ExecutionId,
     pub events: u64,
@@ -28,7 +28,7 @@ pub struct Shown {
 
 /// The part of the evidence that an event belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part {
+pub enum EvidencePart {
     /// Events that decisions depend on: the workspace's own and shared skills, policies and holds.
     Catalogue,
     /// The execution's own events and its incidents.
@@ -37,12 +37,12 @@ pub enum Part {
 
 /// The upper bound of the catalog events that belong to the evidence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DecidedOn {
+pub struct CatalogueBound {
     pub sequence: u64,
     pub until: Timestamp,
 }
 
-impl Shown {
+impl CompletenessClaim {
     pub fn new(workspace: WorkspaceId, execution: ExecutionId, events: &[Digest]) -> Self {
         let hashes: Vec<u8> = events.iter().flat_map(Digest::bytes).copied().collect();
         Self {
@@ -54,7 +54,7 @@ impl Shown {
     }
 }
 
-impl Part {
+impl EvidencePart {
     /// Returns `None` if the aggregate is not part of the evidence.
     pub fn of(
         workspace: &WorkspaceId,
@@ -78,8 +78,8 @@ impl Part {
     }
 }
 
-impl DecidedOn {
-    pub fn nothing() -> Self {
+impl CatalogueBound {
+    pub fn empty() -> Self {
         Self {
             sequence: 0,
             until: Timestamp::from_millis(0),
@@ -87,14 +87,14 @@ impl DecidedOn {
     }
 
     /// Extends the bound to cover the decision behind another event of the execution.
-    pub fn add(&mut self, event: &Recorded) {
-        let named = event.event.catalogue().unwrap_or(0);
+    pub fn add(&mut self, event: &RecordedEvent) {
+        let named = event.event.catalogue_position().unwrap_or(0);
         self.sequence = self.sequence.max(named);
-        self.until = self.until.max(event.time().plus_ms(CLOCKS_APART_MS));
+        self.until = self.until.max(event.time().plus_ms(CLOCK_SKEW_MS_MAX));
     }
 
     /// Returns whether a catalog event is part of the evidence. `time` is `None` for an unreadable event.
-    pub fn takes(&self, sequence: u64, time: Option<Timestamp>) -> bool {
+    pub fn includes(&self, sequence: u64, time: Option<Timestamp>) -> bool {
         sequence <= self.sequence || time.is_some_and(|time| time <= self.until)
     }
 }

@@ -28,14 +28,14 @@ pub fn parent(left: &Digest, right: &Digest) -> Digest {
 }
 
 /// Combines the hashes of adjacent complete subtrees, in the order of [`nodes`].
-pub fn over(nodes: &[Digest]) -> Digest {
+pub fn combine_subtrees(nodes: &[Digest]) -> Digest {
     let over = nodes.iter().rev().copied();
     let over = over.reduce(|right, left| parent(&left, &right));
     over.unwrap_or_else(|| Digest::of(&[]))
 }
 
 /// Computes the hash of a complete subtree from the hashes of all its nodes at one height.
-pub fn whole(mut hashes: Vec<Digest>) -> Option<Digest> {
+pub fn hash_subtree(mut hashes: Vec<Digest>) -> Option<Digest> {
     if !hashes.len().is_power_of_two() {
         return None;
     }
@@ -68,7 +68,7 @@ pub fn nodes(range: Range<u64>) -> Vec<Node> {
 
 /// Returns the ranges of an inclusion proof: the siblings along the path from a leaf to the root of a tree with
 /// `size` leaves.
-pub fn inclusion(index: u64, size: u64) -> Vec<Range<u64>> {
+pub fn inclusion_ranges(index: u64, size: u64) -> Vec<Range<u64>> {
     let mut beside = Vec::new();
     let (mut start, mut end) = (0, size);
     while end - start > 1 && (start..end).contains(&index) {
@@ -87,7 +87,7 @@ pub fn inclusion(index: u64, size: u64) -> Vec<Range<u64>> {
 
 /// Returns the ranges of a consistency proof, which leads from the root over `old` leaves to the
 /// root over `new` leaves.
-pub fn consistency(old: u64, new: u64) -> Vec<Range<u64>> {
+pub fn consistency_ranges(old: u64, new: u64) -> Vec<Range<u64>> {
     let mut beside = Vec::new();
     if old == 0 || old >= new {
         return beside;
@@ -117,8 +117,14 @@ fn split(leaves: u64) -> u64 {
 }
 
 /// Verifies an inclusion proof: returns whether the event is at `index` in the tree with this root.
-pub fn includes(root: &Digest, size: u64, index: u64, event: &Digest, proof: &[Digest]) -> bool {
-    let beside = inclusion(index, size);
+pub fn verify_inclusion(
+    root: &Digest,
+    size: u64,
+    index: u64,
+    event: &Digest,
+    proof: &[Digest],
+) -> bool {
+    let beside = inclusion_ranges(index, size);
     if index >= size || beside.len() != proof.len() {
         return false;
     }
@@ -134,7 +140,7 @@ pub fn includes(root: &Digest, size: u64, index: u64, event: &Digest, proof: &[D
 }
 
 /// Verifies a consistency proof: returns whether every leaf of the old tree is at the same index in the new tree.
-pub fn grew(old: (u64, &Digest), new: (u64, &Digest), proof: &[Digest]) -> bool {
+pub fn verify_consistency(old: (u64, &Digest), new: (u64, &Digest), proof: &[Digest]) -> bool {
     let ((old, old_root), (new, new_root)) = (old, new);
     if old == new {
         return old_root == new_root && proof.is_empty();
@@ -142,7 +148,7 @@ pub fn grew(old: (u64, &Digest), new: (u64, &Digest), proof: &[Digest]) -> bool 
     if old == 0 {
         return *old_root == Digest::of(&[]) && proof.is_empty();
     }
-    let beside = consistency(old, new);
+    let beside = consistency_ranges(old, new);
     if old > new || beside.len() != proof.len() {
         return false;
     }
@@ -169,13 +175,13 @@ pub fn grew(old: (u64, &Digest), new: (u64, &Digest), proof: &[Digest]) -> bool 
 
 /// An incrementally built tree that keeps only the hashes needed to compute its root.
 #[derive(Debug, Clone, Default)]
-pub struct Growing {
+pub struct IncrementalTree {
     size: u64,
     /// The hashes of [`nodes`] over all leaves.
     nodes: Vec<Digest>,
 }
 
-impl Growing {
+impl IncrementalTree {
     pub fn size(&self) -> u64 {
         self.size
     }
@@ -192,6 +198,6 @@ impl Growing {
     }
 
     pub fn root(&self) -> Digest {
-        over(&self.nodes)
+        combine_subtrees(&self.nodes)
     }
 }

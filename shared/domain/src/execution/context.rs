@@ -22,10 +22,10 @@ pub struct Context<'a> {
     pub owner: Incarnation,
     /// Triggers that were just delivered to this process. It takes over attempts that another process abandoned
     /// under one of them.
-    pub fresh: &'a BTreeSet<EventId>,
+    pub fresh_triggers: &'a BTreeSet<EventId>,
     /// Returns whether this process is running the given attempt of a step. If an error made it lose track of its
     /// own attempt, that attempt also counts as abandoned.
-    pub under_way: &'a dyn Fn(&StepId, u32) -> bool,
+    pub in_flight: &'a dyn Fn(&StepId, u32) -> bool,
     /// Returns whether the timer for another process's attempt of a step ([`super::waits::left_to_others`]) has
     /// fired. A live owner would have finished the attempt by then.
     pub overdue: &'a dyn Fn(&StepId, u32) -> bool,
@@ -37,13 +37,13 @@ pub struct Context<'a> {
 /// The parts of the catalog that a decision read.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Read {
+pub(super) struct CatalogueReadSet {
     pub policy_version: Option<Digest>,
     /// Whether the step's skill is enabled. `None` if no skill was looked up.
     pub skill_enabled: Option<bool>,
 }
 
-impl Read {
+impl CatalogueReadSet {
     pub fn digest(&self) -> Digest {
         facts_digest(self)
     }
@@ -51,13 +51,13 @@ impl Read {
 
 /// The reason why the executor stops an execution.
 #[derive(Debug, Clone)]
-pub(super) struct Reason {
+pub(super) struct StopReason {
     pub stop: Stop,
     /// Set if the stop was caused by the state of the catalog.
-    pub read: Option<Read>,
+    pub read: Option<CatalogueReadSet>,
 }
 
-impl Reason {
+impl StopReason {
     pub fn of_step(code: FailureCode, step: &StepId, message: impl Into<String>) -> Self {
         Self {
             stop: Stop {

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use compiler::{
-    binding::{self, Binding, Given, Place, Unresolved},
+    binding::{self, Binding, ReferenceTarget, ResolveError, StepResult},
     rules::Rules,
 };
 use contracts::{
@@ -17,32 +17,32 @@ use contracts::{
     operations::approval::{AlikeStatus, EarlierEffect},
     plan::{Plan, PlanStep, RiskTier},
     time::Timestamp,
-    wording::money,
+    wording::format_money,
 };
 use serde_json::Value;
 
 use super::{
     influence::Influence,
-    state::Known,
+    state::ExecutionState,
     step::{Step, StepState, idempotency_key},
     steps::awaits_signal,
 };
 
 #[derive(Debug, Clone, Copy)]
 pub struct EffectiveStep<'a> {
-    known: &'a Known,
+    known: &'a ExecutionState,
     pub planned: &'a PlanStep,
     /// `None` before the first run.
     pub state: Option<&'a Step>,
 }
 
-impl Known {
+impl ExecutionState {
     /// Returns the step with this ID, if there is a plan that contains it.
     pub fn effective(&self, id: &StepId) -> Option<EffectiveStep<'_>> {
-        Some(self.effective_of(self.compiled()?.plan.step(id)?))
+        Some(self.effective_for(self.compiled()?.plan.step(id)?))
     }
 
-    pub fn effective_of<'a>(&'a self, planned: &'a PlanStep) -> EffectiveStep<'a> {
+    pub fn effective_for<'a>(&'a self, planned: &'a PlanStep) -> EffectiveStep<'a> {
         EffectiveStep {
             known: self,
             planned,
@@ -52,41 +52,43 @@ impl Known {
 
     pub fn effective_steps(&self) -> impl Iterator<Item = EffectiveStep<'_>> {
         let steps = self.compiled().into_iter().flat_map(|it| &it.plan.steps);
-        steps.map(|planned| self.effective_of(planned))
+        steps.map(|planned| self.effective_for(planned))
     }
 }
 
 impl<'a> EffectiveStep<'a> {
     /// Returns the inputs that a worker would receive. Fails if a referenced output is not available yet.
-    pub fn inputs(self) -> Result<Value, Vec<Unresolved>> {
-        self.inputs_by(Rules::NEWEST)
+    pub fn inputs(self) -> Result<Value, Vec<ResolveError>> {
+        self.inputs_with_rules(Rules::NEWEST)
     }
 
     /// Resolves the inputs under the given rules. Older rules reject more inputs, but resolve all others to the
     /// same value.
-    pub(super) fn inputs_by(self, rules: Rules) -> Result<Value, Vec<Unresolved>> {
+    pub(super) fn inputs_with_rules(self, rules: Rules) -> Result<Value, Vec<ResolveError>> {
         if let Some(corrected) = self.state.and_then(|it| it.corrected.as_ref()) {
             return Ok(corrected.inputs.clone());
         }
         // During a rollback, a step without an output will never have one.
-        let is_rolling_back = self.known.stop.is_some() || self.known.is_ended();
-        let absent = (self.planned.undoes.is_some() && is_rolling_back).then_some(Given::Nothing);
+        let is_rolling_back = self.known.stop.is_some() || self.known.is_finished();
+        let absent =
+            (self.planned.undoes.is_some() && is_rolling_back).then_some(StepResult::Skipped);
         let reversed = absent.and(self.planned.undoes.as_ref());
         let reversed = reversed.and_then(|id| self.known.steps()?.get(id));
-        let reopened = reversed.filter(|it| it.output().is_none() && it.doubts.is_empty());
+        let reopened =
+            reversed.filter(|it| it.output().is_none() && it.unknown_outcomes.is_empty());
         let earlier = reopened.and_then(|it| it.earlier_outputs.as_deref());
         let given = |id: &StepId| match earlier {
-            Some(outputs) => outputs.get(id).map(|it| Given::Output(it)).or(absent),
-            None => self.known.steps()?.get(id)?.given().or(absent),
+            Some(outputs) => outputs.get(id).map(|it| StepResult::Output(it)).or(absent),
+            None => self.known.steps()?.get(id)?.result().or(absent),
         };
-        binding::resolving::resolve_by(rules, &self.planned.with, given)
+        binding::resolving::resolve_with_rules(rules, &self.planned.with, given)
     }
 
     /// Returns the facts of the verdict on the current inputs, or `None` if policy has not evaluated them yet.
     pub fn facts(self) -> Option<&'a StepFacts> {
         let is_as_planned =
             !self.planned.has_bindings() && self.state.is_none_or(|it| it.corrected.is_none());
-        let Some(judgement) = self.state.and_then(|it| it.judgement.as_ref()) else {
+        let Some(judgement) = self.state.and_then(|it| it.evaluation.as_ref()) else {
             return self.planned_facts().filter(|_| is_as_planned);
         };
         let is_current = is_as_planned
@@ -99,7 +101,7 @@ impl<'a> EffectiveStep<'a> {
     /// Returns the step's facts from the plan's verdict. Facts that depend only on the action never change.
     pub fn planned_facts(self) -> Option<&'a StepFacts> {
         self.known
-            .judged()?
+            .evaluated_plan()?
             .verdict
             .facts
             .steps
@@ -140,7 +142,9 @@ impl<'a> EffectiveStep<'a> {
 
     /// Returns the completed effects, followed by the first attempt with an unknown outcome.
     pub fn earlier_effects(self) -> Vec<EarlierEffect> {
-        let doubt = self.state.and_then(|it| it.doubts.values().next());
+        let doubt = self
+            .state
+            .and_then(|it| it.unknown_outcomes.values().next());
         let unknown = doubt.map(|it| self.effect(AlikeStatus::MayHaveBeenDone, it.since));
         self.completed_effects()
             .iter()
@@ -155,7 +159,7 @@ impl<'a> EffectiveStep<'a> {
             status,
             at,
             amount: amount.cloned(),
-            amount_text: amount.map(money),
+            amount_text: amount.map(format_money),
         }
     }
 
@@ -165,7 +169,7 @@ impl<'a> EffectiveStep<'a> {
         if !awaits_signal(self.planned) {
             return None;
         }
-        let literal = || binding::known_part(binding::Forms::All, &self.planned.with);
+        let literal = || binding::resolve_constants(binding::BindingForms::All, &self.planned.with);
         let inputs = self.inputs().unwrap_or_else(|_| literal());
         inputs.get("name")?.as_str()?.parse().ok()
     }
@@ -214,7 +218,7 @@ impl<'a> EffectiveStep<'a> {
     }
 
     /// Returns the principal IDs of [`Self::authors`], excluding those of the requester.
-    pub fn author_names(self) -> BTreeSet<PrincipalId> {
+    pub fn author_ids(self) -> BTreeSet<PrincipalId> {
         let names = |actor: &'a Actor| [Some(&actor.id), actor.via.as_ref()].into_iter().flatten();
         let all = self.authors().into_iter().flat_map(names);
         let others = all.filter(|name| names(self.known.requester()).all(|own| own != *name));
@@ -227,7 +231,7 @@ impl<'a> EffectiveStep<'a> {
             && self
                 .authors()
                 .iter()
-                .any(|it| it.shares_a_person_with(actor))
+                .any(|it| it.shares_principal_with(actor))
     }
 }
 
@@ -237,9 +241,9 @@ pub(super) fn sources(step: &PlanStep) -> BTreeSet<StepId> {
         .iter()
         .flat_map(|it| &it.binding)
         .flat_map(Binding::references);
-    let steps = references.filter_map(|reference| match &reference.place {
-        Place::Output { step, .. } => Some(step.clone()),
-        Place::Param(_) | Place::Item(_) => None,
+    let steps = references.filter_map(|reference| match &reference.target {
+        ReferenceTarget::Output { step, .. } => Some(step.clone()),
+        ReferenceTarget::Param(_) | ReferenceTarget::Item(_) => None,
     });
     steps.collect()
 }

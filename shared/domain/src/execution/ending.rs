@@ -5,7 +5,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         executor::{EffectOutcome, StepAccepted, StepCompleted, StepFailed, Unavailable},
         intake::{ReportedOutcome, StepReported},
     },
@@ -18,7 +18,7 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
-    state::{Execution, Known, Run, Stage},
+    state::{Execution, ExecutionState, Run, Stage},
     step::{Step, StepState, idempotency_key},
 };
 pub use crate::execution::step::{CALL_LOST, FACTS_CHANGED};
@@ -40,7 +40,7 @@ pub const ACCEPTED_MS_MAX: u64 = 30 * ACCEPTED_MS_DEFAULT;
 
 /// A worker's success response.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Returned {
+pub struct WorkerSuccess {
     pub output: Value,
     /// The tool's result in its own protocol.
     pub native: Option<Value>,
@@ -57,7 +57,7 @@ pub struct Success {
     pub deviations: Vec<Finding>,
 }
 
-impl From<Value> for Returned {
+impl From<Value> for WorkerSuccess {
     fn from(output: Value) -> Self {
         Self {
             output,
@@ -83,9 +83,9 @@ impl Outcome {
         rules: Rules,
         skill: Option<&InstalledSkill>,
         step: &PlanStep,
-        returned: Returned,
+        returned: WorkerSuccess,
     ) -> Self {
-        let Returned {
+        let WorkerSuccess {
             output,
             native,
             keep_invalid_output,
@@ -99,11 +99,11 @@ impl Outcome {
         };
         let values = || std::iter::once(&output).chain(&native);
         let most = rules.sizes().step_memory;
-        if values().map(binding::weight).sum::<usize>() > most {
+        if values().map(binding::memory_size).sum::<usize>() > most {
             return invalid(format!("the output uses more than {most} bytes of memory"));
         }
         // Short numbers take more space in an event than in JSON.
-        let bytes = values().map(binding::size).sum();
+        let bytes = values().map(binding::json_size).sum();
         if bytes > RESULT_BYTES_MAX {
             return Self::Failed(Failure::result_too_large(bytes));
         }
@@ -112,11 +112,11 @@ impl Outcome {
         };
         let keeps = keep_invalid_output && rules.keep_invalid_outputs();
         let deviation = |path: &str, message: &str| Finding {
-            path: clipped(path),
+            path: truncate_message(path),
             code: OUTPUT_INVALID.to_owned(),
-            message: clipped(message),
+            message: truncate_message(message),
         };
-        let deviations = match schema::faults(&action.output, &output) {
+        let deviations = match schema::validate_instance(&action.output, &output) {
             Ok(faults) if keeps || faults.is_empty() => (faults.iter())
                 .map(|fault| deviation(&fault.path, &fault.message))
                 .collect(),
@@ -153,7 +153,7 @@ impl Outcome {
                 code: report
                     .error_code
                     .as_deref()
-                    .map_or("REPORTED_FAILED", workers_code)
+                    .map_or("REPORTED_FAILED", worker_error_code)
                     .to_owned(),
                 message: report.error.clone(),
                 retryable: report.retryable.unwrap_or(false),
@@ -169,7 +169,7 @@ impl Outcome {
 
 /// Returns the error code to record for a worker's failure. `FACTS_CHANGED` is reserved, because it implies that
 /// nothing was sent.
-pub fn workers_code(code: &str) -> &str {
+pub fn worker_error_code(code: &str) -> &str {
     if code == FACTS_CHANGED {
         "FAILED"
     } else {
@@ -180,7 +180,7 @@ pub fn workers_code(code: &str) -> &str {
 /// The code for an output that violates its schema, and for each violation in an output that is kept.
 const OUTPUT_INVALID: &str = "OUTPUT_INVALID";
 
-fn clipped(message: &str) -> String {
+fn truncate_message(message: &str) -> String {
     message.chars().take(MESSAGE_CHARS_MAX).collect()
 }
 
@@ -208,7 +208,7 @@ impl Failure {
     pub fn permanent(code: &str, message: &str, outcome: EffectOutcome) -> Self {
         Self {
             code: code.to_owned(),
-            message: Some(clipped(message)),
+            message: Some(truncate_message(message)),
             retryable: false,
             outcome,
             unsent: false,
@@ -264,11 +264,11 @@ impl Failure {
 
 /// The reason why a result is discarded: it arrived too late, or matches no attempt. Such results are only counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum DiscardReason {
     #[error("the step was never started")]
     NeverStarted,
     #[error("the step has already finished")]
-    AlreadyEnded,
+    AlreadyFinished,
     #[error("the attempt was superseded by a later one")]
     Superseded,
     #[error("the step was already reported as completed")]
@@ -278,67 +278,69 @@ pub enum Refused {
 /// Returns the event for the outcome of attempt `number` of `step`. The first result stored for a step's key wins.
 /// A success is accepted for any attempt, even after the run has finished if the outcome was unknown. A failure is
 /// accepted only for the current attempt.
-pub fn end(
+pub fn finish_attempt(
     state: &Execution,
     step: &StepId,
     number: u32,
     outcome: &Outcome,
     now: Timestamp,
-) -> Result<Event, Refused> {
-    let Execution::Known(known) = state else {
-        return Err(Refused::NeverStarted);
+) -> Result<Event, DiscardReason> {
+    let Execution::Valid(known) = state else {
+        return Err(DiscardReason::NeverStarted);
     };
     let run = match &known.stage {
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => run,
         Stage::Completed { .. } | Stage::Failed { run: None, .. } => {
-            return Err(Refused::AlreadyEnded);
+            return Err(DiscardReason::AlreadyFinished);
         }
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
-        | Stage::Rejected { .. } => return Err(Refused::NeverStarted),
+        | Stage::Rejected { .. } => return Err(DiscardReason::NeverStarted),
     };
     let (Some(plan_step), Some(current)) =
-        (run.judged.compiled.plan.step(step), run.steps.get(step))
+        (run.evaluated.compiled.plan.step(step), run.steps.get(step))
     else {
-        return Err(Refused::NeverStarted);
+        return Err(DiscardReason::NeverStarted);
     };
     let is_reported = current
         .last_report()
         .is_some_and(|report| report.outcome == ReportedOutcome::Completed);
     if is_reported && matches!(outcome, Outcome::Failed(_)) && known.rules.keep_reports() {
-        return Err(Refused::Reported);
+        return Err(DiscardReason::Reported);
     }
-    if matches!(current.state, StepState::Failed { .. }) && !current.doubts.contains_key(&number) {
+    if matches!(current.state, StepState::Failed { .. })
+        && !current.unknown_outcomes.contains_key(&number)
+    {
         // The worker has reported that the effect did not happen.
-        return Err(Refused::AlreadyEnded);
+        return Err(DiscardReason::AlreadyFinished);
     }
-    ended(known, run, plan_step, current, number, outcome, now)
+    finish_step_attempt(known, run, plan_step, current, number, outcome, now)
 }
 
-/// Like [`end`], for a step that is known to exist.
-pub(super) fn ended(
-    known: &Known,
+/// Like [`finish_attempt`], for a step that is known to exist.
+pub(super) fn finish_step_attempt(
+    known: &ExecutionState,
     run: &Run,
     plan_step: &PlanStep,
     current: &Step,
     number: u32,
     outcome: &Outcome,
     now: Timestamp,
-) -> Result<Event, Refused> {
+) -> Result<Event, DiscardReason> {
     if number == 0 || number > current.attempts {
-        return Err(Refused::NeverStarted);
+        return Err(DiscardReason::NeverStarted);
     }
     if number <= current.reopened_after {
-        return Err(Refused::AlreadyEnded);
+        return Err(DiscardReason::AlreadyFinished);
     }
     match (&current.state, outcome) {
         (StepState::Completed { .. } | StepState::Skipped { .. }, _)
         | (StepState::Failed { .. }, Outcome::Failed(_) | Outcome::Accepted { .. }) => {
-            Err(Refused::AlreadyEnded)
+            Err(DiscardReason::AlreadyFinished)
         }
         // A late success makes a waiting step's next attempt unnecessary. For a failed step, it resolves the
         // unknown outcome.
@@ -355,7 +357,7 @@ pub(super) fn ended(
             if number == current.attempts {
                 Ok(accepted(known, run, &plan_step.id, number, *within_ms, now))
             } else {
-                Err(Refused::Superseded)
+                Err(DiscardReason::Superseded)
             }
         }
         // The step is already accepted, or is waiting for another attempt.
@@ -365,23 +367,23 @@ pub(super) fn ended(
             | StepState::Pending
             | StepState::Proposed { .. },
             Outcome::Accepted { .. },
-        ) => Err(Refused::Superseded),
+        ) => Err(DiscardReason::Superseded),
         (StepState::Started(_) | StepState::Accepted { .. }, Outcome::Failed(failure)) => {
             if number == current.attempts {
                 Ok(failed(known, run, plan_step, current, number, failure, now))
             } else {
-                Err(Refused::Superseded)
+                Err(DiscardReason::Superseded)
             }
         }
         (
             StepState::RetryWait { .. } | StepState::Pending | StepState::Proposed { .. },
             Outcome::Failed(_),
-        ) => Err(Refused::AlreadyEnded),
+        ) => Err(DiscardReason::AlreadyFinished),
     }
 }
 
 fn completed(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     step: &StepId,
     attempt: u32,
@@ -398,13 +400,13 @@ fn completed(
         output_digest: value_digest(&success.output),
         native: success.native.clone(),
         deviations: success.deviations.clone(),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
 fn accepted(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     step: &StepId,
     attempt: u32,
@@ -418,14 +420,14 @@ fn accepted(
         attempt,
         accepted_at: now,
         expires_at: now.plus_ms(within_ms.clamp(1, ACCEPTED_MS_MAX)),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
 /// Records a failed attempt, and schedules a retry if one is allowed and attempts remain.
 pub(super) fn failed(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     state: &Step,
@@ -433,28 +435,30 @@ pub(super) fn failed(
     failure: &Failure,
     now: Timestamp,
 ) -> Event {
-    let look = next_look(known, step, state, failure.unavailable, now);
+    let look = next_poll_at(known, step, state, failure.unavailable, now);
     // Once the wait for a tool has expired, the failure counts like any other.
     let awaits_tool = failure.unsent && failure.unavailable.is_some() && look.is_some();
     let awaits_worker = failure.unsent && failure.unavailable.is_none();
     let unsent = (awaits_tool || awaits_worker) && known.rules.wait_for_workers();
     // Once the history is full, each compensation step gets only one attempt.
     let is_full = step.undoes.is_some() && known.head.version >= known.rules.events_max();
-    let next_attempt_at = if !known.moves(state) || !(failure.retryable || awaits_tool) || is_full {
-        None
-    } else if failure.outcome == EffectOutcome::Unknown && run.asks_before_repeat(step, known.rules)
-    {
-        // Another attempt requires operator confirmation.
-        None
-    } else if unsent {
-        look
-    } else {
-        let tries = state.tries_after(&failure.code, false);
-        (tries < step.retry.max_attempts).then(|| {
-            let key = idempotency_key(known.id, &step.id, 0);
-            now.plus_ms(backoff_ms(&step.retry, state.tries, &key))
-        })
-    };
+    let next_attempt_at =
+        if !known.may_progress(state) || !(failure.retryable || awaits_tool) || is_full {
+            None
+        } else if failure.outcome == EffectOutcome::Unknown
+            && run.repeat_needs_confirmation(step, known.rules)
+        {
+            // Another attempt requires operator confirmation.
+            None
+        } else if unsent {
+            look
+        } else {
+            let tries = state.tries_after(&failure.code, false);
+            (tries < step.retry.max_attempts).then(|| {
+                let key = idempotency_key(known.id, &step.id, 0);
+                now.plus_ms(backoff_ms(&step.retry, state.tries, &key))
+            })
+        };
     StepFailed {
         execution_id: known.id,
         run_id: run.id(known.id),
@@ -469,7 +473,7 @@ pub(super) fn failed(
         unsent,
         unavailable: failure.unavailable,
         native: failure.native.clone(),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
@@ -477,33 +481,33 @@ pub(super) fn failed(
 /// How long a step waits for a worker to connect: 15 minutes, or the step's timeout if that is longer. This is
 /// enough to restart a worker, deploy a new version or page an operator without losing an approval. Nothing is sent
 /// in the meantime, so the step can be retried regardless of its effect.
-pub const WORKER_AWAITED_MS: u64 = 15 * 60 * 1000;
+pub const WORKER_WAIT_MS: u64 = 15 * 60 * 1000;
 
 /// Minimum and maximum interval between polls for a missing worker, so that it is detected within seconds of
 /// reconnecting. Each poll stores two events, so for long waits the maximum grows to the wait divided by
-/// [`LOOKS_MAX`].
-const LOOK_MS_MIN: u64 = 1_000;
-const LOOK_MS_MAX: u64 = 10_000;
-const LOOKS_MAX: u64 = 100;
+/// [`POLLS_MAX`].
+const POLL_MS_MIN: u64 = 1_000;
+const POLL_MS_MAX: u64 = 10_000;
+const POLLS_MAX: u64 = 100;
 
 /// Returns the time of the next call to a missing worker or unavailable tool. The interval is a quarter of the time
 /// waited so far, so short outages recover quickly. Returns `None` once the wait has expired, or if the tool
 /// requests a delay beyond that.
-fn next_look(
-    known: &Known,
+fn next_poll_at(
+    known: &ExecutionState,
     step: &PlanStep,
     state: &Step,
     tool: Option<Unavailable>,
     now: Timestamp,
 ) -> Option<Timestamp> {
-    let longest = step.timeout_ms.max(WORKER_AWAITED_MS);
+    let longest = step.timeout_ms.max(WORKER_WAIT_MS);
     let most = tool.map_or(longest, |it| {
         it.wait_ms.unwrap_or(step.timeout_ms).min(longest)
     });
     let pause = tool.and_then(|it| it.retry_after_ms).unwrap_or(0);
     let awaited = now.since_ms(state.awaits_worker_since.unwrap_or(now));
     let left = most.checked_sub(awaited).filter(|left| *left > pause)?;
-    let interval = (awaited / 4).clamp(LOOK_MS_MIN, LOOK_MS_MAX.max(most / LOOKS_MAX));
+    let interval = (awaited / 4).clamp(POLL_MS_MIN, POLL_MS_MAX.max(most / POLLS_MAX));
     let key = idempotency_key(known.id, &step.id, 0);
     Some(now.plus_ms(jittered(interval, state.attempts, &key).clamp(pause, left)))
 }

@@ -28,33 +28,33 @@ use contracts::{
     },
     ids::RunId,
     plan::{Mode, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
 };
 
-use self::legal::{Fold, misplaced, running};
-use super::state::{Caller, Corruption, Execution, Known, Stage, Stop};
+use self::legal::{FoldResult, active_run, illegal_in_status};
+use super::state::{Caller, Corruption, Execution, ExecutionState, Stage, Stop};
 
 /// Maximum number of comments kept in the state.
 const COMMENTS_MAX: usize = 50;
 
 impl Execution {
     /// Folds a whole history.
-    pub fn fold<'a>(events: impl IntoIterator<Item = &'a Recorded>) -> Self {
+    pub fn fold<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> Self {
         events.into_iter().fold(Self::NeverReceived, Self::evolve)
     }
 
     /// Applies the next event. Never fails: an illegal event results in `Corrupt`.
     #[must_use]
-    pub fn evolve(self, recorded: &Recorded) -> Self {
+    pub fn evolve(self, recorded: &RecordedEvent) -> Self {
         match self {
-            Self::NeverReceived => first(recorded),
-            Self::Known(known) => next(known, recorded),
+            Self::NeverReceived => apply_first(recorded),
+            Self::Valid(known) => apply_next(known, recorded),
             Self::Corrupt(corruption) => Self::Corrupt(corruption),
         }
     }
 }
 
-fn first(recorded: &Recorded) -> Execution {
+fn apply_first(recorded: &RecordedEvent) -> Execution {
     let Event::IntentReceived(intent) = &recorded.event else {
         return corrupt(recorded, "an execution must start with `intent.received`");
     };
@@ -67,7 +67,7 @@ fn first(recorded: &Recorded) -> Execution {
             "the payload and the subject refer to different executions",
         );
     }
-    Execution::Known(Box::new(Known {
+    Execution::Valid(Box::new(ExecutionState {
         workspace: recorded.subject.aggregate.workspace().clone(),
         id: intent.execution_id,
         head: recorded.head(),
@@ -88,7 +88,7 @@ fn first(recorded: &Recorded) -> Execution {
     }))
 }
 
-fn next(mut known: Box<Known>, recorded: &Recorded) -> Execution {
+fn apply_next(mut known: Box<ExecutionState>, recorded: &RecordedEvent) -> Execution {
     let expected = known.head.version + 1;
     if recorded.version() != expected {
         return corrupt(recorded, format!("expected version {expected}"));
@@ -96,15 +96,15 @@ fn next(mut known: Box<Known>, recorded: &Recorded) -> Execution {
     match apply(&mut known, recorded) {
         Ok(()) => {
             known.head = recorded.head();
-            let named = recorded.event.catalogue().unwrap_or(0);
+            let named = recorded.event.catalogue_position().unwrap_or(0);
             known.catalogue = known.catalogue.max(named);
-            Execution::Known(known)
+            Execution::Valid(known)
         }
         Err(reason) => corrupt(recorded, reason),
     }
 }
 
-fn corrupt(recorded: &Recorded, reason: impl Into<String>) -> Execution {
+fn corrupt(recorded: &RecordedEvent, reason: impl Into<String>) -> Execution {
     Execution::Corrupt(Corruption {
         version: recorded.version(),
         event: recorded.event.name(),
@@ -112,8 +112,8 @@ fn corrupt(recorded: &Recorded, reason: impl Into<String>) -> Execution {
     })
 }
 
-fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
-    if known.is_ended() && !follows_the_end(recorded.event.name()) {
+fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
+    if known.is_finished() && !is_legal_after_finish(recorded.event.name()) {
         return Err(
             "only retries and outcome reports are allowed after the execution has finished"
                 .to_owned(),
@@ -194,7 +194,7 @@ fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
 
 /// Returns whether an event is legal after an execution has finished. Reports and resolutions are still recorded
 /// then, but they only update what is known about their step.
-const fn follows_the_end(name: EventName) -> bool {
+const fn is_legal_after_finish(name: EventName) -> bool {
     matches!(
         name,
         EventName::RetryRequested
@@ -207,14 +207,14 @@ const fn follows_the_end(name: EventName) -> bool {
     )
 }
 
-fn started(known: &mut Known, event: &ExecutionStarted) -> Fold {
+fn started(known: &mut ExecutionState, event: &ExecutionStarted) -> FoldResult {
     if known.stop.is_some() {
         return Err("a run cannot start while the execution is stopping".to_owned());
     }
     let Stage::Verified(verified) = &known.stage else {
-        return misplaced(known);
+        return illegal_in_status(known);
     };
-    if verified.judged.verdict.verdict == Verdict::Blocked {
+    if verified.evaluated.verdict.verdict == Verdict::Blocked {
         return Err("a blocked plan cannot start".to_owned());
     }
     if event.mode == Mode::Observe || verified.mode(&known.intent) != Some(event.mode) {
@@ -227,7 +227,7 @@ fn started(known: &mut Known, event: &ExecutionStarted) -> Fold {
     Ok(())
 }
 
-fn cancel_requested(known: &mut Known, event: &CancelRequested) -> Fold {
+fn cancel_requested(known: &mut ExecutionState, event: &CancelRequested) -> FoldResult {
     if known.stop.is_some() && !known.may_cancel_stopping(Rules::recorded(event.rules)) {
         return Err("the execution is already stopping".to_owned());
     }
@@ -242,7 +242,7 @@ fn cancel_requested(known: &mut Known, event: &CancelRequested) -> Fold {
     Ok(())
 }
 
-fn signalled(known: &mut Known, event: &Arc<ExecutionSignalled>) -> Fold {
+fn signalled(known: &mut ExecutionState, event: &Arc<ExecutionSignalled>) -> FoldResult {
     if known.signals.contains_key(&event.name) {
         return Err(format!("signal `{}` was already received", event.name));
     }
@@ -250,9 +250,9 @@ fn signalled(known: &mut Known, event: &Arc<ExecutionSignalled>) -> Fold {
     Ok(())
 }
 
-fn caller_reported(known: &mut Known, event: &CallerReported) -> Fold {
+fn caller_reported(known: &mut ExecutionState, event: &CallerReported) -> FoldResult {
     let at = event.reported_at;
-    known.caller = match (event.state, known.is_ended()) {
+    known.caller = match (event.state, known.is_finished()) {
         (CallerState::Waiting, false) => Caller::Waiting,
         (CallerState::Disconnected, false) => Caller::Disconnected { at },
         (CallerState::Collected, true) => Caller::Collected {
@@ -260,23 +260,23 @@ fn caller_reported(known: &mut Known, event: &CallerReported) -> Fold {
             ended_at: known.updated_at(),
         },
         (CallerState::Waiting | CallerState::Disconnected, true)
-        | (CallerState::Collected, false) => return misplaced(known),
+        | (CallerState::Collected, false) => return illegal_in_status(known),
     };
     Ok(())
 }
 
-fn stopping(known: &mut Known, event: &ExecutionStopping) -> Fold {
+fn stopping(known: &mut ExecutionState, event: &ExecutionStopping) -> FoldResult {
     if known.stop.is_some() {
         return Err("the execution is already stopping".to_owned());
     }
     let Some(run) = event.run_id else {
         return Err("the event has no run ID".to_owned());
     };
-    let run = running(known, run)?;
-    if !run.in_flight() && run.to_undo().is_none() {
+    let run = active_run(known, run)?;
+    if !run.in_flight() && run.next_compensation().is_none() {
         return Err("no step is running or needs compensation".to_owned());
     }
-    decided_by_executor(event.code)?;
+    check_executor_may_stop(event.code)?;
     known.stop = Some(Stop {
         code: event.code,
         step: event.step_id.clone(),
@@ -287,7 +287,7 @@ fn stopping(known: &mut Known, event: &ExecutionStopping) -> Fold {
 
 /// Checks that the executor may stop an execution for this reason. Cancellations and rejections are user decisions,
 /// which must be in the history before the executor acts on them.
-fn decided_by_executor(code: FailureCode) -> Fold {
+fn check_executor_may_stop(code: FailureCode) -> FoldResult {
     match code {
         FailureCode::Cancelled | FailureCode::ApprovalRejected => {
             Err("no cancellation or rejection was recorded".to_owned())
@@ -301,11 +301,11 @@ fn decided_by_executor(code: FailureCode) -> Fold {
     }
 }
 
-fn paused(known: &mut Known, id: RunId, pause: bool) -> Fold {
+fn paused(known: &mut ExecutionState, id: RunId, pause: bool) -> FoldResult {
     if known.stop.is_some() {
         return Err("the execution is already stopping".to_owned());
     }
-    let run = running(known, id)?;
+    let run = active_run(known, id)?;
     if run.paused == pause {
         return Err("the run is already in the requested state".to_owned());
     }
@@ -314,20 +314,20 @@ fn paused(known: &mut Known, id: RunId, pause: bool) -> Fold {
     Ok(())
 }
 
-fn completed(known: &mut Known, event: &ExecutionCompleted) -> Fold {
+fn completed(known: &mut ExecutionState, event: &ExecutionCompleted) -> FoldResult {
     if known.stop.is_some() {
-        return misplaced(known);
+        return illegal_in_status(known);
     }
     let outcome = event.outcome.unwrap_or(CompletionOutcome::Succeeded);
     let (mode, judged, steps) = match (&known.stage, outcome) {
         (Stage::Verified(verified), CompletionOutcome::Observed) => {
             let observed = verified.mode(&known.intent) == Some(Mode::Observe)
-                && verified.judged.verdict.verdict != Verdict::Blocked
+                && verified.evaluated.verdict.verdict != Verdict::Blocked
                 && event.run_id == verified.run_id(known.id);
             if !observed {
-                return misplaced(known);
+                return illegal_in_status(known);
             }
-            (Mode::Observe, verified.judged.clone(), BTreeMap::new())
+            (Mode::Observe, verified.evaluated.clone(), BTreeMap::new())
         }
         (Stage::Running(run), CompletionOutcome::Succeeded) => {
             if event.run_id != run.id(known.id) {
@@ -336,9 +336,9 @@ fn completed(known: &mut Known, event: &ExecutionCompleted) -> Fold {
             if !run.is_done() {
                 return Err("some steps have not completed".to_owned());
             }
-            (run.mode, run.judged.clone(), run.steps.clone())
+            (run.mode, run.evaluated.clone(), run.steps.clone())
         }
-        _ => return misplaced(known),
+        _ => return illegal_in_status(known),
     };
     known.stage = Stage::Completed {
         run_id: event.run_id,
@@ -350,12 +350,12 @@ fn completed(known: &mut Known, event: &ExecutionCompleted) -> Fold {
     Ok(())
 }
 
-fn failed(known: &mut Known, event: &ExecutionFailed) -> Fold {
+fn failed(known: &mut ExecutionState, event: &ExecutionFailed) -> FoldResult {
     let (mut run, run_id, never_begun) = match &known.stage {
         Stage::Running(run) if run.in_flight() => {
             return Err("a step is still running".to_owned());
         }
-        Stage::Running(run) if run.to_undo().is_some() => {
+        Stage::Running(run) if run.next_compensation().is_some() => {
             return Err("a step still needs compensation".to_owned());
         }
         Stage::Running(run) => (Some(run.clone()), Some(run.id(known.id)), None),
@@ -367,10 +367,10 @@ fn failed(known: &mut Known, event: &ExecutionFailed) -> Fold {
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. } => (None, None, None),
         Stage::Rejected { .. } | Stage::Completed { .. } | Stage::Failed { .. } => {
-            return misplaced(known);
+            return illegal_in_status(known);
         }
     };
     if event.run_id != run_id {
@@ -385,7 +385,7 @@ fn failed(known: &mut Known, event: &ExecutionFailed) -> Fold {
             ));
         }
         None => {
-            decided_by_executor(event.error_code)?;
+            check_executor_may_stop(event.error_code)?;
             Stop {
                 code: event.error_code,
                 step: event.step_id.clone(),
@@ -403,7 +403,7 @@ fn failed(known: &mut Known, event: &ExecutionFailed) -> Fold {
         run,
         never_begun,
         compiled: known.compiled().cloned(),
-        judged: known.judged().cloned(),
+        judged: known.evaluated_plan().cloned(),
     };
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     event::Event,
-    events::{RULES, executor::ExecutionHeld},
+    events::{RULES_VERSION, executor::ExecutionHeld},
     facts::facts_digest,
     hold::{HeldSteps, Hold},
     ids::StepId,
@@ -12,20 +12,25 @@ use contracts::{
 
 use super::{
     context::Context,
-    state::{Known, Run},
+    state::{ExecutionState, Run},
 };
 
 /// The held steps, grouped by the hold that covers them.
 #[derive(Default)]
-pub(super) struct Waiting(BTreeMap<Arc<Hold>, Vec<StepId>>);
+pub(super) struct StepsByHold(BTreeMap<Arc<Hold>, Vec<StepId>>);
 
-impl Waiting {
+impl StepsByHold {
     pub fn add(&mut self, step: &StepId, hold: Arc<Hold>) {
         self.0.entry(hold).or_default().push(step.clone());
     }
 
     /// Returns the event that lists the held steps, unless the history already reflects them.
-    pub fn news(self, known: &Known, run: &Run, context: &Context<'_>) -> Option<Event> {
+    pub fn event_if_changed(
+        self,
+        known: &ExecutionState,
+        run: &Run,
+        context: &Context<'_>,
+    ) -> Option<Event> {
         let is_known = |step: &StepId, hold: &Arc<Hold>| {
             let step = run.steps.get(step);
             step.is_some_and(|step| step.held.as_ref() == Some(hold))
@@ -47,7 +52,7 @@ impl Waiting {
                 catalogue: context.catalogue.sequence(),
                 facts_digest: facts_digest(&held),
                 held,
-                rules: RULES,
+                rules: RULES_VERSION,
             }
             .into(),
         )

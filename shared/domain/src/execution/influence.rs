@@ -63,7 +63,7 @@ impl Influence {
             change: InputChange {
                 kind,
                 step_id: step.clone(),
-                by: by.person().clone(),
+                by: by.acting_principal().clone(),
                 at,
                 reason: reason.map(str::to_owned),
                 fields: None,

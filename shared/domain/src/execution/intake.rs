@@ -14,7 +14,7 @@
 
 use contracts::{
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{ExecutionStartRequested, PlanVerificationRequested},
     },
     facts::Actor,
@@ -23,7 +23,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::state::{Execution, Known, Stage};
+use super::state::{Execution, ExecutionState, Stage};
 
 mod caller;
 mod control;
@@ -36,40 +36,40 @@ mod resolving;
 mod submission;
 mod votes;
 
-use rejection::open;
+use rejection::check_open;
 
 pub use caller::{JOIN_WINDOW_MS, is_joinable, repetition_id, report_caller};
 pub use control::{
     Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations, retry, retry_from,
-    retry_in_bulk, unresolved,
+    retry_in_bulk, unresolved_steps,
 };
-pub use correcting::{Changes, correct, reopen, retry_changed};
-pub use drafts::{RequestedPlan, draft_id, offer_draft, plan, planner_goes_on};
+pub use correcting::{RetryChanges, correct, reopen, retry_with_changes};
+pub use drafts::{RequestedPlan, draft_id, plan, planner_will_continue, submit_draft};
 pub use messages::{comment, signal};
 pub use rejection::{Decision, Rejection};
-pub use reports::{Failed, Report, report};
-pub use resolving::{Answer, check_stays_stopped, go_on, resolve};
-pub use submission::{Door, Submission, intent_id, keyed_id, request_id, submit};
+pub use reports::{Report, ReportedFailure, report};
+pub use resolving::{ResolutionRequest, check_stays_stopped, resolve, resume_after_resolution};
+pub use submission::{Submission, SubmissionEndpoint, intent_id, keyed_id, request_id, submit};
 pub use votes::{Ballot, approve, reject};
 
-pub(crate) use submission::named;
+pub(crate) use submission::derive_uuid;
 
 /// Returns the state of an execution, or a rejection if it does not exist or is corrupt.
-pub fn existing(state: &Execution, id: ExecutionId) -> Result<&Known, Rejection> {
+pub fn require_existing(state: &Execution, id: ExecutionId) -> Result<&ExecutionState, Rejection> {
     match state {
         Execution::NeverReceived => Err(Rejection::ExecutionNotFound(id)),
-        Execution::Known(known) => Ok(known),
+        Execution::Valid(known) => Ok(known),
         Execution::Corrupt(_) => Err(Rejection::Corrupt),
     }
 }
 
 /// Returns the state of the execution that this intent started.
-pub fn of_intent(
+pub fn state_for_intent(
     state: &Execution,
     id: ExecutionId,
     intent: IntentId,
-) -> Result<&Known, Rejection> {
-    match existing(state, id) {
+) -> Result<&ExecutionState, Rejection> {
+    match require_existing(state, id) {
         Ok(known) if known.intent.intent_id == intent => Ok(known),
         Ok(_) | Err(Rejection::ExecutionNotFound(_)) => Err(Rejection::IntentNotFound(intent)),
         Err(rejection) => Err(rejection),
@@ -77,16 +77,16 @@ pub fn of_intent(
 }
 
 /// Returns the state of the execution that a run belongs to. An unknown execution is reported as an unknown run.
-pub fn of_run(state: &Execution, run: RunId) -> Result<&Known, Rejection> {
-    match existing(state, run.execution) {
+pub fn state_for_run(state: &Execution, run: RunId) -> Result<&ExecutionState, Rejection> {
+    match require_existing(state, run.execution) {
         Err(Rejection::ExecutionNotFound(_)) => Err(Rejection::RunNotFound(run)),
         found => found,
     }
 }
 
 /// Requests a new verdict on the plan. Appends nothing if a verdict is already pending.
-pub fn verify(known: &Known, plan: PlanId, by: &Actor, now: Timestamp) -> Decision {
-    open(known)?;
+pub fn verify(known: &ExecutionState, plan: PlanId, by: &Actor, now: Timestamp) -> Decision {
+    check_open(known)?;
     let compiled = known.compiled().ok_or(Rejection::PlanNotFound(plan))?;
     if compiled.plan_id != plan {
         return Err(Rejection::PlanNotFound(plan));
@@ -101,7 +101,7 @@ pub fn verify(known: &Known, plan: PlanId, by: &Actor, now: Timestamp) -> Decisi
                     plan_id: plan,
                     by: by.clone(),
                     requested_at: now,
-                    rules: RULES,
+                    rules: RULES_VERSION,
                 }
                 .into(),
             ]),
@@ -110,7 +110,7 @@ pub fn verify(known: &Known, plan: PlanId, by: &Actor, now: Timestamp) -> Decisi
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Rejected { .. }
         | Stage::Completed { .. }
         | Stage::Failed { .. } => Err(Rejection::PlanNotFound(plan)),
@@ -120,7 +120,7 @@ pub fn verify(known: &Known, plan: PlanId, by: &Actor, now: Timestamp) -> Decisi
 /// Starts a plan manually. The mode may be stricter than the intent's mode, but never looser. Starting twice
 /// returns the same run.
 pub fn start(
-    known: &Known,
+    known: &ExecutionState,
     plan: PlanId,
     mode: Option<Mode>,
     by: &Actor,
@@ -134,7 +134,7 @@ pub fn start(
         .compiled()
         .is_some_and(|compiled| compiled.plan_id == plan);
     if !has_plan {
-        open(known)?;
+        check_open(known)?;
         return Err(Rejection::PlanNotFound(plan));
     }
     let same_run = |started: Mode| {
@@ -148,10 +148,10 @@ pub fn start(
         // A duplicate request returns the same run, even after the run has finished.
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => same_run(run.mode),
         Stage::Completed { mode, .. } => same_run(*mode),
-        Stage::Verified(_) if known.stop.is_some() => Err(Rejection::Ended(known.status())),
+        Stage::Verified(_) if known.stop.is_some() => Err(Rejection::Finished(known.status())),
         Stage::Verified(verified) => match verified.start {
             Some(started) => same_run(started),
-            None if verified.judged.verdict.verdict == Verdict::Blocked => {
+            None if verified.evaluated.verdict.verdict == Verdict::Blocked => {
                 Err(Rejection::NotVerified(known.status()))
             }
             None if let Some(mode) = verified.mode(&known.intent) => same_run(mode),
@@ -162,20 +162,20 @@ pub fn start(
                     mode: asked,
                     by: by.clone(),
                     requested_at: now,
-                    rules: RULES,
+                    rules: RULES_VERSION,
                 }
                 .into(),
             ]),
         },
         Stage::Failed { run: None, .. } | Stage::Rejected { .. } => {
-            Err(Rejection::Ended(known.status()))
+            Err(Rejection::Finished(known.status()))
         }
         Stage::Compiled { .. }
         | Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. } => {
-            open(known)?;
+        | Stage::DraftRejected { .. } => {
+            check_open(known)?;
             Err(Rejection::NotVerified(known.status()))
         }
     }

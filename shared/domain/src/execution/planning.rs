@@ -1,10 +1,10 @@
 //! The planner's decisions: turns an intent or a submitted draft into a plan, a draft request or a rejection.
 
-use compiler::compile::{self, Compiled, Refused, Source};
+use compiler::compile::{self, CompileError, CompiledPlan, Source};
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         planner::{DraftRequested, PlanCompiled, PlanRejected, PlanSource, RejectionCause},
     },
     ids::PlanId,
@@ -12,7 +12,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::state::{Execution, Known, Stage};
+use super::state::{Execution, ExecutionState, Stage};
 use crate::catalogue::Catalogue;
 
 /// Number of drafts accepted from an external planner before the plan is rejected permanently.
@@ -23,7 +23,7 @@ pub const DRAFT_EXPIRES_AFTER_MS: u64 = 60 * 60 * 1000;
 
 /// Returns the events that the planner appends next.
 pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> {
-    let Execution::Known(known) = state else {
+    let Execution::Valid(known) = state else {
         // The execution does not exist, or its history is corrupt.
         return Vec::new();
     };
@@ -32,7 +32,7 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
         return Vec::new();
     }
     match &known.stage {
-        Stage::Received => received(known, catalogue, now),
+        Stage::Received => plan_intent(known, catalogue, now),
         Stage::Drafted { attempt, draft } => {
             let source = Source::Draft {
                 draft: &draft.draft,
@@ -43,7 +43,7 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
             let is_final = *attempt >= DRAFTS_MAX;
             vec![compiled(known, source, catalogue, is_final, now)]
         }
-        Stage::DraftRefused { attempt, .. } => vec![request_draft(known, attempt + 1, now)],
+        Stage::DraftRejected { attempt, .. } => vec![request_draft(known, attempt + 1, now)],
         Stage::AwaitingDraft { expires_at, .. } if now >= *expires_at => {
             vec![draft_timed_out(known, now)]
         }
@@ -59,7 +59,7 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
     }
 }
 
-fn received(known: &Known, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> {
+fn plan_intent(known: &ExecutionState, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> {
     let intent = &known.intent;
     if let Some(draft) = &intent.draft {
         let source = Source::Draft {
@@ -68,7 +68,7 @@ fn received(known: &Known, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> 
         };
         return vec![compiled(known, source, catalogue, true, now)];
     }
-    match compile::playbook_of(
+    match compile::find_playbook(
         &intent.text,
         intent.metadata.as_ref(),
         &known.workspace,
@@ -78,7 +78,7 @@ fn received(known: &Known, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> 
         Ok(None) => vec![request_draft(known, 1, now)],
         // INVARIANT: the digest covers the messages of these findings, so rewording them would break replay.
         Err(findings) => {
-            let refused = Refused {
+            let refused = CompileError {
                 facts_digest: contracts::facts::facts_digest(&findings),
                 findings,
             };
@@ -88,14 +88,14 @@ fn received(known: &Known, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> 
 }
 
 fn compiled(
-    known: &Known,
+    known: &ExecutionState,
     source: Source<'_>,
     catalogue: &Catalogue,
     is_final: bool,
     now: Timestamp,
 ) -> Event {
-    match compile::compile_by(known.rules, source, &known.workspace, catalogue) {
-        Ok(Compiled {
+    match compile::compile_with_rules(known.rules, source, &known.workspace, catalogue) {
+        Ok(CompiledPlan {
             plan,
             hash,
             pins,
@@ -113,7 +113,7 @@ fn compiled(
             compiler_version: known.rules.compiler(),
             catalogue: catalogue.sequence(),
             facts_digest,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
         Err(refused) => rejected(known, refused, catalogue, is_final, now),
@@ -121,8 +121,8 @@ fn compiled(
 }
 
 fn rejected(
-    known: &Known,
-    refused: Refused,
+    known: &ExecutionState,
+    refused: CompileError,
     catalogue: &Catalogue,
     is_final: bool,
     now: Timestamp,
@@ -131,18 +131,18 @@ fn rejected(
         execution_id: known.id,
         plan_id: None,
         rejected_at: now,
-        reasons: Some(reasons(&refused.findings)),
+        reasons: Some(format_reasons(&refused.findings)),
         cause: RejectionCause::Compile,
         findings: refused.findings,
         is_final,
         catalogue: Some(catalogue.sequence()),
         facts_digest: Some(refused.facts_digest),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
-fn reasons(findings: &[Finding]) -> Vec<String> {
+fn format_reasons(findings: &[Finding]) -> Vec<String> {
     findings
         .iter()
         .map(|finding| {
@@ -154,18 +154,18 @@ fn reasons(findings: &[Finding]) -> Vec<String> {
         .collect()
 }
 
-fn request_draft(known: &Known, attempt: u32, now: Timestamp) -> Event {
+fn request_draft(known: &ExecutionState, attempt: u32, now: Timestamp) -> Event {
     DraftRequested {
         execution_id: known.id,
         attempt,
         requested_at: now,
         expires_at: now.plus_ms(DRAFT_EXPIRES_AFTER_MS),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
-fn draft_timed_out(known: &Known, now: Timestamp) -> Event {
+fn draft_timed_out(known: &ExecutionState, now: Timestamp) -> Event {
     PlanRejected {
         execution_id: known.id,
         plan_id: None,
@@ -176,7 +176,7 @@ fn draft_timed_out(known: &Known, now: Timestamp) -> Event {
         is_final: true,
         catalogue: None,
         facts_digest: None,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }

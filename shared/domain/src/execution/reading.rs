@@ -10,16 +10,16 @@ use contracts::{
 };
 
 use super::{
-    state::{Judged, Known, Run, Stage, Stop, Verified},
+    state::{EvaluatedPlan, ExecutionState, Run, Stage, Stop, VerifiedPlan},
     step::{Step, StepState},
 };
 
-impl Known {
+impl ExecutionState {
     pub fn requester(&self) -> &Actor {
         &self.intent.actor
     }
 
-    pub fn is_ended(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         matches!(
             self.stage,
             Stage::Rejected { .. } | Stage::Completed { .. } | Stage::Failed { .. }
@@ -27,13 +27,13 @@ impl Known {
     }
 
     /// Returns the reason why the execution is stopping or has failed, if its code is `code`.
-    pub fn ends_by(&self, code: FailureCode) -> Option<&Stop> {
+    pub fn stop_with_code(&self, code: FailureCode) -> Option<&Stop> {
         let stop = match &self.stage {
             Stage::Failed { stop, .. } => Some(stop),
             Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRefused { .. }
+            | Stage::DraftRejected { .. }
             | Stage::Compiled { .. }
             | Stage::Verified(_)
             | Stage::Running(_)
@@ -50,7 +50,7 @@ impl Known {
             Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRefused { .. }
+            | Stage::DraftRejected { .. }
             | Stage::Compiled { .. }
             | Stage::Verified(_)
             | Stage::Rejected { .. }
@@ -61,7 +61,7 @@ impl Known {
     pub fn run_id(&self) -> Option<RunId> {
         match &self.stage {
             Stage::Completed { run_id, .. } => Some(*run_id),
-            Stage::Verified(Verified {
+            Stage::Verified(VerifiedPlan {
                 retried: Some(retried),
                 ..
             }) => Some(RunId {
@@ -71,7 +71,7 @@ impl Known {
             Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRefused { .. }
+            | Stage::DraftRejected { .. }
             | Stage::Compiled { .. }
             | Stage::Verified(_)
             | Stage::Running(_)
@@ -89,7 +89,7 @@ impl Known {
             Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRefused { .. }
+            | Stage::DraftRejected { .. }
             | Stage::Compiled { .. }
             | Stage::Rejected { .. }
             | Stage::Failed { run: None, .. } => None,
@@ -107,20 +107,20 @@ impl Known {
             | Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRefused { .. } => self.judged().map(|judged| &judged.compiled),
+            | Stage::DraftRejected { .. } => self.evaluated_plan().map(|judged| &judged.compiled),
         }
     }
 
-    pub fn judged(&self) -> Option<&Judged> {
+    pub fn evaluated_plan(&self) -> Option<&EvaluatedPlan> {
         match &self.stage {
-            Stage::Verified(verified) => Some(&verified.judged),
-            Stage::Running(run) => Some(&run.judged),
+            Stage::Verified(verified) => Some(&verified.evaluated),
+            Stage::Running(run) => Some(&run.evaluated),
             Stage::Completed { judged, .. } => Some(judged),
             Stage::Rejected { judged, .. } | Stage::Failed { judged, .. } => judged.as_ref(),
             Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRefused { .. }
+            | Stage::DraftRejected { .. }
             | Stage::Compiled { .. } => None,
         }
     }
@@ -128,7 +128,7 @@ impl Known {
     pub fn status(&self) -> Status {
         let status = match &self.stage {
             Stage::Received => Status::Received,
-            Stage::AwaitingDraft { .. } | Stage::DraftRefused { .. } => Status::AwaitingDraft,
+            Stage::AwaitingDraft { .. } | Stage::DraftRejected { .. } => Status::AwaitingDraft,
             Stage::Drafted { .. } => Status::Drafted,
             Stage::Compiled { .. } => Status::Compiled,
             Stage::Verified(_) => Status::Verified,

@@ -6,7 +6,7 @@ use compiler::binding;
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         executor::{
             CompletionOutcome, ExecutionCompleted, ExecutionFailed, ExecutionStarted,
             ExecutionStopping, FailureCode,
@@ -18,11 +18,11 @@ use contracts::{
 };
 
 use super::{
-    context::{Read, Reason},
-    held::Waiting,
-    state::{Execution, Known, Run, Stage, Stop, Verified},
+    context::{CatalogueReadSet, StopReason},
+    held::StepsByHold,
+    state::{Execution, ExecutionState, Run, Stage, Stop, VerifiedPlan},
     step::Step,
-    steps::{self, Next},
+    steps::{self, Transition},
     undoing,
 };
 pub use crate::execution::context::Context;
@@ -31,40 +31,40 @@ pub use crate::execution::context::Context;
 pub const START_EXPIRES_AFTER_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
-    let Execution::Known(known) = state else {
+    let Execution::Valid(known) = state else {
         // The execution does not exist, or its history is corrupt.
         return Vec::new();
     };
-    if known.is_ended() {
-        return after_the_end(known, context);
+    if known.is_finished() {
+        return record_late_successes(known, context);
     }
     if let Some(stop) = &known.stop {
-        return stopping(known, stop, context);
+        return drive_stopping(known, stop, context);
     }
     if let Some(deadline) = known.deadline_at
         && context.now >= deadline
-        && let Some(event) = too_late(known, deadline, context)
+        && let Some(event) = handle_expired_deadline(known, deadline, context)
     {
         return vec![event];
     }
-    let is_done = running_run(known).is_some_and(Run::is_done);
+    let is_done = active_run(known).is_some_and(Run::is_done);
     if known.head.version >= known.rules.events_max() && !is_done {
         let message = format!(
             "the history has {} events and has reached the limit for one execution: check which steps \
              completed, and resubmit only the others",
             known.head.version
         );
-        let reason = Reason::plan(FailureCode::HistoryFull, &message);
+        let reason = StopReason::plan(FailureCode::HistoryFull, &message);
         return vec![stop(known, reason, context)];
     }
     match &known.stage {
         Stage::Verified(verified) => start(known, verified, context),
-        Stage::Running(run) => running(known, run, context),
+        Stage::Running(run) => drive_running(known, run, context),
         // The planner, the verifier or an external planner acts next, or the execution has finished.
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Rejected { .. }
         | Stage::Completed { .. }
@@ -74,50 +74,54 @@ pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
 
 /// Records successes that were reported after the execution finished. Only an explicit retry request resumes the
 /// execution.
-fn after_the_end(known: &Known, context: &Context<'_>) -> Vec<Event> {
+fn record_late_successes(known: &ExecutionState, context: &Context<'_>) -> Vec<Event> {
     let Stage::Failed { run: Some(run), .. } = &known.stage else {
         return Vec::new();
     };
-    let steps = run.judged.compiled.plan.steps.iter();
+    let steps = run.evaluated.compiled.plan.steps.iter();
     steps
-        .filter_map(|step| steps::reported_end(known, run, step, context))
+        .filter_map(|step| steps::finish_from_report(known, run, step, context))
         .collect()
 }
 
 /// Handles an expired deadline. As with approvals, recorded times count, not the time at which the executor woke
 /// up. Reported results are therefore processed first, and a run whose last step finished in time still completes.
-fn too_late(known: &Known, deadline: Timestamp, context: &Context<'_>) -> Option<Event> {
+fn handle_expired_deadline(
+    known: &ExecutionState,
+    deadline: Timestamp,
+    context: &Context<'_>,
+) -> Option<Event> {
     if let Stage::Running(run) = &known.stage {
-        let steps = &run.judged.compiled.plan.steps;
+        let steps = &run.evaluated.compiled.plan.steps;
         let end = steps
             .iter()
-            .find_map(|step| steps::reported_end(known, run, step, context));
+            .find_map(|step| steps::finish_from_report(known, run, step, context));
         if end.is_some() {
             return end;
         }
-        if run.is_done() && run.last_end_at < deadline {
+        if run.is_done() && run.last_success_at < deadline {
             return None;
         }
     }
-    let reason = Reason::deadline("the intent's deadline has passed");
+    let reason = StopReason::deadline("the intent's deadline has passed");
     Some(stop(known, reason, context))
 }
 
-fn start(known: &Known, verified: &Verified, context: &Context<'_>) -> Vec<Event> {
-    if verified.judged.verdict.verdict == Verdict::Blocked {
+fn start(known: &ExecutionState, verified: &VerifiedPlan, context: &Context<'_>) -> Vec<Event> {
+    if verified.evaluated.verdict.verdict == Verdict::Blocked {
         // The verifier rejects a blocked plan.
         return Vec::new();
     }
     let Some(mode) = verified.mode(&known.intent) else {
         if context.now >= start_deadline(verified) {
-            let reason = Reason::deadline("the plan was not started in time");
+            let reason = StopReason::deadline("the plan was not started in time");
             return vec![stop(known, reason, context)];
         }
         return Vec::new();
     };
-    let compiled = &verified.judged.compiled;
+    let compiled = &verified.evaluated.compiled;
     if compiled.plan.hash().ok() != Some(compiled.deterministic_hash) {
-        let reason = Reason {
+        let reason = StopReason {
             stop: Stop {
                 code: FailureCode::PolicyBlocked,
                 step: None,
@@ -143,16 +147,16 @@ fn start(known: &Known, verified: &Verified, context: &Context<'_>) -> Vec<Event
             plan_id: compiled.plan_id,
             mode,
             started_at: context.now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ]
 }
 
 /// Returns the deadline for a manual start.
-pub(crate) fn start_deadline(verified: &Verified) -> Timestamp {
+pub(crate) fn start_deadline(verified: &VerifiedPlan) -> Timestamp {
     verified
-        .judged
+        .evaluated
         .verdict
         .verified_at
         .plus_ms(START_EXPIRES_AFTER_MS)
@@ -160,14 +164,14 @@ pub(crate) fn start_deadline(verified: &Verified) -> Timestamp {
 
 /// Returns the next events for the steps of a run. An event that finishes a step changes what other steps may do,
 /// so it is returned alone. Starts, proposals and blocks are independent and are returned together.
-fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
+fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Vec<Event> {
     if run.is_done() {
         let run_id = run.id(known.id);
         let succeeded = CompletionOutcome::Succeeded;
         return vec![completed(known, run_id, succeeded, context.now)];
     }
     let sizes = known.rules.sizes();
-    if run.weight() > sizes.run_memory {
+    if run.memory_size() > sizes.run_memory {
         let message = format!(
             "the step results use more than {} bytes of memory: store large data externally and pass \
              references to it",
@@ -175,23 +179,26 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
         );
         return vec![stop(
             known,
-            Reason::plan(FailureCode::StepFailed, &message),
+            StopReason::plan(FailureCode::StepFailed, &message),
             context,
         )];
     }
     let (mut going_on, mut proposed) = (Vec::new(), 0);
-    let (mut over, mut waiting) = (None, Waiting::default());
-    for (step, state) in run.each_step().filter(|(step, _)| step.undoes.is_none()) {
-        match steps::next(known, run, step, state, context) {
-            Next::Idle => {}
+    let (mut over, mut waiting) = (None, StepsByHold::default());
+    for (step, state) in run
+        .steps_with_state()
+        .filter(|(step, _)| step.undoes.is_none())
+    {
+        match steps::next_transition(known, run, step, state, context) {
+            Transition::Idle => {}
             // A failure may stop the run, so do not start other steps along with it.
-            Next::Stop(reason) => return vec![stop(known, reason, context)],
-            Next::Failed(event) => return vec![event],
-            Next::Held(hold) => waiting.add(&step.id, hold),
-            Next::Over(event) => over = over.or(Some(event)),
-            Next::GoesOn(event) => {
+            Transition::Stop(reason) => return vec![stop(known, reason, context)],
+            Transition::Failed(event) => return vec![event],
+            Transition::Held(hold) => waiting.add(&step.id, hold),
+            Transition::Finished(event) => over = over.or(Some(event)),
+            Transition::Advance(event) => {
                 if let Event::StepProposed(event) = &event {
-                    proposed += binding::weight(&event.inputs);
+                    proposed += binding::memory_size(&event.inputs);
                 }
                 going_on.push(event);
                 // The remaining steps are due once these events are stored.
@@ -202,7 +209,7 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
         }
     }
     if going_on.is_empty() {
-        going_on.extend(over.or_else(|| waiting.news(known, run, context)));
+        going_on.extend(over.or_else(|| waiting.event_if_changed(known, run, context)));
     }
     // A full history stops the run, even between two events of one decision.
     let room = known.rules.events_max().saturating_sub(known.head.version);
@@ -210,22 +217,27 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
     going_on
 }
 
-fn completed(known: &Known, run_id: RunId, outcome: CompletionOutcome, now: Timestamp) -> Event {
+fn completed(
+    known: &ExecutionState,
+    run_id: RunId,
+    outcome: CompletionOutcome,
+    now: Timestamp,
+) -> Event {
     ExecutionCompleted {
         execution_id: known.id,
         run_id,
         completed_at: now,
         outcome: Some(outcome),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
 /// Starts stopping the execution, or fails it immediately if no step is running or needs compensation.
-fn stop(known: &Known, reason: Reason, context: &Context<'_>) -> Event {
-    let run = running_run(known);
-    let Reason { stop, read } = reason;
-    if run.is_some_and(|run| run.in_flight() || run.to_undo().is_some()) {
+fn stop(known: &ExecutionState, reason: StopReason, context: &Context<'_>) -> Event {
+    let run = active_run(known);
+    let StopReason { stop, read } = reason;
+    if run.is_some_and(|run| run.in_flight() || run.next_compensation().is_some()) {
         return ExecutionStopping {
             execution_id: known.id,
             run_id: run.map(|run| run.id(known.id)),
@@ -234,21 +246,21 @@ fn stop(known: &Known, reason: Reason, context: &Context<'_>) -> Event {
             cause: stop.message,
             stopping_at: context.now,
             catalogue: read.as_ref().map(|_| context.catalogue.sequence()),
-            facts_digest: read.as_ref().map(Read::digest),
-            rules: RULES,
+            facts_digest: read.as_ref().map(CatalogueReadSet::digest),
+            rules: RULES_VERSION,
         }
         .into();
     }
     failed(known, &stop, read.as_ref(), context)
 }
 
-fn running_run(known: &Known) -> Option<&Run> {
+fn active_run(known: &ExecutionState) -> Option<&Run> {
     match &known.stage {
         Stage::Running(run) => Some(run),
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Rejected { .. }
@@ -257,45 +269,50 @@ fn running_run(known: &Known) -> Option<&Run> {
     }
 }
 
-fn failed(known: &Known, stop: &Stop, read: Option<&Read>, context: &Context<'_>) -> Event {
+fn failed(
+    known: &ExecutionState,
+    stop: &Stop,
+    read: Option<&CatalogueReadSet>,
+    context: &Context<'_>,
+) -> Event {
     ExecutionFailed {
         execution_id: known.id,
-        run_id: running_run(known).map(|run| run.id(known.id)),
+        run_id: active_run(known).map(|run| run.id(known.id)),
         failed_at: context.now,
         error_code: stop.code,
         error_message: Some(stop.message.clone()),
         problem: None,
         step_id: stop.step.clone(),
         catalogue: read.map(|_| context.catalogue.sequence()),
-        facts_digest: read.map(Read::digest),
-        rules: RULES,
+        facts_digest: read.map(CatalogueReadSet::digest),
+        rules: RULES_VERSION,
     }
     .into()
 }
 
 /// Drives a stopping run: finishes the steps that need no external response, runs the compensations, and then fails
 /// the run. No other steps start.
-fn stopping(known: &Known, stop: &Stop, context: &Context<'_>) -> Vec<Event> {
-    let Some(run) = running_run(known) else {
+fn drive_stopping(known: &ExecutionState, stop: &Stop, context: &Context<'_>) -> Vec<Event> {
+    let Some(run) = active_run(known) else {
         return vec![failed(known, stop, None, context)];
     };
     let ended: Vec<Event> = run
-        .judged
+        .evaluated
         .compiled
         .plan
         .steps
         .iter()
         .filter(|step| step.undoes.is_none())
-        .filter_map(|step| steps::stopped(known, run, step, stop, context))
+        .filter_map(|step| steps::finish_while_stopping(known, run, step, stop, context))
         .collect();
     if !ended.is_empty() {
         return ended;
     }
-    let mut steps = run.steps.values().filter(|step| step.undoes.is_none());
+    let mut steps = run.steps.values().filter(|step| step.compensates.is_none());
     if steps.any(Step::in_flight) {
         // Wait for these attempts to finish. Each has a timeout.
         return Vec::new();
     }
-    undoing::next(known, run, stop, context)
+    undoing::next_events(known, run, stop, context)
         .unwrap_or_else(|| vec![failed(known, stop, None, context)])
 }

@@ -6,8 +6,8 @@ use std::{
 };
 
 use compiler::{
-    binding::Given,
-    rules::{COMPILER_THAT_ASKS, Rules},
+    binding::StepResult,
+    rules::{FIRST_COMPILER_WITH_CONFIRMATION, Rules},
 };
 use contracts::{
     event::EventName,
@@ -31,7 +31,7 @@ use super::step::{Step, StepState};
 #[derive(Debug, Clone, PartialEq)]
 pub enum Execution {
     NeverReceived,
-    Known(Box<Known>),
+    Valid(Box<ExecutionState>),
     Corrupt(Corruption),
 }
 
@@ -45,7 +45,7 @@ pub struct Corruption {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct Known {
+pub struct ExecutionState {
     pub workspace: WorkspaceId,
     pub id: ExecutionId,
     pub head: Head,
@@ -90,7 +90,7 @@ pub enum Caller {
     },
 }
 
-impl Known {
+impl ExecutionState {
     /// Returns the time of the last change. Collecting the result does not count as a change.
     pub fn updated_at(&self) -> Timestamp {
         match self.caller {
@@ -102,7 +102,7 @@ impl Known {
     /// Returns when the requester disconnected, if it has not reconnected and the execution is unfinished.
     pub fn caller_disconnected_at(&self) -> Option<Timestamp> {
         match self.caller {
-            Caller::Disconnected { at } => Some(at).filter(|_| !self.is_ended()),
+            Caller::Disconnected { at } => Some(at).filter(|_| !self.is_finished()),
             Caller::Waiting | Caller::Collected { .. } => None,
         }
     }
@@ -136,7 +136,7 @@ pub enum Stage {
         draft: Arc<PlanDrafted>,
     },
     /// A draft did not compile, and another may be submitted.
-    DraftRefused {
+    DraftRejected {
         attempt: u32,
         findings: Vec<Finding>,
     },
@@ -144,18 +144,18 @@ pub enum Stage {
     Compiled {
         compiled: Arc<PlanCompiled>,
     },
-    Verified(Verified),
+    Verified(VerifiedPlan),
     Running(Run),
     Rejected {
         cause: RejectionCause,
         findings: Vec<Finding>,
-        judged: Option<Judged>,
+        judged: Option<EvaluatedPlan>,
     },
     Completed {
         run_id: RunId,
         mode: Mode,
         outcome: CompletionOutcome,
-        judged: Judged,
+        judged: EvaluatedPlan,
         steps: BTreeMap<StepId, Step>,
     },
     Failed {
@@ -166,29 +166,29 @@ pub enum Stage {
         never_begun: Option<u32>,
         /// The plan and its verdict, if the execution got that far.
         compiled: Option<Arc<PlanCompiled>>,
-        judged: Option<Judged>,
+        judged: Option<EvaluatedPlan>,
     },
 }
 
 /// A plan with its verdict.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Judged {
+pub struct EvaluatedPlan {
     pub compiled: Arc<PlanCompiled>,
     pub verdict: Arc<PlanVerified>,
 }
 
 /// A plan that has a verdict but is not running yet.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Verified {
-    pub judged: Judged,
+pub struct VerifiedPlan {
+    pub evaluated: EvaluatedPlan,
     /// The mode requested by a manual start or a retry.
     pub start: Option<Mode>,
     /// The steps of the run being retried.
-    pub retried: Option<Retried>,
+    pub retried: Option<RetriedRun>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct Retried {
+pub struct RetriedRun {
     pub number: u32,
     pub steps: BTreeMap<StepId, Step>,
 }
@@ -198,19 +198,19 @@ pub struct Run {
     /// The run number, starting at 1.
     pub number: u32,
     pub mode: Mode,
-    pub judged: Judged,
+    pub evaluated: EvaluatedPlan,
     /// Entries for all steps of the plan.
     pub steps: BTreeMap<StepId, Step>,
     pub paused: bool,
     /// Whether the run has ever been paused.
     pub was_paused: bool,
     /// The time at which a step of this run last finished successfully, or the time of the verdict if none has.
-    pub last_end_at: Timestamp,
+    pub last_success_at: Timestamp,
     /// The most recently started compensation step. It must finish before another one starts.
     pub compensating: Option<StepId>,
 }
 
-impl Verified {
+impl VerifiedPlan {
     /// Returns the mode of the run, or `None` while the plan is waiting for a manual start.
     pub fn mode(&self, intent: &IntentReceived) -> Option<Mode> {
         self.start.or(match (intent.start, intent.mode) {
@@ -230,7 +230,7 @@ impl Verified {
 
     pub(super) fn run(&self, mode: Mode) -> Run {
         let pending = || {
-            let steps = self.judged.compiled.plan.steps.iter();
+            let steps = self.evaluated.compiled.plan.steps.iter();
             steps
                 .map(|step| (step.id.clone(), Step::pending(step)))
                 .collect()
@@ -242,11 +242,11 @@ impl Verified {
         Run {
             number,
             mode,
-            judged: self.judged.clone(),
+            evaluated: self.evaluated.clone(),
             steps,
             paused: false,
             was_paused: false,
-            last_end_at: self.judged.verdict.verified_at,
+            last_success_at: self.evaluated.verdict.verified_at,
             compensating: None,
         }
     }
@@ -271,8 +271,8 @@ impl Run {
     }
 
     /// Returns the plan's steps with their states. Both are sorted by ID, so no lookups are needed.
-    pub fn each_step(&self) -> impl Iterator<Item = (&PlanStep, &Step)> {
-        let planned = self.judged.compiled.plan.steps.iter();
+    pub fn steps_with_state(&self) -> impl Iterator<Item = (&PlanStep, &Step)> {
+        let planned = self.evaluated.compiled.plan.steps.iter();
         planned.zip(&self.steps).filter_map(|(step, (id, state))| {
             // Only a forged plan is out of order.
             let state = if *id == step.id {
@@ -290,7 +290,10 @@ impl Run {
 
     /// Returns whether every step, excluding compensation steps, is completed or skipped.
     pub fn is_done(&self) -> bool {
-        let mut steps = self.steps.values().filter(|step| step.undoes.is_none());
+        let mut steps = self
+            .steps
+            .values()
+            .filter(|step| step.compensates.is_none());
         steps.all(|step| {
             matches!(
                 step.state,
@@ -301,27 +304,27 @@ impl Run {
 
     /// Returns whether retrying a step with an unknown outcome requires confirmation. Plans from compiler 1 do not
     /// record this, so the effect in the verdict's facts decides for them.
-    pub fn asks_before_repeat(&self, step: &PlanStep, rules: Rules) -> bool {
-        let is_silent = self.judged.compiled.compiler_version < COMPILER_THAT_ASKS;
-        let facts = &self.judged.verdict.facts.steps;
+    pub fn repeat_needs_confirmation(&self, step: &PlanStep, rules: Rules) -> bool {
+        let is_silent = self.evaluated.compiled.compiler_version < FIRST_COMPILER_WITH_CONFIRMATION;
+        let facts = &self.evaluated.verdict.facts.steps;
         let is_final = || {
             facts
                 .get(&step.id)
                 .is_some_and(|it| it.effect > Effect::Write)
         };
-        step.ask_before_repeat || (is_silent && rules.ask_before_repeat() && is_final())
+        step.ask_before_repeat || (is_silent && rules.confirm_before_repeat() && is_final())
     }
 
     /// Returns the current policy verdict on a step: the verdict on its last proposal, or else the plan's verdict.
     pub fn verdict(&self, id: &StepId) -> Option<&StepVerdict> {
-        let judged = self.steps.get(id).and_then(|step| step.judgement.as_ref());
+        let judged = self.steps.get(id).and_then(|step| step.evaluation.as_ref());
         judged
             .map(|judgement| &judgement.event.verdict)
-            .or_else(|| self.judged.verdict.steps.get(id))
+            .or_else(|| self.evaluated.verdict.steps.get(id))
     }
 
     /// Estimates the memory used by the steps' values, in bytes.
-    pub(super) fn weight(&self) -> usize {
+    pub(super) fn memory_size(&self) -> usize {
         let of_step = |step: &Step| match &step.state {
             StepState::Completed { weight, .. } | StepState::Proposed { weight, .. } => *weight,
             StepState::Pending
@@ -335,22 +338,22 @@ impl Run {
     }
 
     /// Returns a finished step's result as seen by other steps.
-    pub fn given(&self, id: &StepId) -> Option<Given<'_>> {
-        self.steps.get(id)?.given()
+    pub fn step_result(&self, id: &StepId) -> Option<StepResult<'_>> {
+        self.steps.get(id)?.result()
     }
 }
 
 impl Execution {
     /// Sets the rules that the next decision follows.
-    pub fn follow(&mut self, rules: Rules) {
-        if let Self::Known(known) = self {
+    pub fn set_rules(&mut self, rules: Rules) {
+        if let Self::Valid(known) = self {
             known.rules = rules;
         }
     }
 
-    pub fn known(&self) -> Option<&Known> {
+    pub fn valid_state(&self) -> Option<&ExecutionState> {
         match self {
-            Self::Known(known) => Some(known),
+            Self::Valid(known) => Some(known),
             Self::NeverReceived | Self::Corrupt(_) => None,
         }
     }
@@ -359,19 +362,19 @@ impl Execution {
     pub fn version(&self) -> u64 {
         match self {
             Self::NeverReceived => 0,
-            Self::Known(known) => known.head.version,
+            Self::Valid(known) => known.head.version,
             Self::Corrupt(corruption) => corruption.version,
         }
     }
 
     pub fn head(&self) -> Option<&Head> {
-        self.known().map(|known| &known.head)
+        self.valid_state().map(|known| &known.head)
     }
 
     pub fn status(&self) -> Option<Status> {
         match self {
             Self::NeverReceived => None,
-            Self::Known(known) => Some(known.status()),
+            Self::Valid(known) => Some(known.status()),
             Self::Corrupt(_) => Some(Status::Corrupt),
         }
     }

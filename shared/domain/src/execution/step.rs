@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use compiler::binding::Given;
+use compiler::binding::StepResult;
 use contracts::{
     canonical::Digest,
     events::{
@@ -16,7 +16,7 @@ use contracts::{
     operations::approval::EarlierEffect,
     plan::{PlanStep, RiskTier},
     time::Timestamp,
-    wording::plain,
+    wording::sanitize_text,
 };
 use serde_json::Value;
 
@@ -27,7 +27,7 @@ pub const FACTS_CHANGED: &str = "FACTS_CHANGED";
 
 /// How long a verdict that depends on the time of day or on a budget allows a step to start. It is longer than an
 /// executor needs to start or immediately retry a step, and short enough to enforce office hours.
-pub const MOMENT_MS: u64 = 5 * 60 * 1000;
+pub const VERDICT_VALID_MS: u64 = 5 * 60 * 1000;
 
 /// The code for an attempt whose call was lost. Its outcome is unknown.
 pub const CALL_LOST: &str = "CALL_LOST";
@@ -36,13 +36,13 @@ pub const CALL_LOST: &str = "CALL_LOST";
 pub struct Step {
     pub state: StepState,
     /// The step that this step compensates.
-    pub undoes: Option<StepId>,
+    pub compensates: Option<StepId>,
     /// Whether this step has been compensated.
-    pub undone: bool,
+    pub compensated: bool,
     /// The version of the event that finished the step. Steps are compensated in reverse order of this version.
-    pub over_at: u64,
+    pub finished_version: u64,
     /// Like `over_at`, for the last effect completed before the step was reopened.
-    pub earlier_over_at: u64,
+    pub earlier_finished_version: u64,
     /// The correction that replaces the planned inputs.
     pub corrected: Option<Arc<StepCorrected>>,
     /// A step that feeds or is compensated by this one, and was reopened after the correction.
@@ -51,7 +51,7 @@ pub struct Step {
     pub influences: Vec<Arc<Influence>>,
     /// The approval that the step required before it was corrected, retried as a compensation, or lost its approval. It
     /// applies if policy now requires none.
-    pub kept_approval: Option<ApprovalRule>,
+    pub retained_approval: Option<ApprovalRule>,
     /// Whether an amount in the plan may have changed since the step's verdict.
     pub needs_verdict: bool,
     /// The effects that the step completed before it was reopened.
@@ -76,7 +76,7 @@ pub struct Step {
     /// The attempts in this run that count toward the retry limit. Takeovers do not count.
     pub tries: u32,
     /// The verdict on the last proposal, if any.
-    pub judgement: Option<Judgement>,
+    pub evaluation: Option<StepEvaluation>,
     pub reservations: Reservations,
     /// The step's last block, which is either open or approved.
     pub block: Option<Block>,
@@ -88,7 +88,7 @@ pub struct Step {
     pub report: Option<Arc<StepReported>>,
     /// Attempts with an unknown outcome. An attempt stays here until any attempt succeeds or its own outcome is
     /// reported. A later failure of another attempt does not resolve it.
-    pub doubts: BTreeMap<u32, Doubt>,
+    pub unknown_outcomes: BTreeMap<u32, UnknownOutcome>,
     /// The last failed attempt, until the step completes.
     pub failure: Option<Arc<StepFailed>>,
     /// The time since which calls have failed to reach a worker or tool.
@@ -111,7 +111,7 @@ pub enum Rollback {
 
 /// An attempt with an unknown outcome: its effect may have happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Doubt {
+pub struct UnknownOutcome {
     pub since: Timestamp,
     /// The attempt's error code.
     pub code: String,
@@ -165,7 +165,7 @@ pub struct Attempt {
     pub owner: Incarnation,
     /// The trigger that led to the attempt. A process that receives a redelivery of that trigger may take over the
     /// attempt.
-    pub wake: Option<EventId>,
+    pub trigger: Option<EventId>,
     pub started_at: Timestamp,
     pub timeout_at: Timestamp,
     pub inputs_digest: Digest,
@@ -174,7 +174,7 @@ pub struct Attempt {
 
 /// A step-level verdict, for specific inputs under a specific policy.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Judgement {
+pub struct StepEvaluation {
     pub event: Arc<StepJudged>,
     /// The time from which the step must be re-evaluated before it starts. `None` if the verdict does not expire.
     pub until: Option<Timestamp>,
@@ -191,7 +191,7 @@ pub struct Block {
 
 impl Block {
     /// Returns whether the quorum has been reached.
-    pub fn is_passed(&self) -> bool {
+    pub fn has_quorum(&self) -> bool {
         u32::try_from(self.votes.len()).unwrap_or(u32::MAX) >= self.opened.approval.quorum
     }
 }
@@ -210,7 +210,7 @@ impl Step {
         let has_effect = self.output().is_some() || self.report.is_some();
         if !has_effect
             && self.reservations.release_if_unused()
-            && let Some(judgement) = &mut self.judgement
+            && let Some(judgement) = &mut self.evaluation
         {
             judgement.until = Some(Timestamp::from_millis(0));
         }
@@ -237,30 +237,30 @@ impl Step {
     }
 
     /// Returns the result as seen by other steps, once this step has finished.
-    pub fn given(&self) -> Option<Given<'_>> {
+    pub fn result(&self) -> Option<StepResult<'_>> {
         match &self.state {
-            StepState::Skipped { .. } => Some(Given::Nothing),
+            StepState::Skipped { .. } => Some(StepResult::Skipped),
             StepState::Completed { .. }
             | StepState::Pending
             | StepState::Proposed { .. }
             | StepState::Started(_)
             | StepState::Accepted { .. }
             | StepState::RetryWait { .. }
-            | StepState::Failed { .. } => self.output().map(Given::Output),
+            | StepState::Failed { .. } => self.output().map(StepResult::Output),
         }
     }
 
     pub(super) fn pending(planned: &PlanStep) -> Self {
         Self {
             state: StepState::Pending,
-            undoes: planned.undoes.clone(),
-            undone: false,
-            over_at: 0,
-            earlier_over_at: 0,
+            compensates: planned.undoes.clone(),
+            compensated: false,
+            finished_version: 0,
+            earlier_finished_version: 0,
             corrected: None,
             correction_outdated_by: None,
             influences: Vec::new(),
-            kept_approval: None,
+            retained_approval: None,
             needs_verdict: false,
             earlier_effects: Vec::new(),
             earlier_outputs: None,
@@ -272,13 +272,13 @@ impl Step {
             reopened_after: 0,
             attempts: 0,
             tries: 0,
-            judgement: None,
+            evaluation: None,
             reservations: Reservations::default(),
             block: None,
             blocks: 0,
             tokens: BTreeMap::new(),
             report: None,
-            doubts: BTreeMap::new(),
+            unknown_outcomes: BTreeMap::new(),
             failure: None,
             awaits_worker_since: None,
             held: None,
@@ -317,7 +317,7 @@ impl Step {
 
     /// Returns whether a successful attempt is accepted in this state. It is also accepted between attempts and
     /// after the last one, because the effect has happened.
-    pub fn may_succeed(&self) -> bool {
+    pub fn accepts_success(&self) -> bool {
         match self.state {
             StepState::Started(_)
             | StepState::Accepted { .. }
@@ -331,10 +331,10 @@ impl Step {
 
     /// Returns whether a failure report for `attempt` is accepted in this state. It is accepted for the current
     /// attempt, and after the last attempt if the outcome of `attempt` is unknown.
-    pub fn may_fail(&self, attempt: u32) -> bool {
+    pub fn accepts_failure(&self, attempt: u32) -> bool {
         match self.state {
             StepState::Started(_) | StepState::Accepted { .. } => attempt == self.attempts,
-            StepState::Failed { .. } => self.doubts.contains_key(&attempt),
+            StepState::Failed { .. } => self.unknown_outcomes.contains_key(&attempt),
             StepState::RetryWait { .. }
             | StepState::Pending
             | StepState::Proposed { .. }
@@ -353,10 +353,10 @@ impl Step {
     }
 
     /// Describes the attempts with an unknown outcome. Returns `None` if there are none.
-    pub fn in_doubt(&self) -> Option<String> {
-        let (first, doubt) = self.doubts.first_key_value()?;
+    pub fn describe_unknown_attempts(&self) -> Option<String> {
+        let (first, doubt) = self.unknown_outcomes.first_key_value()?;
         let code = &doubt.code;
-        let attempts = match self.doubts.len() {
+        let attempts = match self.unknown_outcomes.len() {
             1 => format!("attempt {first} failed with `{code}`"),
             several => format!("{several} attempts failed, the first with `{code}`"),
         };
@@ -365,26 +365,27 @@ impl Step {
         ))
     }
 
-    /// Like [`Self::in_doubt`], but distinguishes a tool's error from a missing response. The text is never stored.
-    pub fn unknown_outcome(&self) -> Option<String> {
-        let is_tool_error =
-            |it: &Arc<StepFailed>| it.native.is_some() && self.doubts.keys().eq([&it.attempt]);
+    /// Like [`Self::describe_unknown_attempts`], but distinguishes a tool's error from a missing response. The text is never stored.
+    pub fn describe_unknown_outcome(&self) -> Option<String> {
+        let is_tool_error = |it: &Arc<StepFailed>| {
+            it.native.is_some() && self.unknown_outcomes.keys().eq([&it.attempt])
+        };
         if self.failure.as_ref().is_some_and(is_tool_error) {
             return Some(
                 "may have had a partial effect, because its tool reported an error".to_owned(),
             );
         }
-        self.in_doubt()
+        self.describe_unknown_attempts()
     }
 
-    /// Like [`Self::in_doubt`], with the message of the last error. An approver needs it to decide whether
+    /// Like [`Self::describe_unknown_attempts`], with the message of the last error. An approver needs it to decide whether
     /// the effect happened.
-    pub(crate) fn in_doubt_with_error(&self) -> Option<String> {
-        let doubt = self.in_doubt()?;
+    pub(crate) fn describe_unknown_with_error(&self) -> Option<String> {
+        let doubt = self.describe_unknown_attempts()?;
         let failure = self.failure.as_ref();
-        let failure = failure.filter(|it| self.doubts.contains_key(&it.attempt));
+        let failure = failure.filter(|it| self.unknown_outcomes.contains_key(&it.attempt));
         Some(match failure.and_then(|it| it.error_message.as_deref()) {
-            Some(message) => format!("{doubt} (the error was: “{}”)", plain(message)),
+            Some(message) => format!("{doubt} (the error was: “{}”)", sanitize_text(message)),
             None => doubt,
         })
     }
@@ -399,7 +400,7 @@ impl Step {
             | StepState::Proposed { .. }
             | StepState::Started(_)
             | StepState::Accepted { .. }
-            | StepState::RetryWait { .. } => !self.doubts.is_empty(),
+            | StepState::RetryWait { .. } => !self.unknown_outcomes.is_empty(),
         }
     }
 
@@ -411,7 +412,7 @@ impl Step {
     }
 
     /// Returns whether an operator resolved the step to be repeated after this run, despite its unknown outcome.
-    pub fn is_to_repeat(&self, run: RunId) -> bool {
+    pub fn is_resolved_to_repeat(&self, run: RunId) -> bool {
         self.resolved_after(run)
             .is_some_and(|resolved| resolved.resolution == Resolution::Retry)
     }
@@ -432,7 +433,7 @@ impl Step {
     pub fn open_block(&self) -> Option<&Block> {
         self.block
             .as_ref()
-            .filter(|block| !block.is_passed() && self.state == StepState::Pending)
+            .filter(|block| !block.has_quorum() && self.state == StepState::Pending)
     }
 }
 

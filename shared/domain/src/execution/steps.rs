@@ -22,7 +22,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         executor::{
             EffectOutcome, FailureCode, StepBlocked, StepCompleted, StepFailed, StepProposed,
             StepStarted,
@@ -37,67 +37,70 @@ use contracts::{
 };
 use serde_json::{Value, json};
 
-pub use self::permission::Leave;
+pub use self::permission::Authorizer;
 use self::{
     permission::Permission,
-    skipping::{needless, skipped},
+    skipping::{skip_reason, skipped},
 };
 pub(super) use self::{
     permission::{asks_people, leave},
     skipping::missed,
 };
 use super::{
-    context::{Context, Read, Reason},
+    context::{CatalogueReadSet, Context, StopReason},
     ending::{self, Failure, Outcome},
-    state::{Known, Run, Stop},
+    state::{ExecutionState, Run, Stop},
     step::{Attempt, Block, Step, StepState},
 };
 use crate::catalogue::Catalogue;
 pub use crate::execution::step::idempotency_key;
 
 /// The next transition of a step.
-pub(super) enum Next {
+pub(super) enum Transition {
     Idle,
     /// The step is started, taken over, proposed or blocked.
-    GoesOn(Event),
+    Advance(Event),
     /// The step is ready but must wait until the hold is lifted.
     Held(Arc<Hold>),
     /// The attempt failed.
     Failed(Event),
     /// The step finishes without a new call: its wait has elapsed, a success was reported, or it is skipped.
-    Over(Event),
-    Stop(Reason),
+    Finished(Event),
+    Stop(StopReason),
 }
 
-pub(super) fn next(
-    known: &Known,
+pub(super) fn next_transition(
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     state: &Step,
     context: &Context<'_>,
-) -> Next {
+) -> Transition {
     if state.report.is_some()
-        && let Some(event) = reported_end(known, run, step, context)
+        && let Some(event) = finish_from_report(known, run, step, context)
     {
         return if matches!(event, Event::StepFailed(_)) {
-            Next::Failed(event)
+            Transition::Failed(event)
         } else {
-            Next::Over(event)
+            Transition::Finished(event)
         };
     }
     match &state.state {
-        StepState::Started(attempt) => under_way(known, run, step, attempt, context),
-        StepState::RetryWait { at } if context.now < *at => Next::Idle,
+        StepState::Started(attempt) => drive_in_flight(known, run, step, attempt, context),
+        StepState::RetryWait { at } if context.now < *at => Transition::Idle,
         StepState::Pending | StepState::RetryWait { .. } => match state.open_block() {
             // Approval requests expire even while the run is paused, because voting remains open during a pause.
-            Some(block) => expired(step, block, context).map_or(Next::Idle, Next::Stop),
+            Some(block) => check_approval_expiry(step, block, context)
+                .map_or(Transition::Idle, Transition::Stop),
             // Stopping overrides a pause, and a compensation step has no other dependencies to wait for.
-            None if step.undoes.is_some() => to_start(known, run, step, state, context),
-            None if run.paused || !ready(run, step) => Next::Idle,
-            None => match needless(known.rules, run, step) {
-                Ok(None) => to_start(known, run, step, state, context),
-                Ok(Some(reason)) => Next::Over(skipped(known, run, step, reason, context)),
-                Err(reason) => Next::Stop(reason),
+            None if step.undoes.is_some() => try_start(known, run, step, state, context),
+            None if run.paused || !is_ready(run, step) => Transition::Idle,
+            None => match skip_reason(known.rules, run, step) {
+                Ok(None) => try_start(known, run, step, state, context),
+                Ok(Some(reason)) => {
+                    Transition::Finished(skipped(known, run, step, reason, context))
+                }
+                Err(reason) => Transition::Stop(reason),
             },
         },
         StepState::Accepted {
@@ -109,13 +112,13 @@ pub(super) fn next(
         | StepState::Accepted { .. }
         | StepState::Completed { .. }
         | StepState::Failed { .. }
-        | StepState::Skipped { .. } => Next::Idle,
+        | StepState::Skipped { .. } => Transition::Idle,
     }
 }
 
 /// Returns the event for an externally reported result. Any process that sees the report may store this event.
-pub(super) fn reported_end(
-    known: &Known,
+pub(super) fn finish_from_report(
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     context: &Context<'_>,
@@ -132,26 +135,26 @@ pub(super) fn reported_end(
     } else {
         report.attempt
     };
-    ending::ended(known, run, step, state, attempt, &outcome, context.now).ok()
+    ending::finish_step_attempt(known, run, step, state, attempt, &outcome, context.now).ok()
 }
 
 fn timed_out(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     state: &Step,
     attempt: u32,
     context: &Context<'_>,
-) -> Next {
+) -> Transition {
     let failure = Failure::timed_out();
     let now = context.now;
-    Next::Failed(ending::failed(
+    Transition::Failed(ending::failed(
         known, run, step, state, attempt, &failure, now,
     ))
 }
 
 /// Returns whether all dependencies of this step are completed or skipped.
-pub(super) fn ready(run: &Run, step: &PlanStep) -> bool {
+pub(super) fn is_ready(run: &Run, step: &PlanStep) -> bool {
     step.needs.iter().chain(&step.after).all(|id| {
         run.steps.get(id).is_some_and(|need| {
             matches!(
@@ -162,31 +165,35 @@ pub(super) fn ready(run: &Run, step: &PlanStep) -> bool {
     })
 }
 
-fn expired(step: &PlanStep, block: &Block, context: &Context<'_>) -> Option<Reason> {
+fn check_approval_expiry(
+    step: &PlanStep,
+    block: &Block,
+    context: &Context<'_>,
+) -> Option<StopReason> {
     (context.now >= block.opened.expires_at).then(|| {
         let message = format!("step `{}` was not approved in time", step.id);
-        Reason::of_step(FailureCode::ApprovalExpired, &step.id, message)
+        StopReason::of_step(FailureCode::ApprovalExpired, &step.id, message)
     })
 }
 
 /// Returns the next transition of a step that only holds and policy can still prevent from starting. Policy is not
 /// evaluated while a block is open, because its verdict may change before the votes arrive.
-fn to_start(
-    known: &Known,
+fn try_start(
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     state: &Step,
     context: &Context<'_>,
-) -> Next {
+) -> Transition {
     let catalogue = context.catalogue;
-    if let Some(hold) = catalogue.hold_on(&known.workspace, known.requester(), &step.uses) {
-        return Next::Held(Arc::clone(hold));
+    if let Some(hold) = catalogue.covering_hold(&known.workspace, known.requester(), &step.uses) {
+        return Transition::Held(Arc::clone(hold));
     }
-    let inputs = match known.effective_of(step).inputs_by(known.rules) {
+    let inputs = match known.effective_for(step).inputs_with_rules(known.rules) {
         Ok(inputs) => inputs,
         Err(unresolved) => {
             let message: Vec<String> = unresolved.iter().map(ToString::to_string).collect();
-            return Next::Stop(Reason::of_step(
+            return Transition::Stop(StopReason::of_step(
                 FailureCode::StepFailed,
                 &step.id,
                 format!(
@@ -198,21 +205,23 @@ fn to_start(
         }
     };
     let skill = catalogue.skill(&known.workspace, &step.uses);
-    let read = Read {
+    let read = CatalogueReadSet {
         policy_version: catalogue.policy_version(&known.workspace),
         skill_enabled: Some(skill.is_some_and(|skill| skill.enabled)),
     };
     let Some(skill) = skill.filter(|skill| skill.enabled) else {
         let message = format!("skill `{}` is no longer available", step.uses);
-        return Next::Stop(Reason {
+        return Transition::Stop(StopReason {
             read: Some(read),
-            ..Reason::of_step(FailureCode::SkillUnavailable, &step.id, message)
+            ..StopReason::of_step(FailureCode::SkillUnavailable, &step.id, message)
         });
     };
     // Corrected inputs were validated when they were submitted.
-    if let Some(reason) = misfit(step, skill, &inputs).filter(|_| state.corrected.is_none()) {
+    if let Some(reason) =
+        validate_inputs(step, skill, &inputs).filter(|_| state.corrected.is_none())
+    {
         let read = Some(read);
-        return Next::Stop(Reason { read, ..reason });
+        return Transition::Stop(StopReason { read, ..reason });
     }
     let inputs_digest = known.rules.inputs_digest(&inputs);
     let run_id = run.id(known.id);
@@ -222,8 +231,8 @@ fn to_start(
         reclassified_at: reclassified_at.filter(|_| known.rules.inherit_raised_effects()),
         needs_approvers: run.needs_approvers(step, known.rules),
     };
-    let event = match permission::of(run, step, state, inputs_digest, basis, context.now) {
-        Permission::Asked(reason) => StepProposed {
+    let event = match permission::evaluate(run, step, state, inputs_digest, basis, context.now) {
+        Permission::NeedsVerdict(reason) => StepProposed {
             execution_id: known.id,
             run_id,
             step_id: step.id.clone(),
@@ -233,45 +242,45 @@ fn to_start(
             proposed_at: context.now,
             catalogue: context.catalogue.sequence(),
             facts_digest: read.digest(),
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
-        Permission::Given => started(known, run, step, state, inputs_digest, &read, context),
-        Permission::ByPeople { rule, reason } => StepBlocked {
+        Permission::Granted => started(known, run, step, state, inputs_digest, &read, context),
+        Permission::NeedsApproval { rule, reason } => StepBlocked {
             execution_id: known.id,
             run_id,
             step_id: step.id.clone(),
             blocked_at: context.now,
-            reason: warnings::before(
+            reason: warnings::prepend_warnings(
                 reason,
                 run,
-                known.effective_of(step),
+                known.effective_for(step),
                 (&rule, skill),
                 &inputs,
             ),
             block_id: block_id(known.id, &step.id, state.blocks + 1),
-            plan_hash: run.judged.compiled.deterministic_hash,
+            plan_hash: run.evaluated.compiled.deterministic_hash,
             inputs_digest,
             expires_at: context.now.plus_ms(rule.expires_after_ms),
             approval: rule,
             catalogue: context.catalogue.sequence(),
             facts_digest: read.digest(),
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
-        Permission::Refused(reason) => {
+        Permission::Denied(reason) => {
             let message = format!("policy blocks step `{}`: {reason}", step.id);
-            return Next::Stop(Reason {
+            return Transition::Stop(StopReason {
                 read: Some(read),
-                ..Reason::of_step(FailureCode::PolicyBlocked, &step.id, message)
+                ..StopReason::of_step(FailureCode::PolicyBlocked, &step.id, message)
             });
         }
     };
-    Next::GoesOn(event)
+    Transition::Advance(event)
 }
 
 /// Validates the fully resolved inputs against the action's schema, and returns a stop reason if they are invalid.
-fn misfit(step: &PlanStep, skill: &InstalledSkill, inputs: &Value) -> Option<Reason> {
+fn validate_inputs(step: &PlanStep, skill: &InstalledSkill, inputs: &Value) -> Option<StopReason> {
     if !step.has_bindings() {
         // The compiler has already validated inputs without bindings.
         return None;
@@ -283,7 +292,7 @@ fn misfit(step: &PlanStep, skill: &InstalledSkill, inputs: &Value) -> Option<Rea
         Ok(_) | Err(_) => None,
     });
     let secrets: Vec<&str> = secrets.collect();
-    let faults = match compile::inputs::faults(&action.input, inputs, &secrets) {
+    let faults = match compile::inputs::find_violations(&action.input, inputs, &secrets) {
         Ok(faults) if faults.is_empty() => return None,
         Ok(faults) => faults
             .iter()
@@ -293,7 +302,11 @@ fn misfit(step: &PlanStep, skill: &InstalledSkill, inputs: &Value) -> Option<Rea
         Err(error) => error.to_string(),
     };
     let message = format!("the inputs of step `{}` are invalid: {faults}", step.id);
-    Some(Reason::of_step(FailureCode::StepFailed, &step.id, message))
+    Some(StopReason::of_step(
+        FailureCode::StepFailed,
+        &step.id,
+        message,
+    ))
 }
 
 fn block_id(execution: ExecutionId, step: &StepId, number: u32) -> BlockId {
@@ -302,12 +315,12 @@ fn block_id(execution: ExecutionId, step: &StepId, number: u32) -> BlockId {
 }
 
 fn started(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     state: &Step,
     inputs_digest: Digest,
-    read: &Read,
+    read: &CatalogueReadSet,
     context: &Context<'_>,
 ) -> Event {
     let attempt = state.attempts + 1;
@@ -319,21 +332,21 @@ fn started(
         attempt,
         takeover: false,
         owner: context.owner,
-        idempotency_key: known.effective_of(step).idempotency_key(),
+        idempotency_key: known.effective_for(step).idempotency_key(),
         pin: step.uses.clone(),
         inputs_digest,
         token_hash: (context.token_hash)(&step.id, attempt),
         timeout_at: context.now.plus_ms(step.timeout_ms),
         catalogue: context.catalogue.sequence(),
         facts_digest: read.digest(),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
 /// Returns the entry point of a step's skill, if the skill is known.
 fn entry_point<'a>(
-    known: &Known,
+    known: &ExecutionState,
     step: &PlanStep,
     catalogue: &'a Catalogue,
 ) -> Option<&'a EntryPoint> {
@@ -342,8 +355,12 @@ fn entry_point<'a>(
 }
 
 /// Returns when a started `core.wait` completes, or when a `core.signal` times out.
-pub fn wait_over(known: &Known, step: &PlanStep, attempt: &Attempt) -> contracts::time::Timestamp {
-    let inputs = known.effective_of(step).inputs().ok();
+pub fn wait_ends_at(
+    known: &ExecutionState,
+    step: &PlanStep,
+    attempt: &Attempt,
+) -> contracts::time::Timestamp {
+    let inputs = known.effective_for(step).inputs().ok();
     let ms = if awaits_signal(step) {
         inputs.map(|inputs| signal_ms(&inputs))
     } else {
@@ -354,7 +371,7 @@ pub fn wait_over(known: &Known, step: &PlanStep, attempt: &Attempt) -> contracts
 
 /// Returns whether a step only waits. No process owns such a step or takes it over. The keys of these skills are
 /// reserved.
-pub fn ends_by_itself(step: &PlanStep) -> bool {
+pub fn is_wait_only(step: &PlanStep) -> bool {
     step.uses.key.as_str() == "core.wait" || awaits_signal(step)
 }
 
@@ -363,31 +380,31 @@ pub fn awaits_signal(step: &PlanStep) -> bool {
 }
 
 /// Finishes a waiting step once its time has elapsed or its signal has arrived.
-fn ended_by_itself(
-    known: &Known,
+fn finish_wait(
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     attempt: &Attempt,
     context: &Context<'_>,
-) -> Next {
-    let over = wait_over(known, step, attempt);
-    let signal = awaits_signal(step).then(|| awaited(known, step));
+) -> Transition {
+    let over = wait_ends_at(known, step, attempt);
+    let signal = awaits_signal(step).then(|| received_signal(known, step));
     let output = match signal {
         Some(Some(signal)) => json!({ "data": signal.data }),
-        Some(None) | None if context.now < over => return Next::Idle,
+        Some(None) | None if context.now < over => return Transition::Idle,
         Some(None) => {
             let Some(state) = run.steps.get(&step.id) else {
-                return Next::Idle;
+                return Transition::Idle;
             };
             let failure = Failure::no_signal();
             let (number, now) = (attempt.number, context.now);
-            return Next::Failed(ending::failed(
+            return Transition::Failed(ending::failed(
                 known, run, step, state, number, &failure, now,
             ));
         }
         None => json!({ "waitedMs": over.since_ms(attempt.started_at) }),
     };
-    Next::Over(
+    Transition::Finished(
         StepCompleted {
             execution_id: known.id,
             run_id: run.id(known.id),
@@ -398,78 +415,80 @@ fn ended_by_itself(
             output,
             native: None,
             deviations: Vec::new(),
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     )
 }
 
 /// Returns the signal that a step is waiting for, if it has arrived.
-fn awaited<'a>(known: &'a Known, step: &PlanStep) -> Option<&'a ExecutionSignalled> {
-    let name = known.effective_of(step).signal_name()?;
+fn received_signal<'a>(
+    known: &'a ExecutionState,
+    step: &PlanStep,
+) -> Option<&'a ExecutionSignalled> {
+    let name = known.effective_for(step).signal_name()?;
     known.signals.get(&name).map(AsRef::as_ref)
 }
 
-pub(super) fn is_nobodys(known: &Known, step: &PlanStep, catalogue: &Catalogue) -> bool {
-    ends_by_itself(step)
-        && entry_point(known, step, catalogue).is_some_and(EntryPoint::ends_by_itself)
+pub(super) fn is_ownerless(known: &ExecutionState, step: &PlanStep, catalogue: &Catalogue) -> bool {
+    is_wait_only(step) && entry_point(known, step, catalogue).is_some_and(EntryPoint::is_wait_only)
 }
 
-fn under_way(
-    known: &Known,
+fn drive_in_flight(
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     attempt: &Attempt,
     context: &Context<'_>,
-) -> Next {
-    if is_nobodys(known, step, context.catalogue) {
-        return ended_by_itself(known, run, step, attempt, context);
+) -> Transition {
+    if is_ownerless(known, step, context.catalogue) {
+        return finish_wait(known, run, step, attempt, context);
     }
-    if !left_behind(&step.id, attempt, context) {
+    if !is_abandoned(&step.id, attempt, context) {
         // The attempt's owner stores its result.
-        return Next::Idle;
+        return Transition::Idle;
     }
     let Some(state) = run.steps.get(&step.id) else {
-        return Next::Idle;
+        return Transition::Idle;
     };
     if context.now >= attempt.timeout_at {
         return timed_out(known, run, step, state, attempt.number, context);
     }
-    if run.asks_before_repeat(step, known.rules) {
+    if run.repeat_needs_confirmation(step, known.rules) {
         // The lost call may have taken effect, so another call requires confirmation.
         let (failure, now) = (Failure::call_lost(), context.now);
         let number = attempt.number;
-        return Next::Failed(ending::failed(
+        return Transition::Failed(ending::failed(
             known, run, step, state, number, &failure, now,
         ));
     }
-    Next::GoesOn(taken_over(known, run, step, attempt, context))
+    Transition::Advance(take_over(known, run, step, attempt, context))
 }
 
 /// Returns whether an attempt was abandoned: its trigger was redelivered to this process, its owner let it time
 /// out, or this process lost track of its own attempt.
-fn left_behind(step: &StepId, attempt: &Attempt, context: &Context<'_>) -> bool {
+fn is_abandoned(step: &StepId, attempt: &Attempt, context: &Context<'_>) -> bool {
     if attempt.owner == context.owner {
-        return !(context.under_way)(step, attempt.number);
+        return !(context.in_flight)(step, attempt.number);
     }
     let given_here = attempt
-        .wake
-        .is_some_and(|wake| context.fresh.contains(&wake));
+        .trigger
+        .is_some_and(|wake| context.fresh_triggers.contains(&wake));
     // This process's clock may be ahead, so the broker's timer must also have fired.
     given_here || (context.now >= attempt.timeout_at && (context.overdue)(step, attempt.number))
 }
 
 /// Takes over an attempt: this process repeats the call under the same key. This does not count as a retry.
 /// Permission is not checked again, because the effect may already have happened.
-fn taken_over(
-    known: &Known,
+fn take_over(
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     attempt: &Attempt,
     context: &Context<'_>,
 ) -> Event {
     let number = attempt.number + 1;
-    let read = Read {
+    let read = CatalogueReadSet {
         policy_version: None,
         skill_enabled: None,
     };
@@ -481,21 +500,21 @@ fn taken_over(
         attempt: number,
         takeover: true,
         owner: context.owner,
-        idempotency_key: known.effective_of(step).idempotency_key(),
+        idempotency_key: known.effective_for(step).idempotency_key(),
         pin: step.uses.clone(),
         inputs_digest: attempt.inputs_digest,
         token_hash: (context.token_hash)(&step.id, number),
         timeout_at: context.now.plus_ms(step.timeout_ms),
         catalogue: context.catalogue.sequence(),
         facts_digest: read.digest(),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
 /// Finishes an attempt that no other process will finish while the run is stopping.
-pub(super) fn stopped(
-    known: &Known,
+pub(super) fn finish_while_stopping(
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     why: &Stop,
@@ -503,11 +522,11 @@ pub(super) fn stopped(
 ) -> Option<Event> {
     let code = why.code.as_str();
     let state = run.steps.get(&step.id)?;
-    if let Some(event) = reported_end(known, run, step, context) {
+    if let Some(event) = finish_from_report(known, run, step, context) {
         return Some(event);
     }
     match &state.state {
-        StepState::Started(attempt) if is_nobodys(known, step, context.catalogue) => {
+        StepState::Started(attempt) if is_ownerless(known, step, context.catalogue) => {
             Some(abandoned(
                 known,
                 run,
@@ -518,7 +537,7 @@ pub(super) fn stopped(
                 context.now,
             ))
         }
-        StepState::Started(attempt) if left_behind(&step.id, attempt, context) => Some(abandoned(
+        StepState::Started(attempt) if is_abandoned(&step.id, attempt, context) => Some(abandoned(
             known,
             run,
             &step.id,
@@ -548,7 +567,7 @@ pub(super) fn stopped(
 
 /// Returns the failure event for an attempt that is not retried because the run is stopping.
 fn abandoned(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     step: &StepId,
     attempt: u32,
@@ -570,7 +589,7 @@ fn abandoned(
         unsent: false,
         unavailable: None,
         native: None,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }

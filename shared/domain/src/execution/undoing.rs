@@ -7,7 +7,7 @@ use compiler::rules::Rules;
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         executor::{StepCompensated, StepSkipped},
         intake::StepCorrected,
     },
@@ -17,18 +17,18 @@ use contracts::{
 };
 
 use super::{
-    context::{Context, Read, Reason},
+    context::{CatalogueReadSet, Context, StopReason},
     effective::{all_sources, sources},
-    held::Waiting,
-    state::{Known, Run, Stage, Stop},
+    held::StepsByHold,
+    state::{ExecutionState, Run, Stage, Stop},
     step::{Rollback, Step, StepState},
-    steps::{self, Next},
+    steps::{self, Transition},
 };
 
-impl Known {
+impl ExecutionState {
     /// Returns whether a step may make progress. Once the execution is stopping, only compensation steps may.
-    pub fn moves(&self, step: &Step) -> bool {
-        self.stop.is_some() == step.undoes.is_some()
+    pub fn may_progress(&self, step: &Step) -> bool {
+        self.stop.is_some() == step.compensates.is_some()
     }
 
     /// Returns whether the execution is stopping, and a resolution could still resume its plan. A cancellation
@@ -37,26 +37,26 @@ impl Known {
         let (Stage::Running(run), Some(stop)) = (&self.stage, &self.stop) else {
             return false;
         };
-        let has_unknown_outcome = run.steps.values().any(|it| !it.doubts.is_empty());
+        let has_unknown_outcome = run.steps.values().any(|it| !it.unknown_outcomes.is_empty());
         rules.finish_rollbacks()
             && has_unknown_outcome
             && stop.code.may_retry()
-            && !run.has_undone()
+            && !run.has_compensated()
     }
 }
 
 impl Run {
     /// Returns the next compensation step. One that has started finishes first. Otherwise, the step that finished
     /// last is compensated first. A failed or skipped compensation does not stop the others.
-    pub fn to_undo(&self) -> Option<&StepId> {
+    pub fn next_compensation(&self) -> Option<&StepId> {
         let started = self.compensating.as_ref().filter(|id| {
             let pair = self.compensation(id);
-            pair.is_some_and(|(step, undone)| !step.is_given_up() && !undone.undone)
+            pair.is_some_and(|(step, undone)| !step.is_failed_or_skipped() && !undone.compensated)
         });
         started.or_else(|| {
             let open = self.unfinished_compensations().filter_map(|id| {
                 let (step, undone) = self.compensation(id)?;
-                (!step.is_given_up()).then_some((undone.rank_in_rollback(), id))
+                (!step.is_failed_or_skipped()).then_some((undone.rollback_priority(), id))
             });
             open.max().map(|(_, id)| id)
         })
@@ -65,34 +65,34 @@ impl Run {
     /// Returns a compensation step and the step that it reverses.
     fn compensation(&self, id: &StepId) -> Option<(&Step, &Step)> {
         let step = self.steps.get(id)?;
-        Some((step, self.steps.get(step.undoes.as_ref()?)?))
+        Some((step, self.steps.get(step.compensates.as_ref()?)?))
     }
 
     /// Returns the compensation steps whose target took effect, or may have, and has not been reversed.
     pub fn unfinished_compensations(&self) -> impl Iterator<Item = &StepId> {
         let steps = self.steps.iter().filter(|(_, step)| {
-            let undone = step.undoes.as_ref().and_then(|id| self.steps.get(id));
-            undone.is_some_and(Step::may_be_undone)
+            let undone = step.compensates.as_ref().and_then(|id| self.steps.get(id));
+            undone.is_some_and(Step::needs_compensation)
         });
         steps.map(|(id, _)| id)
     }
 
     pub(crate) fn is_unfinished_compensation(&self, id: &StepId) -> bool {
         self.compensation(id)
-            .is_some_and(|(_, undone)| undone.may_be_undone())
+            .is_some_and(|(_, undone)| undone.needs_compensation())
     }
 
     /// Returns whether any step was compensated, or may have been. If so, the plan cannot resume, because later
     /// steps would rely on effects that no longer exist.
-    pub fn has_undone(&self) -> bool {
+    pub fn has_compensated(&self) -> bool {
         let mut steps = self.steps.values();
         let has_run = |step: &Step| step.attempts > 0 || step.output().is_some();
-        steps.any(|step| step.undone || (step.undoes.is_some() && has_run(step)))
+        steps.any(|step| step.compensated || (step.compensates.is_some() && has_run(step)))
     }
 
     /// Describes why the compensation `step` requires approval regardless of policy: its planned inputs may not
     /// match what happened, or another write may depend on what it would remove.
-    pub(super) fn doubt_about_undone(&self, step: &PlanStep) -> Option<String> {
+    pub(super) fn compensation_approval_cause(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let undone = self.steps.get(id)?;
         let earlier_effect = undone
@@ -101,8 +101,8 @@ impl Run {
             .filter(|_| undone.has_only_earlier_effects());
         let applied =
             |it: &&StepCorrected| earlier_effect.is_none_or(|effect| it.corrected_at <= effect.at);
-        let corrected = self.correction_behind(id).filter(applied).map(|it| {
-            let by = it.by.person();
+        let corrected = self.own_or_upstream_correction(id).filter(applied).map(|it| {
+            let by = it.by.acting_principal();
             let source = if it.step_id == *id {
                 String::new()
             } else {
@@ -113,7 +113,7 @@ impl Run {
         let earlier = undone.has_only_earlier_effects();
         let earlier = earlier.then(|| "completed only in an earlier run".to_owned());
         let own = undone
-            .in_doubt_with_error()
+            .describe_unknown_with_error()
             .into_iter()
             .chain(earlier)
             .chain(corrected);
@@ -121,14 +121,14 @@ impl Run {
         let own = own.map(|doubts| format!("step `{id}`, which it compensates, {doubts}"));
         let mut others = self.other_writes([id, &step.id]);
         let other = others.find_map(|(other, state)| {
-            if state.doubts.values().any(|doubt| doubt.delays_compensation) {
+            if state.unknown_outcomes.values().any(|doubt| doubt.delays_compensation) {
                 return Some(format!(
                     "step `{other}` has an unknown outcome and may still be running: check and resolve it \
                      before `{id}` is compensated"
                 ));
             }
-            let is_done = state.resolved_during == Some(Rollback::Current) && state.undoes.is_none() && state.output().is_some();
-            (is_done && !state.undone)
+            let is_done = state.resolved_during == Some(Rollback::Current) && state.compensates.is_none() && state.output().is_some();
+            (is_done && !state.compensated)
                 .then(|| format!("step `{other}` was resolved as done and remains in effect if `{id}` is compensated"))
         });
         own.into_iter()
@@ -137,12 +137,12 @@ impl Run {
     }
 
     /// Returns the correction of step `id`, or else of an upstream step.
-    fn correction_behind(&self, id: &StepId) -> Option<&StepCorrected> {
+    fn own_or_upstream_correction(&self, id: &StepId) -> Option<&StepCorrected> {
         let correction = |id: &StepId| {
             let corrected = self.steps.get(id)?.corrected.as_deref();
-            corrected.filter(|it| Rules::recorded(it.rules).ask_before_undoing_corrected())
+            corrected.filter(|it| Rules::recorded(it.rules).approve_compensation_of_corrected())
         };
-        let plan = &self.judged.compiled.plan;
+        let plan = &self.evaluated.compiled.plan;
         correction(id).or_else(|| {
             all_sources(plan, plan.step(id)?)
                 .iter()
@@ -154,7 +154,7 @@ impl Run {
         &'a self,
         except: [&'a StepId; 2],
     ) -> impl Iterator<Item = (&'a StepId, &'a Step)> {
-        let facts = &self.judged.verdict.facts.steps;
+        let facts = &self.evaluated.verdict.facts.steps;
         self.steps.iter().filter(move |(id, _)| {
             !except.contains(id) && facts.get(*id).is_none_or(|it| it.effect != Effect::Read)
         })
@@ -165,7 +165,9 @@ impl Run {
     pub(super) fn reconsider_compensations(&mut self) {
         let started = self.compensating.as_ref();
         let steps = self.steps.iter_mut();
-        for (_, step) in steps.filter(|(id, step)| step.undoes.is_some() && started != Some(id)) {
+        for (_, step) in
+            steps.filter(|(id, step)| step.compensates.is_some() && started != Some(id))
+        {
             if matches!(step.state, StepState::Proposed { .. }) {
                 step.state = StepState::Pending;
             }
@@ -182,13 +184,14 @@ impl Run {
     pub(super) fn withdraw_compensation_approvals(&mut self, done: &StepId) {
         let started = self.compensating.as_ref();
         for (id, step) in &mut self.steps {
-            let is_other = step.undoes.as_ref().is_some_and(|it| it != done);
-            let is_unused = step.output().is_none() && (started != Some(id) || step.is_given_up());
+            let is_other = step.compensates.as_ref().is_some_and(|it| it != done);
+            let is_unused =
+                step.output().is_none() && (started != Some(id) || step.is_failed_or_skipped());
             if let Some(block) = step
                 .block
-                .take_if(|it| is_other && is_unused && it.is_passed())
+                .take_if(|it| is_other && is_unused && it.has_quorum())
             {
-                step.kept_approval = Some(block.opened.approval.clone());
+                step.retained_approval = Some(block.opened.approval.clone());
             }
         }
     }
@@ -196,7 +199,7 @@ impl Run {
     /// Reschedules the compensations that were skipped while the output of `source` was unknown. A compensation
     /// that was rejected, or whose approval expired, stays skipped.
     pub(super) fn restore_compensations(&mut self, source: &StepId) {
-        let plan = &self.judged.compiled.plan;
+        let plan = &self.evaluated.compiled.plan;
         for planned in plan.steps.iter().filter(|it| it.undoes.is_some()) {
             if let Some(step) = self.steps.get_mut(&planned.id)
                 && matches!(step.state, StepState::Skipped { .. })
@@ -210,13 +213,13 @@ impl Run {
     }
 
     /// Marks a step as compensated.
-    pub(super) fn mark_undone(&mut self, id: &StepId) {
+    pub(super) fn mark_compensated(&mut self, id: &StepId) {
         if let Some(step) = self.steps.get_mut(id) {
             if step.has_only_earlier_effects() {
                 step.earlier_effects.pop();
             }
-            step.undone = true;
-            step.doubts.clear();
+            step.compensated = true;
+            step.unknown_outcomes.clear();
         }
     }
 
@@ -224,18 +227,18 @@ impl Run {
     /// compensation.
     pub fn failed_compensations(&self) -> Vec<String> {
         let failures = self.steps.iter().filter_map(|(id, step)| {
-            let target = step.undoes.as_ref()?;
+            let target = step.compensates.as_ref()?;
             let undone = self.steps.get(target)?;
-            if undone.may_be_undone() && !step.is_rejected {
-                if !step.doubts.is_empty() {
+            if undone.needs_compensation() && !step.is_rejected {
+                if !step.unknown_outcomes.is_empty() {
                     return Some(format!(
                         "`{id}` has an unknown outcome and may have reversed step `{target}`: check that first"
                     ));
                 }
-                let why = step.why_not_done().unwrap_or_else(|| "it has not run".to_owned());
+                let why = step.failure_or_skip_reason().unwrap_or_else(|| "it has not run".to_owned());
                 return Some(format!("`{id}` did not reverse step `{target}`: {why}"));
             }
-            undone.left_by_repetition(target)
+            undone.describe_earlier_effects(target)
         });
         failures.collect()
     }
@@ -243,8 +246,8 @@ impl Run {
 
 impl Step {
     /// Describes the effects of earlier runs of step `id` that its compensation does not reverse.
-    pub(crate) fn left_by_repetition(&self, id: &StepId) -> Option<String> {
-        let to_reverse = usize::from(!self.undone && self.has_only_earlier_effects());
+    pub(crate) fn describe_earlier_effects(&self, id: &StepId) -> Option<String> {
+        let to_reverse = usize::from(!self.compensated && self.has_only_earlier_effects());
         let what = if self.earlier_effects.len() > to_reverse {
             "also completed in an earlier run"
         } else if self.repeated_after.is_some_and(|it| self.attempts > it) {
@@ -258,7 +261,7 @@ impl Step {
     }
 
     /// Returns why the step failed or was skipped.
-    pub fn why_not_done(&self) -> Option<String> {
+    pub fn failure_or_skip_reason(&self) -> Option<String> {
         match &self.state {
             StepState::Skipped { reason } => Some(reason.to_string()),
             StepState::Failed { code, message, .. } => Some(match message {
@@ -276,28 +279,29 @@ impl Step {
 
     /// Returns the step's rollback priority. The highest rank is compensated first. A reopened step that did not
     /// complete again ranks above all others, because its dependencies may have completed again.
-    fn rank_in_rollback(&self) -> (bool, u64) {
+    fn rollback_priority(&self) -> (bool, u64) {
         if self.has_only_earlier_effects() {
-            (true, self.earlier_over_at)
+            (true, self.earlier_finished_version)
         } else {
-            (false, self.over_at)
+            (false, self.finished_version)
         }
     }
 
     /// Returns whether the step has an effect to compensate: it completed, or may have.
-    fn may_be_undone(&self) -> bool {
+    fn needs_compensation(&self) -> bool {
         let is_done = matches!(self.state, StepState::Completed { .. });
-        !self.undone && (is_done || !self.doubts.is_empty() || self.has_only_earlier_effects())
+        !self.compensated
+            && (is_done || !self.unknown_outcomes.is_empty() || self.has_only_earlier_effects())
     }
 
     /// Returns whether the step took effect before it was reopened, but not since.
     pub(super) fn has_only_earlier_effects(&self) -> bool {
         let had_effect = self.earlier_outputs.is_some() && !self.earlier_effects.is_empty();
-        had_effect && self.output().is_none() && self.doubts.is_empty()
+        had_effect && self.output().is_none() && self.unknown_outcomes.is_empty()
     }
 
     /// Returns whether this compensation step has failed or was skipped.
-    pub(super) fn is_given_up(&self) -> bool {
+    pub(super) fn is_failed_or_skipped(&self) -> bool {
         matches!(
             self.state,
             StepState::Failed { .. } | StepState::Skipped { .. }
@@ -307,32 +311,40 @@ impl Step {
 
 /// Returns the next rollback events for a stopping run with no other running steps, or `None` if nothing is left to
 /// compensate.
-pub(super) fn next(
-    known: &Known,
+pub(super) fn next_events(
+    known: &ExecutionState,
     run: &Run,
     stop: &Stop,
     context: &Context<'_>,
 ) -> Option<Vec<Event>> {
-    let undoing = run.judged.compiled.plan.step(run.to_undo()?)?;
+    let undoing = run.evaluated.compiled.plan.step(run.next_compensation()?)?;
     let undone = undoing.undoes.as_ref()?;
     if run.steps.get(&undoing.id)?.output().is_some() {
         return Some(vec![compensated(known, run, undone, stop, context)]);
     }
-    let events = match steps::next(known, run, undoing, run.steps.get(&undoing.id)?, context) {
-        Next::Idle => Vec::new(),
-        Next::GoesOn(event) | Next::Failed(event) | Next::Over(event) => vec![event],
-        Next::Held(hold) => {
-            let mut waiting = Waiting::default();
-            waiting.add(&undoing.id, hold);
-            waiting.news(known, run, context).into_iter().collect()
-        }
-        Next::Stop(reason) => vec![given_up(known, run, undoing, reason, context)],
-    };
+    let events =
+        match steps::next_transition(known, run, undoing, run.steps.get(&undoing.id)?, context) {
+            Transition::Idle => Vec::new(),
+            Transition::Advance(event)
+            | Transition::Failed(event)
+            | Transition::Finished(event) => vec![event],
+            Transition::Held(hold) => {
+                let mut waiting = StepsByHold::default();
+                waiting.add(&undoing.id, hold);
+                waiting
+                    .event_if_changed(known, run, context)
+                    .into_iter()
+                    .collect()
+            }
+            Transition::Stop(reason) => {
+                vec![abandon_compensation(known, run, undoing, reason, context)]
+            }
+        };
     Some(events)
 }
 
 fn compensated(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     undone: &StepId,
     stop: &Stop,
@@ -344,16 +356,16 @@ fn compensated(
         step_id: undone.clone(),
         reason: stop.message.clone(),
         compensated_at: context.now,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
-fn given_up(
-    known: &Known,
+fn abandon_compensation(
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
-    Reason { stop, read }: Reason,
+    StopReason { stop, read }: StopReason,
     context: &Context<'_>,
 ) -> Event {
     StepSkipped {
@@ -363,8 +375,8 @@ fn given_up(
         reason: stop.message,
         skipped_at: context.now,
         catalogue: read.as_ref().map(|_| context.catalogue.sequence()),
-        facts_digest: read.as_ref().map(Read::digest),
-        rules: RULES,
+        facts_digest: read.as_ref().map(CatalogueReadSet::digest),
+        rules: RULES_VERSION,
     }
     .into()
 }

@@ -11,7 +11,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         planner::{PlanCompiled, PlanRejected, RejectionCause},
         verifier::{PlanVerified, StepJudged},
     },
@@ -23,25 +23,25 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
-    state::{Execution, Judged, Known, Run, Stage},
+    state::{EvaluatedPlan, Execution, ExecutionState, Run, Stage},
     step::StepState,
-    steps::{self, Leave},
+    steps::{self, Authorizer},
 };
 
 /// The work that a state requires from the verifier.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Question<'a> {
+pub enum VerifierTask<'a> {
     /// Evaluate this plan.
     Plan(&'a Arc<PlanCompiled>),
     /// Evaluate these steps now that their inputs are known. They are in proposal order.
-    Steps(Vec<Proposed<'a>>),
+    Steps(Vec<ProposedStep<'a>>),
     /// Reject this plan, whose verdict is blocked.
-    Reject(&'a Judged),
-    Nothing,
+    Reject(&'a EvaluatedPlan),
+    Idle,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct Proposed<'a> {
+pub struct ProposedStep<'a> {
     pub run: &'a Run,
     pub step: &'a StepId,
     /// The version of the proposal.
@@ -54,60 +54,64 @@ pub struct Proposed<'a> {
     pub planned: &'a StepFacts,
 }
 
-impl Proposed<'_> {
+impl ProposedStep<'_> {
     /// Returns whether policy must specify approvers for the step, even if it would allow the step without
     /// approval.
     pub fn requires_approval(&self, rules: Rules) -> bool {
-        let step = self.run.judged.compiled.plan.step(self.step);
+        let step = self.run.evaluated.compiled.plan.step(self.step);
         step.is_some_and(|step| self.run.needs_approvers(step, rules))
     }
 
     /// Returns who authorizes the step to start immediately under this verdict, or `None` if it does not start yet.
     /// A vote that policy did not require does not count as authorization, because it may not meet the policy's
     /// quorum.
-    pub fn leave(&self, verdict: &StepVerdict, rules: Rules) -> Option<Leave> {
-        let step = self.run.judged.compiled.plan.step(self.step)?;
+    pub fn authorizer(&self, verdict: &StepVerdict, rules: Rules) -> Option<Authorizer> {
+        let step = self.run.evaluated.compiled.plan.step(self.step)?;
         let state = self.run.steps.get(self.step)?;
         let leave = steps::leave(self.run, step, state, verdict, self.inputs_digest)?;
         let is_automatic =
             verdict.verdict == Verdict::Autonomous && rules.count_automatic_verdicts();
-        Some(if is_automatic { Leave::Policy } else { leave })
+        Some(if is_automatic {
+            Authorizer::Policy
+        } else {
+            leave
+        })
     }
 }
 
-pub fn question(state: &Execution) -> Question<'_> {
-    let Execution::Known(known) = state else {
+pub fn pending_task(state: &Execution) -> VerifierTask<'_> {
+    let Execution::Valid(known) = state else {
         // The execution does not exist, or its history is corrupt.
-        return Question::Nothing;
+        return VerifierTask::Idle;
     };
     if known.stop.is_some() && !matches!(known.stage, Stage::Running(_)) {
         // Once an execution is stopping, only compensation steps are evaluated.
-        return Question::Nothing;
+        return VerifierTask::Idle;
     }
     match &known.stage {
-        Stage::Compiled { compiled } => Question::Plan(compiled),
-        Stage::Verified(verified) if verified.judged.verdict.verdict == Verdict::Blocked => {
-            Question::Reject(&verified.judged)
+        Stage::Compiled { compiled } => VerifierTask::Plan(compiled),
+        Stage::Verified(verified) if verified.evaluated.verdict.verdict == Verdict::Blocked => {
+            VerifierTask::Reject(&verified.evaluated)
         }
         Stage::Running(run) => {
-            let mut proposed: Vec<Proposed<'_>> = run
+            let mut proposed: Vec<ProposedStep<'_>> = run
                 .steps
                 .iter()
-                .filter(|(_, step)| known.moves(step))
+                .filter(|(_, step)| known.may_progress(step))
                 .filter_map(|(id, step)| match &step.state {
                     StepState::Proposed {
                         version,
                         inputs,
                         inputs_digest,
                         ..
-                    } => Some(Proposed {
+                    } => Some(ProposedStep {
                         run,
                         step: id,
                         version: *version,
                         inputs,
                         inputs_digest: *inputs_digest,
-                        provisional: run.judged.verdict.steps.get(id)?,
-                        planned: run.judged.verdict.facts.steps.get(id)?,
+                        provisional: run.evaluated.verdict.steps.get(id)?,
+                        planned: run.evaluated.verdict.facts.steps.get(id)?,
                     }),
                     StepState::Pending
                     | StepState::Started(_)
@@ -120,26 +124,26 @@ pub fn question(state: &Execution) -> Question<'_> {
                 .collect();
             proposed.sort_by_key(|proposed| proposed.version);
             if proposed.is_empty() {
-                Question::Nothing
+                VerifierTask::Idle
             } else {
-                Question::Steps(proposed)
+                VerifierTask::Steps(proposed)
             }
         }
         // There is no plan yet, or it already has a verdict, so other services act next.
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Verified(_)
         | Stage::Rejected { .. }
         | Stage::Completed { .. }
-        | Stage::Failed { .. } => Question::Nothing,
+        | Stage::Failed { .. } => VerifierTask::Idle,
     }
 }
 
 /// The result of evaluating a plan against policy.
 #[derive(Debug, Clone, PartialEq)]
-pub struct PlanAnswer {
+pub struct PlanEvaluation {
     pub facts: Facts,
     pub verdict: Verdict,
     pub requires_approval: bool,
@@ -158,9 +162,9 @@ pub struct Basis<'a> {
 
 /// Returns the verdict, followed by the rejection if the plan is blocked.
 pub fn plan_verified(
-    known: &Known,
+    known: &ExecutionState,
     compiled: &PlanCompiled,
-    answer: PlanAnswer,
+    answer: PlanEvaluation,
     basis: &Basis<'_>,
     now: Timestamp,
 ) -> Vec<Event> {
@@ -178,7 +182,7 @@ pub fn plan_verified(
         verified_at: now,
         catalogue: basis.catalogue,
         facts_digest,
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     let mut events = Vec::with_capacity(2);
     let rejected = (verified.verdict == Verdict::Blocked)
@@ -190,7 +194,7 @@ pub fn plan_verified(
 
 /// Returns the rejection event for a blocked plan, which finishes the execution.
 pub fn plan_rejected(
-    known: &Known,
+    known: &ExecutionState,
     compiled: &PlanCompiled,
     verdict: &PlanVerified,
     now: Timestamp,
@@ -206,7 +210,7 @@ pub fn plan_rejected(
         is_final: true,
         catalogue: Some(verdict.catalogue),
         facts_digest: Some(verdict.facts_digest),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
@@ -242,8 +246,8 @@ fn blocked_findings(plan: &Plan, verdict: &PlanVerified) -> Vec<Finding> {
 
 /// Returns the verdict event for a proposed step, which from then on counts against the budgets in `counts`.
 pub fn step_judged(
-    known: &Known,
-    proposed: &Proposed<'_>,
+    known: &ExecutionState,
+    proposed: &ProposedStep<'_>,
     facts: StepFacts,
     verdict: StepVerdict,
     counts: BTreeSet<String>,
@@ -264,7 +268,7 @@ pub fn step_judged(
         engine_version: basis.engine_version.to_owned(),
         judged_at: now,
         catalogue: basis.catalogue,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }

@@ -9,7 +9,7 @@ use contracts::{
 
 use super::{
     running,
-    state::{Execution, Known, Run, Stage},
+    state::{Execution, ExecutionState, Run, Stage},
     step::{Step, StepState},
     steps,
 };
@@ -56,16 +56,16 @@ impl WaitKind {
 }
 
 /// Returns the planner's timer, if any.
-pub fn of_planner(state: &Execution) -> Vec<Wait> {
+pub fn planner_timers(state: &Execution) -> Vec<Wait> {
     match state {
-        Execution::Known(known) if known.stop.is_none() => match known.stage {
+        Execution::Valid(known) if known.stop.is_none() => match known.stage {
             Stage::AwaitingDraft { expires_at, .. } => vec![Wait {
                 due: expires_at,
                 kind: WaitKind::Draft,
             }],
             Stage::Received
             | Stage::Drafted { .. }
-            | Stage::DraftRefused { .. }
+            | Stage::DraftRejected { .. }
             | Stage::Compiled { .. }
             | Stage::Verified(_)
             | Stage::Running(_)
@@ -73,14 +73,14 @@ pub fn of_planner(state: &Execution) -> Vec<Wait> {
             | Stage::Completed { .. }
             | Stage::Failed { .. } => Vec::new(),
         },
-        Execution::Known(_) | Execution::NeverReceived | Execution::Corrupt(_) => Vec::new(),
+        Execution::Valid(_) | Execution::NeverReceived | Execution::Corrupt(_) => Vec::new(),
     }
 }
 
 /// Returns the timer for the intent's deadline. The planner sees the intent first, so it arms this timer on the
 /// executor's behalf.
 pub fn deadline(state: &Execution) -> Option<Wait> {
-    let known = state.known().filter(|known| !known.is_ended())?;
+    let known = state.valid_state().filter(|known| !known.is_finished())?;
     Some(Wait {
         due: known.deadline_at?,
         kind: WaitKind::Deadline,
@@ -88,11 +88,11 @@ pub fn deadline(state: &Execution) -> Option<Wait> {
 }
 
 /// Returns the executor's timers, earliest first.
-pub fn of_executor(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
-    let Execution::Known(known) = state else {
+pub fn executor_timers(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
+    let Execution::Valid(known) = state else {
         return Vec::new();
     };
-    if known.is_ended() {
+    if known.is_finished() {
         return Vec::new();
     }
     let until = deadline(state).filter(|_| known.stop.is_none());
@@ -100,7 +100,7 @@ pub fn of_executor(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
     match &known.stage {
         Stage::Verified(verified) if known.stop.is_none() => {
             let by_hand = verified.mode(&known.intent).is_none()
-                && verified.judged.verdict.verdict != Verdict::Blocked;
+                && verified.evaluated.verdict.verdict != Verdict::Blocked;
             if by_hand {
                 waits.push(Wait {
                     due: running::start_deadline(verified),
@@ -108,12 +108,12 @@ pub fn of_executor(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
                 });
             }
         }
-        Stage::Running(run) => waits.extend(of_run(known, run, catalogue)),
+        Stage::Running(run) => waits.extend(run_timers(known, run, catalogue)),
         Stage::Verified(_)
         | Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Rejected { .. }
         | Stage::Completed { .. }
@@ -125,11 +125,14 @@ pub fn of_executor(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
 
 /// Returns the timers of the steps that can still make progress. When a run is stopping, the other running attempts
 /// finish through their own timeouts, which their owners wait for. Attempts of other processes are covered by
-/// [`left_to_others`].
-fn of_run(known: &Known, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
+/// [`remote_attempts`].
+fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
     let mut waits = Vec::new();
     let is_paused = run.paused && known.stop.is_none();
-    for (plan_step, step) in run.each_step().filter(|(_, step)| known.moves(step)) {
+    for (plan_step, step) in run
+        .steps_with_state()
+        .filter(|(_, step)| known.may_progress(step))
+    {
         if let Some(block) = step.open_block() {
             waits.push(Wait {
                 due: block.opened.expires_at,
@@ -146,9 +149,9 @@ fn of_run(known: &Known, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
                 due: *expires_at,
                 kind: WaitKind::Accepted(plan_step.id.clone()),
             }),
-            StepState::Started(attempt) if steps::is_nobodys(known, plan_step, catalogue) => {
+            StepState::Started(attempt) if steps::is_ownerless(known, plan_step, catalogue) => {
                 waits.push(Wait {
-                    due: steps::wait_over(known, plan_step, attempt),
+                    due: steps::wait_ends_at(known, plan_step, attempt),
                     kind: WaitKind::Elapsed(plan_step.id.clone()),
                 });
             }
@@ -169,19 +172,19 @@ pub const HOLD_LIFTED: &str = "hold-lifted";
 
 /// The interval at which this timer fires automatically: every 30 days. It exists only because every timer needs a
 /// due time, and no hold depends on it.
-const HELD_MS: u64 = 30 * 24 * 60 * 60 * 1000;
+const HOLD_RECHECK_MS: u64 = 30 * 24 * 60 * 60 * 1000;
 
 /// Returns when the [`HOLD_LIFTED`] timer fires automatically, if any steps are held.
-pub fn held(state: &Execution, now: Timestamp) -> Option<Timestamp> {
-    let known = state.known()?;
+pub fn hold_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
+    let known = state.valid_state()?;
     let Stage::Running(run) = &known.stage else {
         return None;
     };
-    let steps = run.steps.values().filter(|step| known.moves(step));
+    let steps = run.steps.values().filter(|step| known.may_progress(step));
     let holds = steps.filter_map(Step::awaited_hold);
     let last = holds.map(|hold| hold.placed_at).max()?;
-    let times = now.since_ms(last) / HELD_MS + 1;
-    Some(last.plus_ms(times * HELD_MS))
+    let times = now.since_ms(last) / HOLD_RECHECK_MS + 1;
+    Some(last.plus_ms(times * HOLD_RECHECK_MS))
 }
 
 /// The grace period after an attempt's timeout before a process other than its owner may finish it.
@@ -191,11 +194,11 @@ pub fn held(state: &Execution, now: Timestamp) -> Option<Timestamp> {
 /// default). If its clock is behind, the step's full timeout then runs from that point. An append may also fail for
 /// 7 seconds during a leader change. If the owner crashes, the next process to receive its trigger takes over the
 /// attempt before any of this elapses.
-const OWNER_LATE_MS: u64 = 20_000;
+const OWNER_GRACE_MS: u64 = 20_000;
 
 /// An attempt that another process is running.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Left {
+pub struct RemoteAttempt {
     pub step: StepId,
     pub attempt: u32,
     /// The time after which the owner is assumed not to finish the attempt.
@@ -204,7 +207,7 @@ pub struct Left {
     pub after_ms: u64,
 }
 
-impl Left {
+impl RemoteAttempt {
     /// Returns the timer's name. There is one timer per attempt.
     pub fn key(step: &StepId, attempt: u32) -> String {
         format!("left-{step}-{attempt}")
@@ -217,15 +220,15 @@ impl Left {
 /// attempt. However, a process that held the trigger earlier may have acknowledged it before the attempt started,
 /// which the broker does not report. If the owner then crashed, nothing would continue the attempt, so each attempt
 /// also gets a timer.
-pub fn left_to_others(state: &Execution, owner: Incarnation) -> Vec<Left> {
-    let Some(run) = state.known().and_then(Known::run) else {
+pub fn remote_attempts(state: &Execution, owner: Incarnation) -> Vec<RemoteAttempt> {
+    let Some(run) = state.valid_state().and_then(ExecutionState::run) else {
         return Vec::new();
     };
-    run.each_step()
+    run.steps_with_state()
         .filter_map(|(step, state)| {
-            let attempt = state.attempt().filter(|_| !steps::ends_by_itself(step))?;
-            let due = attempt.timeout_at.plus_ms(OWNER_LATE_MS);
-            (attempt.owner != owner).then(|| Left {
+            let attempt = state.attempt().filter(|_| !steps::is_wait_only(step))?;
+            let due = attempt.timeout_at.plus_ms(OWNER_GRACE_MS);
+            (attempt.owner != owner).then(|| RemoteAttempt {
                 step: step.id.clone(),
                 attempt: attempt.number,
                 due,

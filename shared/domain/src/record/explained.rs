@@ -11,29 +11,34 @@ use contracts::{
     plan::{Mode, Status, Verdict},
     registry::OperationName,
     time::Timestamp,
-    wording::{count, plain},
+    wording::{count, sanitize_text},
 };
 
 mod outcome;
 
-use outcome::{doubt, end, resolved, stopping, unfinished_compensation};
+use outcome::{
+    explain_finished, explain_resolution, explain_stopping, explain_unfinished_compensation,
+    explain_unknown_outcome,
+};
 
 /// The error code of a step for which no worker is connected.
 const NO_WORKER: &str = "NO_WORKER";
 
 /// Explains the state of an execution, most urgent item first. Always returns at least one sentence.
-pub fn of(record: &ExecutionRecord) -> Vec<Explained> {
+pub fn explain_execution(record: &ExecutionRecord) -> Vec<Explained> {
     let steps = || record.steps.iter().flatten();
-    let mut all: Vec<Explained> = steps().filter_map(|step| doubt(record, step)).collect();
+    let mut all: Vec<Explained> = steps()
+        .filter_map(|step| explain_unknown_outcome(record, step))
+        .collect();
     match record.status {
         Status::Completed | Status::Failed | Status::Rejected | Status::Corrupt => {
-            all.push(end(record));
-            all.extend(steps().filter_map(|step| unfinished_compensation(record, step)));
+            all.push(explain_finished(record));
+            all.extend(steps().filter_map(|step| explain_unfinished_compensation(record, step)));
         }
         Status::Stopping => {
-            all.push(stopping(record));
-            all.extend(record.held.iter().flatten().map(held));
-            all.extend(steps().filter_map(|step| awaited(record, step)));
+            all.push(explain_stopping(record));
+            all.extend(record.held.iter().flatten().map(explain_hold));
+            all.extend(steps().filter_map(|step| explain_step_wait(record, step)));
         }
         Status::Received
         | Status::AwaitingDraft
@@ -43,21 +48,21 @@ pub fn of(record: &ExecutionRecord) -> Vec<Explained> {
         | Status::Running
         | Status::Blocked
         | Status::Paused => {
-            all.extend(record.paused.as_ref().map(paused));
-            all.extend(record.held.iter().flatten().map(held));
-            all.extend(waiting(record));
-            all.extend(steps().filter_map(|step| awaited(record, step)));
+            all.extend(record.paused.as_ref().map(explain_pause));
+            all.extend(record.held.iter().flatten().map(explain_hold));
+            all.extend(explain_execution_wait(record));
+            all.extend(steps().filter_map(|step| explain_step_wait(record, step)));
             if all.iter().all(|it| it.kind == Standing::InDoubt) {
-                all.push(next_move(record));
+                all.push(explain_next_action(record));
             }
         }
     }
-    all.extend(steps().filter_map(resolved));
+    all.extend(steps().filter_map(explain_resolution));
     all.sort_by_key(|it| it.kind);
     all
 }
 
-fn say(kind: Standing, text: impl Into<String>) -> Explained {
+fn build_explanation(kind: Standing, text: impl Into<String>) -> Explained {
     Explained {
         kind,
         text: text.into(),
@@ -70,7 +75,7 @@ fn say(kind: Standing, text: impl Into<String>) -> Explained {
 }
 
 /// Adds the recommended next action and the operations that perform it.
-fn then(
+fn with_next_action(
     explained: Explained,
     next: &str,
     operations: impl IntoIterator<Item = OperationName>,
@@ -84,7 +89,7 @@ fn then(
 }
 
 /// Builds a sentence about a step, with the time at which the state began and the time at which it expires.
-fn of_step(
+fn explain_step(
     kind: Standing,
     step: &StepSummary,
     what: &str,
@@ -93,11 +98,11 @@ fn of_step(
 ) -> Explained {
     Explained {
         step_id: Some(step.id.clone()),
-        ..lasting(kind, &format!("Step `{}` {what}", step.id), since, until)
+        ..explain_with_period(kind, &format!("Step `{}` {what}", step.id), since, until)
     }
 }
 
-fn lasting(
+fn explain_with_period(
     kind: Standing,
     what: &str,
     since: Option<Timestamp>,
@@ -113,23 +118,26 @@ fn lasting(
     Explained {
         since,
         until,
-        ..say(kind, format!("{text}."))
+        ..build_explanation(kind, format!("{text}."))
     }
 }
 
 /// Strips any trailing period from a message.
-fn bare(message: &str) -> &str {
+fn trim_period(message: &str) -> &str {
     message.trim().trim_end_matches('.')
 }
 
-fn paused(Pause { by, at, reason }: &Pause) -> Explained {
-    let why = reason.as_deref().map(bare).filter(|why| !why.is_empty());
+fn explain_pause(Pause { by, at, reason }: &Pause) -> Explained {
+    let why = reason
+        .as_deref()
+        .map(trim_period)
+        .filter(|why| !why.is_empty());
     let why = why.map_or_else(String::new, |why| format!(": {why}"));
     let explained = Explained {
         since: Some(*at),
-        ..say(Standing::Paused, format!("Paused by `{by}` at {at}{why}."))
+        ..build_explanation(Standing::Paused, format!("Paused by `{by}` at {at}{why}."))
     };
-    then(
+    with_next_action(
         explained,
         "Resume the execution. Until then, no new steps start, but votes still count.",
         [OperationName::ExecutionResume],
@@ -137,33 +145,33 @@ fn paused(Pause { by, at, reason }: &Pause) -> Explained {
 }
 
 /// Explains the steps blocked by one hold.
-fn held(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
+fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
     let (by, at) = (&hold.placed_by, hold.placed_at);
     let what = match &hold.scope {
         HoldScope::All => "All new work".to_owned(),
         HoldScope::Actor(id) => format!("All work requested by `{id}`"),
-        HoldScope::Publisher(id) => format!("Every skill published by `{}`", plain(id)),
+        HoldScope::Publisher(id) => format!("Every skill published by `{}`", sanitize_text(id)),
         HoldScope::Skill(key) => format!("Skill `{key}`"),
     };
     let why = hold
         .reason
         .as_deref()
-        .map(bare)
+        .map(trim_period)
         .filter(|why| !why.is_empty());
     let why = why.map_or_else(String::new, |why| format!(": {why}"));
     let explained = Explained {
         since: Some(at),
         step_id: steps.first().filter(|_| steps.len() == 1).cloned(),
-        ..say(
+        ..build_explanation(
             Standing::Held,
             format!("{what} has been on hold since {at}, placed by `{by}`{why}."),
         )
     };
     if hold.everywhere {
         let advice = "The hold applies to all workspaces. An operator of the `global` workspace must lift it.";
-        return then(explained, advice, []);
+        return with_next_action(explained, advice, []);
     }
-    then(
+    with_next_action(
         explained,
         "Lift the hold. Until then, no new work starts, but votes, deadlines and expirations still apply.",
         [OperationName::HoldLift],
@@ -171,20 +179,20 @@ fn held(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
 }
 
 /// Explains what the execution as a whole is waiting for.
-fn waiting(record: &ExecutionRecord) -> Option<Explained> {
+fn explain_execution_wait(record: &ExecutionRecord) -> Option<Explained> {
     let waits = |kind| record.waiting_for.iter().flatten().any(|it| *it == kind);
     let (since, until) = (Some(record.updated_at), record.due_at);
     if waits(WaitingFor::Draft) {
         let what = "The execution has been waiting for a draft from an external planner";
-        Some(then(
-            lasting(Standing::Draft, what, since, until),
+        Some(with_next_action(
+            explain_with_period(Standing::Draft, what, since, until),
             "Submit a draft.",
             [OperationName::PlanCompile],
         ))
     } else if waits(WaitingFor::Start) {
         let what = "The execution has been waiting for a manual start";
-        Some(then(
-            lasting(Standing::Start, what, since, until),
+        Some(with_next_action(
+            explain_with_period(Standing::Start, what, since, until),
             "Start or cancel the execution.",
             [
                 OperationName::ExecutionStart,
@@ -193,8 +201,8 @@ fn waiting(record: &ExecutionRecord) -> Option<Explained> {
         ))
     } else if waits(WaitingFor::Resume) && record.paused.is_none() {
         // Records of long histories stored by an earlier release do not include who paused them.
-        let explained = say(Standing::Paused, "The execution is paused.");
-        Some(then(
+        let explained = build_explanation(Standing::Paused, "The execution is paused.");
+        Some(with_next_action(
             explained,
             "Resume the execution.",
             [OperationName::ExecutionResume],
@@ -205,17 +213,20 @@ fn waiting(record: &ExecutionRecord) -> Option<Explained> {
 }
 
 /// Explains what a step is waiting for.
-fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
+fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
     match step.status {
         StepStatus::Blocked => {
             let approval = step.approval.as_ref()?;
-            let what = format!("has been waiting for {}", votes(approval));
+            let what = format!(
+                "has been waiting for {}",
+                describe_missing_approvals(approval)
+            );
             let until = Some(approval.expires_at);
-            let asked = of_step(Standing::Approval, step, &what, step.blocked_at, until);
-            let why = bare(&approval.reason);
+            let asked = explain_step(Standing::Approval, step, &what, step.blocked_at, until);
+            let why = trim_period(&approval.reason);
             let text = match why {
                 "" => asked.text,
-                why => format!("{}: {why}.", bare(&asked.text)),
+                why => format!("{}: {why}.", trim_period(&asked.text)),
             };
             let requester = record.actor.as_ref();
             let next = requester.map_or_else(String::new, |actor| {
@@ -231,7 +242,7 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
             } else {
                 ""
             };
-            Some(then(
+            Some(with_next_action(
                 Explained { text, ..asked },
                 &format!("Approve or reject the step.{next}{too_few}"),
                 [
@@ -244,26 +255,26 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
         StepStatus::RetryWait if step.error_code.as_deref() == Some(NO_WORKER) => {
             let skill = &step.uses.key;
             let what = format!("has been waiting for a `{skill}` worker to connect");
-            let explained = of_step(Standing::Worker, step, &what, step.started_at, None);
+            let explained = explain_step(Standing::Worker, step, &what, step.started_at, None);
             let next = "Start the worker. If it is already running, check its log for broker authentication errors.";
             Some(Explained {
                 until: step.next_attempt_at,
-                ..then(explained, next, [])
+                ..with_next_action(explained, next, [])
             })
         }
         StepStatus::RetryWait if step.awaits_tool == Some(true) => {
-            let why = bare(step.error_message.as_deref().unwrap_or("it is unavailable"));
+            let why = trim_period(step.error_message.as_deref().unwrap_or("it is unavailable"));
             let text = format!("Step `{}` is waiting for its tool: {why}.", step.id);
             Some(Explained {
                 step_id: Some(step.id.clone()),
                 until: step.next_attempt_at,
-                ..say(Standing::Worker, text)
+                ..build_explanation(Standing::Worker, text)
             })
         }
         StepStatus::RetryWait => {
             let at = step.next_attempt_at?;
             let code = step.error_code.as_deref().unwrap_or("FAILED");
-            let message = step.error_message.as_deref().map(bare);
+            let message = step.error_message.as_deref().map(trim_period);
             let why = message.map_or_else(String::new, |message| format!(": {message}"));
             let text = format!(
                 "Step `{}` will be retried at {at} after failing with `{code}`{why}.",
@@ -272,14 +283,14 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
             Some(Explained {
                 step_id: Some(step.id.clone()),
                 until: Some(at),
-                ..say(Standing::Retry, text)
+                ..build_explanation(Standing::Retry, text)
             })
         }
         StepStatus::Proposed => {
             let what = "is being evaluated with its resolved inputs";
-            Some(of_step(Standing::Working, step, what, None, None))
+            Some(explain_step(Standing::Working, step, what, None, None))
         }
-        StepStatus::Started | StepStatus::Waiting => under_way(step),
+        StepStatus::Started | StepStatus::Waiting => explain_in_flight(step),
         StepStatus::Pending
         | StepStatus::Permitted
         | StepStatus::Completed
@@ -295,11 +306,11 @@ fn is_held(record: &ExecutionRecord, step: &StepSummary) -> bool {
 }
 
 /// Explains a step that is running or awaiting completion.
-fn under_way(step: &StepSummary) -> Option<Explained> {
+fn explain_in_flight(step: &StepSummary) -> Option<Explained> {
     let (since, until) = (step.started_at, step.due_at);
     match step.status {
-        StepStatus::Waiting => Some(then(
-            of_step(
+        StepStatus::Waiting => Some(with_next_action(
+            explain_step(
                 Standing::Completion,
                 step,
                 "was accepted by its worker and has been waiting for its result",
@@ -309,8 +320,8 @@ fn under_way(step: &StepSummary) -> Option<Explained> {
             "The person or system doing the work must report the result.",
             [OperationName::StepReport],
         )),
-        StepStatus::Started if let Some(name) = &step.awaited_signal => Some(then(
-            of_step(
+        StepStatus::Started if let Some(name) = &step.awaited_signal => Some(with_next_action(
+            explain_step(
                 Standing::Completion,
                 step,
                 &format!("has been waiting for the signal `{name}`"),
@@ -322,11 +333,11 @@ fn under_way(step: &StepSummary) -> Option<Explained> {
         )),
         StepStatus::Started if step.uses.key.as_str() == "core.wait" => {
             let what = "has been waiting on a timer";
-            Some(of_step(Standing::Time, step, what, since, until))
+            Some(explain_step(Standing::Time, step, what, since, until))
         }
         StepStatus::Started => {
             let what = "has been running";
-            Some(of_step(Standing::Working, step, what, since, until))
+            Some(explain_step(Standing::Working, step, what, since, until))
         }
         StepStatus::Pending
         | StepStatus::Proposed
@@ -341,7 +352,7 @@ fn under_way(step: &StepSummary) -> Option<Explained> {
 }
 
 /// Describes the missing approvals and who may give them.
-fn votes(approval: &OpenApproval) -> String {
+fn describe_missing_approvals(approval: &OpenApproval) -> String {
     let given = u32::try_from(approval.votes.len()).unwrap_or(u32::MAX);
     let missing = approval.quorum.saturating_sub(given);
     let missing = match (missing, given) {
@@ -363,7 +374,7 @@ fn votes(approval: &OpenApproval) -> String {
 }
 
 /// Explains what the services will do next when no external input is needed.
-fn next_move(record: &ExecutionRecord) -> Explained {
+fn explain_next_action(record: &ExecutionRecord) -> Explained {
     let text = match record.status {
         Status::Received | Status::AwaitingDraft | Status::Drafted => "The plan is being compiled.",
         Status::Compiled => "The plan is being evaluated.",
@@ -383,5 +394,5 @@ fn next_move(record: &ExecutionRecord) -> Explained {
         | Status::Rejected
         | Status::Corrupt => "The next step is about to start.",
     };
-    say(Standing::Working, text)
+    build_explanation(Standing::Working, text)
 }

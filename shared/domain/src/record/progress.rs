@@ -12,21 +12,21 @@ use contracts::{
         explanation::Pause,
     },
     plan::{Plan, Status},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 
 /// The progress of the steps of one execution, computed from its events.
 #[derive(Debug, Default)]
 pub struct Progress {
-    steps: BTreeMap<StepId, Moves>,
+    steps: BTreeMap<StepId, StepTimeline>,
     paused: Option<Pause>,
     /// The time at which the execution stopped starting steps.
     stopped_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Default)]
-struct Moves {
+struct StepTimeline {
     order: u32,
     needs: Vec<StepId>,
     /// The last block, and the votes on it.
@@ -35,14 +35,14 @@ struct Moves {
     blocked_at: Option<Timestamp>,
     started_at: Option<Timestamp>,
     ended_at: Option<Timestamp>,
-    is_over: bool,
+    is_finished: bool,
 }
 
 impl Progress {
-    pub fn of(events: &[Recorded]) -> Self {
+    pub fn of(events: &[RecordedEvent]) -> Self {
         let mut progress = Self::default();
         for recorded in events {
-            progress.take(&recorded.event);
+            progress.apply(&recorded.event);
         }
         progress
     }
@@ -52,9 +52,9 @@ impl Progress {
         clippy::wildcard_enum_match_arm,
         reason = "only events that change a step's progress matter here"
     )]
-    pub fn take(&mut self, event: &Event) {
+    pub fn apply(&mut self, event: &Event) {
         match event {
-            Event::PlanCompiled(it) => self.steps = planned(&it.plan),
+            Event::PlanCompiled(it) => self.steps = initial_timelines(&it.plan),
             Event::StepBlocked(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.block = Some(it.block_id);
@@ -63,14 +63,14 @@ impl Progress {
                 }
             }
             Event::ExecutionApproved(it) => {
-                let by = it.by.person().clone();
+                let by = it.by.acting_principal().clone();
                 let (approves, at) = (true, it.approved_at);
-                self.voted(&it.step_id, it.block_id, CastVote { by, approves, at });
+                self.record_vote(&it.step_id, it.block_id, CastVote { by, approves, at });
             }
             Event::ExecutionRejected(it) => {
-                let by = it.by.person().clone();
+                let by = it.by.acting_principal().clone();
                 let (approves, at) = (false, it.rejected_at);
-                self.voted(&it.step_id, it.block_id, CastVote { by, approves, at });
+                self.record_vote(&it.step_id, it.block_id, CastVote { by, approves, at });
             }
             Event::StepStarted(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
@@ -80,13 +80,13 @@ impl Progress {
             Event::StepCompleted(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.ended_at = Some(it.completed_at);
-                    step.is_over = true;
+                    step.is_finished = true;
                 }
             }
             Event::StepResolved(it) if it.resolution == Resolution::Done => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.ended_at = Some(it.resolved_at);
-                    step.is_over = true;
+                    step.is_finished = true;
                 }
             }
             Event::StepFailed(it) if it.next_attempt_at.is_none() => {
@@ -97,12 +97,12 @@ impl Progress {
             Event::StepSkipped(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.ended_at = Some(it.skipped_at);
-                    step.is_over = true;
+                    step.is_finished = true;
                 }
             }
             Event::StepReopened(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
-                    step.is_over = false;
+                    step.is_finished = false;
                 }
             }
             Event::Paused(it) => {
@@ -117,13 +117,13 @@ impl Progress {
             Event::ExecutionFailed(it) => {
                 self.stopped_at.get_or_insert(it.failed_at);
             }
-            Event::RetryRequested(_) => self.begin_again(),
+            Event::RetryRequested(_) => self.reset_for_retry(),
             _ => {}
         }
     }
 
     /// Adds the progress of each step to the record.
-    pub fn tell(&self, record: &mut ExecutionRecord) {
+    pub fn annotate(&self, record: &mut ExecutionRecord) {
         record.paused = self
             .paused
             .clone()
@@ -145,7 +145,7 @@ impl Progress {
         }
     }
 
-    fn voted(&mut self, step: &StepId, block: BlockId, vote: CastVote) {
+    fn record_vote(&mut self, step: &StepId, block: BlockId, vote: CastVote) {
         let step = self.steps.get_mut(step);
         if let Some(step) = step.filter(|step| step.block == Some(block))
             && step.votes.iter().all(|cast| cast.by != vote.by)
@@ -155,22 +155,22 @@ impl Progress {
     }
 
     /// Resets the steps that the next run repeats. Completed and skipped steps keep their progress.
-    fn begin_again(&mut self) {
+    fn reset_for_retry(&mut self) {
         self.stopped_at = None;
         self.paused = None;
-        for step in self.steps.values_mut().filter(|step| !step.is_over) {
-            *step = Moves {
+        for step in self.steps.values_mut().filter(|step| !step.is_finished) {
+            *step = StepTimeline {
                 order: step.order,
                 needs: std::mem::take(&mut step.needs),
-                ..Moves::default()
+                ..StepTimeline::default()
             };
         }
     }
 }
 
 /// Orders the steps topologically, breaking ties by ID.
-fn planned(plan: &Plan) -> BTreeMap<StepId, Moves> {
-    let mut steps: BTreeMap<StepId, Moves> = BTreeMap::new();
+fn initial_timelines(plan: &Plan) -> BTreeMap<StepId, StepTimeline> {
+    let mut steps: BTreeMap<StepId, StepTimeline> = BTreeMap::new();
     for order in 0.. {
         let next = plan.steps.iter().find(|step| {
             let mut before = step.needs.iter().chain(&step.after);
@@ -178,10 +178,10 @@ fn planned(plan: &Plan) -> BTreeMap<StepId, Moves> {
         });
         let Some(next) = next else { break };
         let needs = next.needs.clone();
-        let moves = Moves {
+        let moves = StepTimeline {
             order,
             needs,
-            ..Moves::default()
+            ..StepTimeline::default()
         };
         steps.insert(next.id.clone(), moves);
     }

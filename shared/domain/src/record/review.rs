@@ -13,7 +13,7 @@ use contracts::{
 };
 use serde_json::Value;
 
-use crate::execution::{Block, EffectiveStep, Known, Stage, Step};
+use crate::execution::{Block, EffectiveStep, ExecutionState, Stage, Step};
 
 /// Maximum number of comments included with each approval request. A list may contain hundreds of requests.
 const COMMENTS_MAX: usize = 5;
@@ -32,7 +32,7 @@ pub struct Review<'a> {
 }
 
 impl<'a> Review<'a> {
-    pub fn of(known: &'a Known, block: &Block) -> Option<Self> {
+    pub fn of(known: &'a ExecutionState, block: &Block) -> Option<Self> {
         let step = known.effective(&block.opened.step_id)?;
         let reversed = step
             .planned
@@ -61,7 +61,7 @@ impl<'a> Review<'a> {
     }
 }
 
-pub(super) fn comments(known: &Known) -> impl Iterator<Item = Comment> {
+pub(super) fn comments(known: &ExecutionState) -> impl Iterator<Item = Comment> {
     known.comments.iter().map(|it| Comment {
         by: it.by.id.clone(),
         at: it.commented_at,
@@ -70,26 +70,29 @@ pub(super) fn comments(known: &Known) -> impl Iterator<Item = Comment> {
 }
 
 /// Returns the step's block if it is still accepting votes.
-pub(super) fn awaited_votes<'a>(known: &Known, step: &'a Step) -> Option<&'a Block> {
-    let under_way = matches!(known.stage, Stage::Running(_)) && known.moves(step);
+pub(super) fn block_awaiting_votes<'a>(
+    known: &ExecutionState,
+    step: &'a Step,
+) -> Option<&'a Block> {
+    let under_way = matches!(known.stage, Stage::Running(_)) && known.may_progress(step);
     under_way.then(|| step.open_block()).flatten()
 }
 
 /// Returns the blocks that are awaiting votes, by step.
-pub fn open_approvals(known: &Known) -> BTreeMap<StepId, &Block> {
+pub fn open_approvals(known: &ExecutionState) -> BTreeMap<StepId, &Block> {
     let steps = known.steps().into_iter().flatten();
     steps
-        .filter_map(|(id, step)| Some((id.clone(), awaited_votes(known, step)?)))
+        .filter_map(|(id, step)| Some((id.clone(), block_awaiting_votes(known, step)?)))
         .collect()
 }
 
 /// Returns the terms and votes of an open approval request.
-pub fn approval(known: &Known, block: &Block) -> OpenApproval {
+pub fn approval(known: &ExecutionState, block: &Block) -> OpenApproval {
     let opened = &block.opened;
-    let deputies: Vec<_> = opened.approval.periods(opened.blocked_at).collect();
+    let deputies: Vec<_> = opened.approval.deputy_periods(opened.blocked_at).collect();
     let excluded = known
         .effective(&opened.step_id)
-        .map(EffectiveStep::author_names);
+        .map(EffectiveStep::author_ids);
     let votes = block.votes.iter().map(|(by, at)| Vote {
         by: by.clone(),
         approved_at: *at,

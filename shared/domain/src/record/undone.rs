@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use contracts::{ids::StepId, manifest::Effect};
 
-use crate::execution::{Known, StepState};
+use crate::execution::{ExecutionState, StepState};
 
 /// Returns the steps with side effects and no compensation. Returns `None` for a plan without any compensation
 /// steps.
-pub(super) fn never(known: &Known) -> Option<Vec<StepId>> {
+pub(super) fn steps_without_compensation(known: &ExecutionState) -> Option<Vec<StepId>> {
     let plan = &known.compiled()?.plan;
     let undone: BTreeSet<&StepId> = plan
         .steps
@@ -18,7 +18,7 @@ pub(super) fn never(known: &Known) -> Option<Vec<StepId>> {
     if undone.is_empty() {
         return None;
     }
-    let facts = &known.judged()?.verdict.facts.steps;
+    let facts = &known.evaluated_plan()?.verdict.facts.steps;
     let changes = |id: &StepId| facts.get(id).is_none_or(|it| it.effect != Effect::Read);
     let steps = plan.steps.iter().filter(|step| step.undoes.is_none());
     let ids = steps.map(|step| &step.id);
@@ -30,32 +30,34 @@ pub(super) fn never(known: &Known) -> Option<Vec<StepId>> {
 }
 
 /// Returns the unfinished compensations of a failed execution.
-pub(super) fn unfinished(known: &Known) -> Option<Vec<StepId>> {
-    let run = known.run().filter(|_| known.is_ended())?;
+pub(super) fn unfinished_compensations(known: &ExecutionState) -> Option<Vec<StepId>> {
+    let run = known.run().filter(|_| known.is_finished())?;
     let steps: Vec<StepId> = run.unfinished_compensations().cloned().collect();
     (!steps.is_empty()).then_some(steps)
 }
 
 /// Describes the first step whose effect could not be compensated, and why.
-pub(super) fn in_vain(known: &Known) -> Option<String> {
+pub(super) fn describe_failed_compensation(known: &ExecutionState) -> Option<String> {
     let steps = known.steps()?;
     let mut undoing = steps.values().filter_map(|step| {
-        let id = step.undoes.as_ref()?;
+        let id = step.compensates.as_ref()?;
         let undone = steps.get(id)?;
         let was_done = matches!(undone.state, StepState::Completed { .. });
-        if undone.undone {
-            return undone.left_by_repetition(id);
+        if undone.compensated {
+            return undone.describe_earlier_effects(id);
         }
-        if !step.doubts.is_empty() {
+        if !step.unknown_outcomes.is_empty() {
             return None;
         }
         if was_done {
             return Some(format!(
                 "step `{id}` completed and was not compensated: {}",
-                step.why_not_done()?
+                step.failure_or_skip_reason()?
             ));
         }
-        let why = step.why_not_done().filter(|_| !undone.doubts.is_empty())?;
+        let why = step
+            .failure_or_skip_reason()
+            .filter(|_| !undone.unknown_outcomes.is_empty())?;
         Some(format!(
             "step `{id}` may have taken effect and was not compensated: {why}"
         ))

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use contracts::{operations::execution::WaitingFor, plan::Verdict};
 
 use super::open_approvals;
-use crate::execution::{Known, Run, Stage, StepState, steps};
+use crate::execution::{ExecutionState, Run, Stage, StepState, steps};
 
 /// Returns what the execution is waiting for. The set is empty if a service acts next or the execution has
 /// finished. While it is stopping, only compensation steps are considered.
-pub fn of(known: &Known) -> BTreeSet<WaitingFor> {
+pub fn waiting_for(known: &ExecutionState) -> BTreeSet<WaitingFor> {
     if known.stop.is_some() && !matches!(known.stage, Stage::Running(_)) {
         return BTreeSet::new();
     }
@@ -17,14 +17,14 @@ pub fn of(known: &Known) -> BTreeSet<WaitingFor> {
         Stage::AwaitingDraft { .. } => BTreeSet::from([WaitingFor::Draft]),
         Stage::Verified(verified)
             if verified.mode(&known.intent).is_none()
-                && verified.judged.verdict.verdict != Verdict::Blocked =>
+                && verified.evaluated.verdict.verdict != Verdict::Blocked =>
         {
             BTreeSet::from([WaitingFor::Start])
         }
-        Stage::Running(run) => of_run(known, run),
+        Stage::Running(run) => run_waiting_for(known, run),
         Stage::Received
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Rejected { .. }
@@ -33,7 +33,7 @@ pub fn of(known: &Known) -> BTreeSet<WaitingFor> {
     }
 }
 
-fn of_run(known: &Known, run: &Run) -> BTreeSet<WaitingFor> {
+fn run_waiting_for(known: &ExecutionState, run: &Run) -> BTreeSet<WaitingFor> {
     let mut waits = BTreeSet::new();
     let is_paused = run.paused && known.stop.is_none();
     if is_paused {
@@ -42,14 +42,14 @@ fn of_run(known: &Known, run: &Run) -> BTreeSet<WaitingFor> {
     if !open_approvals(known).is_empty() {
         waits.insert(WaitingFor::Approval);
     }
-    let mut moving = run.steps.values().filter(|step| known.moves(step));
+    let mut moving = run.steps.values().filter(|step| known.may_progress(step));
     let is_held = moving.any(|step| step.awaited_hold().is_some());
     if is_held && !is_paused {
         waits.insert(WaitingFor::Hold);
     }
-    let plan = run.judged.compiled.plan.steps.iter();
+    let plan = run.evaluated.compiled.plan.steps.iter();
     let steps = plan.filter_map(|it| Some((it, run.steps.get(&it.id)?)));
-    for (planned, step) in steps.filter(|(_, step)| known.moves(step)) {
+    for (planned, step) in steps.filter(|(_, step)| known.may_progress(step)) {
         match &step.state {
             StepState::RetryWait { .. } if step.held.is_some() => false,
             StepState::RetryWait { .. } => waits.insert(WaitingFor::Retry),
@@ -57,9 +57,7 @@ fn of_run(known: &Known, run: &Run) -> BTreeSet<WaitingFor> {
             StepState::Started(_) if steps::awaits_signal(planned) => {
                 waits.insert(WaitingFor::Signal)
             }
-            StepState::Started(_) if steps::ends_by_itself(planned) => {
-                waits.insert(WaitingFor::Time)
-            }
+            StepState::Started(_) if steps::is_wait_only(planned) => waits.insert(WaitingFor::Time),
             StepState::Started(_)
             | StepState::Pending
             | StepState::Proposed { .. }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use contracts::{
     event::{Event, Service},
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{CancelRequested, ScheduleCreated},
     },
     facts::Actor,
@@ -25,48 +25,48 @@ use crate::{
     catalogue::Catalogue,
     execution::{
         Execution,
-        intake::{self, Decision, Submission, named},
+        intake::{self, Decision, Submission, derive_uuid},
         planning,
     },
 };
 
 /// Maximum number of catch-up runs after an outage. Otherwise a schedule that runs every minute could submit more
 /// than 1,000 at once.
-pub const MADE_UP_MAX: usize = 10;
+pub const CATCH_UP_RUNS_MAX: usize = 10;
 
 /// Missed runs are counted only up to this number. An outage may have lasted months, and an exact count is not
 /// needed.
-const COUNTED_MAX: usize = 1000;
+const MISSED_COUNT_MAX: usize = 1000;
 
 /// The work that is due when a schedule's timer fires.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Due {
+pub struct DueWork {
     /// The scheduled time of the run to submit now.
     pub run: Option<Timestamp>,
     /// The runs that will not be caught up.
-    pub missed: Option<Missed>,
+    pub missed: Option<MissedRuns>,
     /// The next scheduled time, if any.
     pub next: Option<Timestamp>,
 }
 
 /// Consecutive runs that were not submitted in time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Missed {
+pub struct MissedRuns {
     pub first: Timestamp,
     /// The time of the first catch-up run, or else the time at which the miss was detected.
     pub before: Timestamp,
-    /// At most [`COUNTED_MAX`].
+    /// At most [`MISSED_COUNT_MAX`].
     pub count: usize,
 }
 
-impl std::fmt::Display for Missed {
+impl std::fmt::Display for MissedRuns {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self {
             first,
             before,
             count: missed,
         } = self;
-        let more = if *missed == COUNTED_MAX {
+        let more = if *missed == MISSED_COUNT_MAX {
             "more than "
         } else {
             ""
@@ -84,12 +84,12 @@ impl std::fmt::Display for Missed {
 ///
 /// `at` need not be a scheduled time. It is the creation time for the first timer, and an arbitrary time if the
 /// next run is more than a year away.
-pub fn due(created: &ScheduleCreated, timing: &Timing, at: Timestamp, now: Timestamp) -> Due {
+pub fn due(created: &ScheduleCreated, timing: &Timing, at: Timestamp, now: Timestamp) -> DueWork {
     let now = now.max(at);
-    let is_time = at > created.created_at && timing.is_at(at);
+    let is_time = at > created.created_at && timing.runs_at(at);
     let first = if is_time { Some(at) } else { timing.after(at) };
     let Some(first) = first.filter(|first| *first <= now) else {
-        return Due {
+        return DueWork {
             run: None,
             missed: None,
             next: first,
@@ -98,21 +98,21 @@ pub fn due(created: &ScheduleCreated, timing: &Timing, at: Timestamp, now: Times
     let window = i64::try_from(created.catch_up_ms).unwrap_or(i64::MAX);
     let earliest = Timestamp::from_millis(now.as_millis().saturating_sub(window));
     // Keep the most recent runs within the catch-up window.
-    let mut late = VecDeque::with_capacity(MADE_UP_MAX + 1);
-    for time in from(timing, first.max(earliest)).take_while(|time| *time <= now) {
+    let mut late = VecDeque::with_capacity(CATCH_UP_RUNS_MAX + 1);
+    for time in times_from(timing, first.max(earliest)).take_while(|time| *time <= now) {
         late.push_back(time);
-        if late.len() > MADE_UP_MAX {
+        if late.len() > CATCH_UP_RUNS_MAX {
             late.pop_front();
         }
     }
     let run = late.front().copied();
     let before = run.unwrap_or(now);
-    let missed =
-        from(timing, first).take_while(|time| *time < before || run.is_none() && *time <= now);
-    let missed = missed.take(COUNTED_MAX).count();
-    Due {
+    let missed = times_from(timing, first)
+        .take_while(|time| *time < before || run.is_none() && *time <= now);
+    let missed = missed.take(MISSED_COUNT_MAX).count();
+    DueWork {
         run,
-        missed: (missed > 0).then_some(Missed {
+        missed: (missed > 0).then_some(MissedRuns {
             first,
             before,
             count: missed,
@@ -122,13 +122,13 @@ pub fn due(created: &ScheduleCreated, timing: &Timing, at: Timestamp, now: Times
 }
 
 /// Returns the scheduled times at or after `instant`.
-fn from(timing: &Timing, instant: Timestamp) -> impl Iterator<Item = Timestamp> {
+fn times_from(timing: &Timing, instant: Timestamp) -> impl Iterator<Item = Timestamp> {
     timing.times(Timestamp::from_millis(instant.as_millis() - 1))
 }
 
 /// Derives the execution ID for the run at `at`. `created` is the event that defined the schedule. Each scheduled
 /// time of a definition has exactly one execution, however often it is submitted.
-pub fn execution(
+pub fn derive_execution_id(
     workspace: &WorkspaceId,
     schedule: &ScheduleId,
     created: EventId,
@@ -142,7 +142,7 @@ pub fn execution(
         &created.to_string(),
         &at.to_string(),
     ];
-    ExecutionId::of(named(&NAMESPACE, parts))
+    ExecutionId::of(derive_uuid(&NAMESPACE, parts))
 }
 
 /// Builds the intent for the run at `at`. `after` is set if this run is skipped because that earlier run is still
@@ -184,29 +184,29 @@ pub fn submit(
     submission: &Submission,
     now: Timestamp,
 ) -> Decision {
-    let Execution::Known(known) = state else {
+    let Execution::Valid(known) = state else {
         let mut events = intake::submit(state, id, submission, now)?;
-        if let Some(reason) = left_out(submission.schedule.as_ref()) {
+        if let Some(reason) = skip_reason(submission.schedule.as_ref()) {
             let cancelled = CancelRequested {
                 execution_id: id,
                 by: submission.actor.clone(),
                 reason: Some(reason),
                 requested_at: now,
-                rules: RULES,
+                rules: RULES_VERSION,
             };
             events.push(cancelled.into());
         }
         return Ok(events);
     };
-    match left_out(known.intent.schedule.as_ref()) {
-        Some(reason) if !known.is_ended() && known.stop.is_none() => {
+    match skip_reason(known.intent.schedule.as_ref()) {
+        Some(reason) if !known.is_finished() && known.stop.is_none() => {
             intake::cancel(known, &known.intent.actor, Some(&reason), now)
         }
         Some(_) | None => Ok(Vec::new()),
     }
 }
 
-fn left_out(occurrence: Option<&Occurrence>) -> Option<String> {
+fn skip_reason(occurrence: Option<&Occurrence>) -> Option<String> {
     let after = occurrence?.after?;
     Some(format!(
         "left out: execution {after} of the same schedule is still under way"
@@ -214,12 +214,14 @@ fn left_out(occurrence: Option<&Occurrence>) -> Option<String> {
 }
 
 /// Returns whether an execution is still active, and so can block the schedule's next run.
-pub fn is_under_way(state: &Execution) -> bool {
-    state.known().is_some_and(|known| !known.is_ended())
+pub fn is_in_flight(state: &Execution) -> bool {
+    state
+        .valid_state()
+        .is_some_and(|known| !known.is_finished())
 }
 
 /// Returns the findings that would make the planner reject every run, given the currently installed skills.
-pub fn faults(
+pub fn validate(
     workspace: &WorkspaceId,
     created: &ScheduleCreated,
     catalogue: &Catalogue,
@@ -267,8 +269,8 @@ pub fn catch_up_delay(
     now: Timestamp,
 ) -> Option<u64> {
     let began = previous
-        .known()
-        .filter(|it| !it.is_ended())?
+        .valid_state()
+        .filter(|it| !it.is_finished())?
         .intent
         .received_at;
     let (interval, waited) = (timing.after(at)?.since_ms(at), now.since_ms(began));

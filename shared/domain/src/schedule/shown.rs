@@ -9,7 +9,7 @@ use contracts::{
 use super::timing::Timing;
 
 /// Number of upcoming run times to show: enough to see the pattern.
-pub const TIMES: usize = 3;
+pub const UPCOMING_TIMES: usize = 3;
 
 /// Returns a schedule's summary, without its last run, draft and metadata.
 pub fn summary(
@@ -18,7 +18,7 @@ pub fn summary(
     now: Timestamp,
 ) -> ScheduleSummary {
     let timing = Timing::of(created).ok().filter(|_| disabled.is_none());
-    let next = timing.map(|timing| timing.times(now).take(TIMES).collect());
+    let next = timing.map(|timing| timing.times(now).take(UPCOMING_TIMES).collect());
     ScheduleSummary {
         schedule_id: created.schedule_id.clone(),
         cron: created.cron.clone(),

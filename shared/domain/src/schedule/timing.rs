@@ -15,7 +15,7 @@ use contracts::{
     events::intake::ScheduleCreated,
     schedule::{CRON_CHARS_MAX, TIME_ZONE_CHARS_MAX},
     time::Timestamp,
-    wording::{edit_distance, plain},
+    wording::{edit_distance, sanitize_text},
 };
 use croner::{
     Cron,
@@ -27,7 +27,7 @@ use jiff::tz::{TimeZone, TimeZoneDatabase};
 pub const UTC: &str = "UTC";
 
 /// Maximum edit distance at which a name is still treated as a typo.
-const SLIPS_MAX: usize = 3;
+const EDIT_DISTANCE_MAX: usize = 3;
 
 /// The bundled time zone database.
 static ZONES: LazyLock<TimeZoneDatabase> = LazyLock::new(TimeZoneDatabase::bundled);
@@ -55,9 +55,9 @@ pub enum InvalidCron {
         "use five fields: minute, hour, day of the month, month and day of the week; for example, `30 2 * * \
          *` runs every day at 02:30"
     )]
-    Fields,
+    FieldCount,
     #[error("use at most {CRON_CHARS_MAX} characters")]
-    Long,
+    TooLong,
     #[error(
         "`{given}` is not a valid {field}: use {values}, or a pattern such as `*`, `*/2`, `1-5` or `1,4`"
     )]
@@ -69,11 +69,11 @@ pub enum InvalidCron {
     #[error(
         "unknown cron alias `{0}`: use `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`, or five fields"
     )]
-    Name(String),
+    UnknownAlias(String),
     #[error(
         "the expression matches no date, so the schedule would never run: check the day and the month"
     )]
-    Never,
+    NeverMatches,
 }
 
 /// An unknown time zone name, with the closest match.
@@ -103,7 +103,10 @@ pub fn zone(name: &str) -> Result<TimeZone, UnknownZone> {
     found
         .filter(|zone| zone.iana_name().is_some())
         .ok_or_else(|| UnknownZone {
-            given: plain(name).chars().take(TIME_ZONE_CHARS_MAX).collect(),
+            given: sanitize_text(name)
+                .chars()
+                .take(TIME_ZONE_CHARS_MAX)
+                .collect(),
             nearest: is_short.then(|| nearest(name)).flatten(),
         })
 }
@@ -125,12 +128,12 @@ fn nearest(given: &str) -> Option<String> {
     let near = zones.map(|name| (distance(&name), name));
     let (distance, name) = near.min()?;
     // Scale the threshold, because a short string is close to every short name.
-    (distance <= SLIPS_MAX.min(given.len() / 3)).then_some(name)
+    (distance <= EDIT_DISTANCE_MAX.min(given.len() / 3)).then_some(name)
 }
 
 /// The reason why this release cannot compute the times of a stored schedule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Untold {
+pub enum TimingError {
     #[error(transparent)]
     Zone(#[from] UnknownZone),
     #[error(transparent)]
@@ -139,31 +142,31 @@ pub enum Untold {
 
 impl Timing {
     /// Parses the timing of a stored schedule.
-    pub fn of(created: &ScheduleCreated) -> Result<Self, Untold> {
+    pub fn of(created: &ScheduleCreated) -> Result<Self, TimingError> {
         Ok(Self::new(&created.cron, zone(&created.time_zone)?)?)
     }
 
     /// Parses a cron expression to be evaluated in `zone`.
     pub fn new(expression: &str, zone: TimeZone) -> Result<Self, InvalidCron> {
         if expression.chars().count() > CRON_CHARS_MAX {
-            return Err(InvalidCron::Long);
+            return Err(InvalidCron::TooLong);
         }
         let fields = expression.split_whitespace().count();
         if fields != 5 && !(fields == 1 && expression.trim_start().starts_with('@')) {
-            return Err(InvalidCron::Fields);
+            return Err(InvalidCron::FieldCount);
         }
-        let faulty = || InvalidCron::of(expression);
-        let each_hour = parsed(expression, FixedTimeRule::SingleValue).ok_or_else(faulty)?;
+        let faulty = || InvalidCron::diagnose(expression);
+        let each_hour = parse_cron(expression, FixedTimeRule::SingleValue).ok_or_else(faulty)?;
         let cron = if each_hour.pattern.hours.values().len() == 24 {
             each_hour
         } else {
-            parsed(expression, FixedTimeRule::All).ok_or_else(faulty)?
+            parse_cron(expression, FixedTimeRule::All).ok_or_else(faulty)?
         };
         let timing = Self { cron, zone };
         // The search covers thousands of years, so its starting date does not matter.
         match timing.after(Timestamp::from_millis(0)) {
             Some(_) => Ok(timing),
-            None => Err(InvalidCron::Never),
+            None => Err(InvalidCron::NeverMatches),
         }
     }
 
@@ -189,7 +192,7 @@ impl Timing {
     }
 
     /// Returns whether the schedule runs at exactly this time.
-    pub fn is_at(&self, instant: Timestamp) -> bool {
+    pub fn runs_at(&self, instant: Timestamp) -> bool {
         let before = Timestamp::from_millis(instant.as_millis() - 1);
         self.after(before) == Some(instant)
     }
@@ -205,12 +208,12 @@ impl Timing {
     }
 
     /// Describes the schedule in words, such as `At 02:30, on Monday.`
-    pub fn described(&self) -> String {
+    pub fn describe(&self) -> String {
         self.cron.describe()
     }
 
     /// Formats a timestamp in the schedule's time zone, such as `Mon 2026-03-30 02:30 CEST`.
-    pub fn by_its_clock(&self, instant: Timestamp) -> String {
+    pub fn format_local(&self, instant: Timestamp) -> String {
         let found = jiff::Timestamp::from_millisecond(instant.as_millis());
         found.map_or_else(
             |_| instant.to_string(),
@@ -222,7 +225,7 @@ impl Timing {
     }
 }
 
-fn parsed(expression: &str, rule: FixedTimeRule) -> Option<Cron> {
+fn parse_cron(expression: &str, rule: FixedTimeRule) -> Option<Cron> {
     let parser = CronParser::builder()
         .seconds(Seconds::Disallowed)
         .year(Year::Disallowed)
@@ -232,24 +235,26 @@ fn parsed(expression: &str, rule: FixedTimeRule) -> Option<Cron> {
 
 impl InvalidCron {
     /// Identifies the invalid field of an expression.
-    fn of(expression: &str) -> Self {
+    fn diagnose(expression: &str) -> Self {
         let given: Vec<&str> = expression.split_whitespace().collect();
         if given.len() != FIELDS.len() {
-            return Self::Name(plain(expression.trim()));
+            return Self::UnknownAlias(sanitize_text(expression.trim()));
         }
         let is_wrong = |place: usize, field: &str| {
             let mut alone = ["*"; FIELDS.len()];
             if let Some(its) = alone.get_mut(place) {
                 *its = field;
             }
-            parsed(&alone.join(" "), FixedTimeRule::SingleValue).is_none()
+            parse_cron(&alone.join(" "), FixedTimeRule::SingleValue).is_none()
         };
         let mut fields = given.iter().zip(FIELDS).enumerate();
         let wrong = fields.find(|(place, (given, _))| is_wrong(*place, given));
-        wrong.map_or(Self::Fields, |(_, (given, (field, values)))| Self::Field {
-            given: plain(given),
-            field,
-            values,
+        wrong.map_or(Self::FieldCount, |(_, (given, (field, values)))| {
+            Self::Field {
+                given: sanitize_text(given),
+                field,
+                values,
+            }
         })
     }
 }

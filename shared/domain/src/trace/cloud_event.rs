@@ -9,16 +9,16 @@ use cloudevents::{
 };
 use contracts::{
     position::Position,
-    record::Recorded,
+    record::RecordedEvent,
     registry::{event_key, event_schema_id},
 };
 use serde_json::{Map, Value};
 
-use super::{Payloads, masked, payload};
+use super::{Payloads, masked_payload, payload};
 
 /// The reason why an event cannot be converted. No stored event is known to fail.
 #[derive(Debug, thiserror::Error)]
-pub enum NoCloudEvent {
+pub enum CloudEventError {
     #[error("the event is not a valid CloudEvent")]
     Attributes(#[from] EventBuilderError),
     #[error("the event cannot be encoded as JSON")]
@@ -29,9 +29,9 @@ pub enum NoCloudEvent {
 /// does not order extensions.
 pub fn cloud_event_json(
     position: Position,
-    recorded: &Recorded,
+    recorded: &RecordedEvent,
     payloads: Payloads,
-) -> Result<Value, NoCloudEvent> {
+) -> Result<Value, CloudEventError> {
     let event = cloud_event(position, recorded, payloads)?;
     let mut members: Map<String, Value> = serde_json::from_value(serde_json::to_value(&event)?)?;
     let mut extensions: BTreeMap<&str, Value> = event
@@ -52,7 +52,7 @@ const SEQUENCE_DIGITS: usize = 20;
 /// were omitted.
 pub fn cloud_event(
     position: Position,
-    recorded: &Recorded,
+    recorded: &RecordedEvent,
     payloads: Payloads,
 ) -> Result<Event, EventBuilderError> {
     let attributes = &recorded.attributes;
@@ -82,10 +82,10 @@ pub fn cloud_event(
         }
     }
     let data = match payloads {
-        Payloads::Whole => payload(&recorded.event),
+        Payloads::Full => payload(&recorded.event),
         Payloads::Masked => {
             event = event.extension("masked", true);
-            masked(&recorded.event)
+            masked_payload(&recorded.event)
         }
     };
     event

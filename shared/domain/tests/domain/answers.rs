@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use contracts::{event::Service, problem::Code, registry::OperationName};
-use domain::execution::{Execution, Known, Stage, StepState};
+use domain::execution::{Execution, ExecutionState, Stage, StepState};
 use expect_test::expect_file;
 use proptest::{
     prelude::*,
@@ -29,7 +29,7 @@ fn sorted() -> Vec<(&'static str, World)> {
     let mut rows = rows();
     rows.sort_by_key(|(_, world)| match &world.state {
         Execution::NeverReceived => 0,
-        Execution::Known(known) => {
+        Execution::Valid(known) => {
             1 + STAGES
                 .iter()
                 .position(|stage| *stage == kinds(known)[0])
@@ -200,7 +200,7 @@ fn every_kind_of_state_has_a_row() {
         .flat_map(|(_, world)| match &world.state {
             Execution::NeverReceived => vec!["never received"],
             Execution::Corrupt(_) => vec!["corrupt"],
-            Execution::Known(known) => kinds(known),
+            Execution::Valid(known) => kinds(known),
         })
         .collect();
     let mut all = BTreeSet::from(["never received", "corrupt"]);
@@ -232,12 +232,12 @@ const STEPS: [&str; 7] = [
     "step failed",
 ];
 
-fn kinds(known: &Known) -> Vec<&'static str> {
+fn kinds(known: &ExecutionState) -> Vec<&'static str> {
     let stage = match &known.stage {
         Stage::Received => "received",
         Stage::AwaitingDraft { .. } => "awaiting draft",
         Stage::Drafted { .. } => "drafted",
-        Stage::DraftRefused { .. } => "draft refused",
+        Stage::DraftRejected { .. } => "draft refused",
         Stage::Compiled { .. } => "compiled",
         Stage::Verified(_) => "verified",
         Stage::Running(_) => "running",

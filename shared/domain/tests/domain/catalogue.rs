@@ -6,13 +6,13 @@ use contracts::{
     event::{Event, Service},
     ids::SkillVersion,
     manifest::{VerificationIssue, VerificationReport},
-    record::{Cause, Recorded, seal},
+    record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
 };
 use domain::{
     catalogue::Catalogue,
     policy::{self, Policy},
-    skill::{self, Checked, Install, Rejection, Skill},
+    skill::{self, InstallRequest, Rejection, Skill, VerificationResult},
 };
 
 use super::kit::{Shop, at, policy as hash_of, shop, who, workspace};
@@ -91,7 +91,7 @@ fn an_activation_result_without_a_request_is_ignored() {
         findings: Vec::new(),
         engine_version: "test".to_owned(),
         activated_at: at(0),
-        rules: contracts::events::RULES,
+        rules: contracts::events::RULES_VERSION,
     };
     shop.append(&aggregate, activated.into(), Service::Verifier);
     assert_eq!(
@@ -123,14 +123,14 @@ fn an_entry_point_must_be_a_single_plain_name() {
 #[derive(Default)]
 struct Shelf {
     skill: Skill,
-    log: Vec<Recorded>,
+    log: Vec<RecordedEvent>,
 }
 
 impl Shelf {
     fn store(&mut self, events: Vec<Event>) {
         let aggregate = AggregateId::skill(workspace(), &"ops".parse().unwrap());
         for event in events {
-            let head = self.log.last().map(Recorded::head);
+            let head = self.log.last().map(RecordedEvent::head);
             let cause = Cause::default();
             let (_, recorded) = seal(
                 &aggregate,
@@ -146,7 +146,7 @@ impl Shelf {
         }
     }
 
-    fn ask(&mut self, install: &Install) -> usize {
+    fn ask(&mut self, install: &InstallRequest) -> usize {
         let (events, _) = skill::request_install(&self.skill, install, at(0)).unwrap();
         let number = events.len();
         self.store(events);
@@ -154,14 +154,18 @@ impl Shelf {
     }
 
     fn answer(&mut self, verified: bool) -> usize {
-        let requests: Vec<_> = self.skill.unanswered().cloned().collect();
+        let requests: Vec<_> = self.skill.pending_requests().cloned().collect();
         let mut number = 0;
         for request in requests {
-            let events = skill::answer(&self.skill, &request, checked(verified), at(0));
+            let events =
+                skill::decide_installation(&self.skill, &request, checked(verified), at(0));
             number += events.len();
             self.store(events);
             // A request that already has a result does not get a second one.
-            assert!(skill::answer(&self.skill, &request, checked(verified), at(0)).is_empty());
+            assert!(
+                skill::decide_installation(&self.skill, &request, checked(verified), at(0))
+                    .is_empty()
+            );
         }
         number
     }
@@ -183,10 +187,10 @@ impl Shelf {
     }
 }
 
-fn install(version: &str, description: &str) -> Install {
+fn install(version: &str, description: &str) -> InstallRequest {
     let mut metadata = shop::ops();
     metadata["description"] = serde_json::json!(description);
-    Install {
+    InstallRequest {
         lowering_reason: None,
         key: "ops".parse().unwrap(),
         version: version.parse().unwrap(),
@@ -196,12 +200,12 @@ fn install(version: &str, description: &str) -> Install {
     }
 }
 
-fn checked(verified: bool) -> Checked {
+fn checked(verified: bool) -> VerificationResult {
     let issue = VerificationIssue {
         code: "SIGNATURE_INVALID".to_owned(),
         message: "it is not".to_owned(),
     };
-    Checked {
+    VerificationResult {
         report: VerificationReport {
             verified,
             signature_verified: verified,
@@ -309,12 +313,12 @@ fn a_policy_activation_is_requested_once_and_decided_once() {
     let event = ask(&policy).remove(0);
     store(&mut policy, event);
     assert!(ask(&policy).is_empty());
-    let request = policy.unanswered()[0].event.clone();
+    let request = policy.pending_requests()[0].event.clone();
     store(
         &mut policy,
-        policy::answer(&request, Vec::new(), "test", at(0)),
+        policy::decide_activation(&request, Vec::new(), "test", at(0)),
     );
-    assert!(policy.unanswered().is_empty());
+    assert!(policy.pending_requests().is_empty());
     assert_eq!(policy.active, Some(hash_of("base")));
     assert!(ask(&policy).is_empty());
     // A request for another bundle is pending, so a request for the first bundle is recorded again.
@@ -325,7 +329,11 @@ fn a_policy_activation_is_requested_once_and_decided_once() {
     }
     let event = ask(&policy).remove(0);
     store(&mut policy, event);
-    let waiting: Vec<_> = policy.unanswered().iter().map(|it| it.event.hash).collect();
+    let waiting: Vec<_> = policy
+        .pending_requests()
+        .iter()
+        .map(|it| it.event.hash)
+        .collect();
     assert_eq!(waiting, [hash_of("other"), hash_of("base")]);
 }
 

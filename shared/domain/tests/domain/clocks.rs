@@ -17,7 +17,7 @@ fn instant(text: &str) -> Timestamp {
 fn check(cron: &str, zone: &str, after: &str, expected: &Expect) {
     let timing = timing(cron, zone);
     let times = timing.times(instant(after)).take(4);
-    let shown: Vec<_> = times.map(|at| timing.by_its_clock(at)).collect();
+    let shown: Vec<_> = times.map(|at| timing.format_local(at)).collect();
     expected.assert_eq(&(shown.join("\n") + "\n"));
 }
 
@@ -142,9 +142,9 @@ fn run_times_are_distinguished_from_adjacent_milliseconds() {
         let begin = instant("2026-03-25T00:00:00Z");
         for at in timing.times(begin).take(20) {
             let ms = at.as_millis();
-            assert!(timing.is_at(at));
-            assert!(!timing.is_at(Timestamp::from_millis(ms + 1)));
-            assert!(!timing.is_at(Timestamp::from_millis(ms - 1)));
+            assert!(timing.runs_at(at));
+            assert!(!timing.runs_at(Timestamp::from_millis(ms + 1)));
+            assert!(!timing.runs_at(Timestamp::from_millis(ms - 1)));
             assert_eq!(timing.last(at), Some(at));
             assert_eq!(timing.last(Timestamp::from_millis(ms + 1)), Some(at));
         }

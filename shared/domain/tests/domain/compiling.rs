@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use compiler::compile::{COMPILER_VERSION, Compiled, Source, compile};
+use compiler::compile::{COMPILER_VERSION, CompiledPlan, Source, compile};
 use contracts::{
     canonical,
     events::planner::PlanSource,
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::kit::{Shop, draft, execution_id, shop, step, wait, workspace};
 
-fn compiled(shop: &Shop, draft: &Value) -> Compiled {
+fn compiled(shop: &Shop, draft: &Value) -> CompiledPlan {
     let source = Source::Draft {
         draft,
         origin: PlanSource::Intent,

@@ -1,8 +1,8 @@
 //! Tests for step conditions: which are valid, and how they affect other steps.
 
 use compiler::{
-    compile::{Source, compile, compile_by},
-    condition::{LENGTH_MAX, holds},
+    compile::{Source, compile, compile_with_rules},
+    condition::{LENGTH_MAX, evaluate},
     rules::Rules,
 };
 use contracts::{canonical, events::planner::PlanSource, plan::Status};
@@ -87,7 +87,8 @@ fn skipping_propagates_through_needs_but_not_through_after() {
         .when_succeeded("e")
         .when_woken(1)
         .is(Status::Completed);
-    let explained = domain::record::explained::of(&domain::record::record(ended.known()));
+    let explained =
+        domain::record::explained::explain_execution(&domain::record::record(ended.known()));
     let text = explained[0].text.split(", ").nth(1).unwrap_or_default();
     expect!["without step `b` and 2 other steps: its condition is false: steps.a.output == 1."]
         .assert_eq(text);
@@ -335,7 +336,8 @@ fn older_rules_still_reject_conditions() {
         origin: PlanSource::Intent,
     };
     let rules = Rules::of(1).unwrap();
-    let refused = compile_by(rules, source, &workspace(), &Shop::stocked().catalogue).unwrap_err();
+    let refused =
+        compile_with_rules(rules, source, &workspace(), &Shop::stocked().catalogue).unwrap_err();
     let messages: Vec<&str> = refused
         .findings
         .iter()
@@ -365,7 +367,7 @@ fn a_playbook_condition_can_read_parameters_but_cannot_be_a_parameter() {
         let asked = json!({ "playbook": "p", "params": { "text": "true" } });
         let workspace = workspace();
         let source =
-            compiler::compile::playbook_of("", asked.as_object(), &workspace, &shop.catalogue);
+            compiler::compile::find_playbook("", asked.as_object(), &workspace, &shop.catalogue);
         compile(source.unwrap().unwrap(), &workspace, &shop.catalogue)
     };
     let plan = compiled(json!("params.most > 5 && !has(params.text)"))
@@ -376,7 +378,7 @@ fn a_playbook_condition_can_read_parameters_but_cannot_be_a_parameter() {
         Value::Object(condition.params.clone()),
         json!({ "most": 7, "text": "true" })
     );
-    assert_eq!(holds(&condition, |_| None), Ok(false));
+    assert_eq!(evaluate(&condition, |_| None), Ok(false));
 
     let refused = |condition: Value| compiled(condition).unwrap_err().findings;
     assert_eq!(

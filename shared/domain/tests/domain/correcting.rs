@@ -9,7 +9,7 @@ use domain::{
     execution::{
         ending::Outcome,
         idempotency_key,
-        intake::{self, Changes, Retry},
+        intake::{self, Retry, RetryChanges},
     },
     record,
 };
@@ -58,11 +58,11 @@ fn retried(
         by: &by,
         reason: Some("again"),
     };
-    let changes = Changes {
+    let changes = RetryChanges {
         from: from.map(|id| id.parse().unwrap()),
         inputs: serde_json::from_value(inputs.clone()).unwrap(),
     };
-    let decided = intake::retry_changed(
+    let decided = intake::retry_with_changes(
         known,
         &asked,
         &changes,
@@ -94,12 +94,12 @@ fn corrected_inputs_are_evaluated_and_approved_again() {
         .then(["a started #1"]);
     let run = world.known().run().unwrap();
     let planned = run
-        .judged
+        .evaluated
         .compiled
         .plan
         .step(&"a".parse().unwrap())
         .unwrap();
-    let inputs = world.known().effective_of(planned).inputs().unwrap();
+    let inputs = world.known().effective_for(planned).inputs().unwrap();
     assert_eq!(inputs, json!({ "value": 5 }));
     let summary = &record::record(world.known()).steps.unwrap()[0];
     assert_eq!(summary.corrected.as_ref().unwrap().reason, "too much");

@@ -12,7 +12,7 @@ use domain::{
     execution::{
         StepState,
         ending::{Failure, Outcome},
-        intake::{self, Decision, Failed, Report},
+        intake::{self, Decision, Report, ReportedFailure},
     },
     record,
 };
@@ -246,7 +246,7 @@ fn waiting_for_a_worker_does_not_consume_attempts() {
         .then(["run 2 started", &format!("pay started #{}", looks + 2)]);
 }
 
-fn a_report(attempt: u32, result: Result<Value, Failed>) -> Report {
+fn a_report(attempt: u32, result: Result<Value, ReportedFailure>) -> Report {
     Report {
         step: "pay".parse().unwrap(),
         token_hash: contracts::canonical::Digest::of(format!("pay {attempt}").as_bytes()),
@@ -255,7 +255,7 @@ fn a_report(attempt: u32, result: Result<Value, Failed>) -> Report {
     }
 }
 
-fn reported(mut world: World, attempt: u32, result: Result<Value, Failed>) -> World {
+fn reported(mut world: World, attempt: u32, result: Result<Value, ReportedFailure>) -> World {
     let report = a_report(attempt, result);
     let now = at(world.now);
     for event in intake::report(world.known(), &report, now).unwrap() {
@@ -266,8 +266,8 @@ fn reported(mut world: World, attempt: u32, result: Result<Value, Failed>) -> Wo
     world
 }
 
-fn undone() -> Failed {
-    Failed {
+fn undone() -> ReportedFailure {
+    ReportedFailure {
         code: None,
         message: None,
         retryable: true,
@@ -383,7 +383,7 @@ fn rules_version_1_makes_its_original_decisions() {
     let first = Rules::of(1).unwrap();
     let mut world = submitted(submission(Some(draft(&[does("pay", "pay")]))))
         .catalogue(|shop| shop.install("bank", "1.0.0", &bank()));
-    world.state.follow(first);
+    world.state.set_rules(first);
     let world = world.planned().when(Input::Verifier).when_woken(1);
     let Some(Event::PlanCompiled(compiled)) = world.log.get(1).map(|it| &it.event) else {
         panic!("{:?}", world.log);
@@ -409,7 +409,7 @@ fn rules_version_1_makes_its_original_decisions() {
     assert!(retry(&world, &[]).is_ok());
     // The newest rules require confirmation even if the plan does not.
     let mut world = world;
-    world.state.follow(Rules::NEWEST);
+    world.state.set_rules(Rules::NEWEST);
     assert_eq!(retry(&world, &[]).unwrap_err().code(), "MAY_HAVE_BEEN_DONE");
 }
 

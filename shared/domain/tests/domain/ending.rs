@@ -3,7 +3,7 @@
 use contracts::{
     event::{Event, Service},
     events::{
-        RULES,
+        RULES_VERSION,
         executor::{EffectOutcome, StepAccepted},
     },
     plan::Status,
@@ -162,7 +162,7 @@ fn the_first_failure_is_recorded_as_the_cause() {
         .then(["failed: STEP_FAILED"]);
     let stop = world
         .known()
-        .ends_by(contracts::events::executor::FailureCode::StepFailed);
+        .stop_with_code(contracts::events::executor::FailureCode::StepFailed);
     assert_eq!(stop.unwrap().step, Some("b".parse().unwrap()));
 }
 
@@ -308,7 +308,7 @@ fn accepted(mut world: World) -> World {
         attempt: 1,
         accepted_at: at(0),
         expires_at: at(HOUR),
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     let wake = world.wake_of("a");
     world.store(accepted.into(), Service::Executor, Some(wake));

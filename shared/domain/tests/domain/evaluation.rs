@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use compiler::{
-    binding::Given,
-    condition::{ENGINE, LENGTH_MAX, holds, parse},
+    binding::StepResult,
+    condition::{ENGINE, LENGTH_MAX, evaluate, parse},
 };
 use contracts::plan::Condition;
 use serde_json::{Map, Value, json};
@@ -16,7 +16,7 @@ fn decide(condition: &str, output: &Value) -> Result<bool, String> {
         params: Map::new(),
         item: None,
     };
-    holds(&condition, |_| Some(Given::Output(output)))
+    evaluate(&condition, |_| Some(StepResult::Output(output)))
 }
 
 /// Conditions and their results for [`OUTPUT`], which match those of other CEL implementations.
@@ -145,9 +145,9 @@ fn a_condition_fails_instead_of_rounding() {
         let condition = json!({ "cel": condition, "engine": compiler::condition::ENGINE });
         let condition = serde_json::from_value(condition).unwrap();
         let (before, output) = (compiler::rules::Rules::of(2).unwrap(), output());
-        let given = |_: &_| Some(compiler::binding::Given::Output(&output));
+        let given = |_: &_| Some(compiler::binding::StepResult::Output(&output));
         assert_eq!(
-            compiler::condition::holds_by(before, &condition, given),
+            compiler::condition::evaluate_with_rules(before, &condition, given),
             Ok(rounded)
         );
     }
@@ -157,7 +157,7 @@ fn a_condition_fails_instead_of_rounding() {
 
 #[test]
 fn a_long_decimal_is_neither_compared_nor_treated_as_a_string() {
-    let reader = contracts::canonical::reading::Reader::ANSWER;
+    let reader = contracts::canonical::reading::Reader::WORKER_REPLY;
     let output = reader.value(br#"{"r":0.100000000000000000001}"#).unwrap();
     for condition in [
         "r > 0.1",
@@ -254,7 +254,7 @@ fn a_condition_with_an_unknown_engine_is_an_error() {
         params: Map::new(),
         item: None,
     };
-    assert!(holds(&condition, |_| None).is_err());
+    assert!(evaluate(&condition, |_| None).is_err());
     assert!(parse("true").is_ok());
 }
 
@@ -329,8 +329,8 @@ fn json_numbers_are_divided_as_doubles_from_engine_2() {
     let output = json!({ "errors": 30, "total": 100 });
     let decided = [1, 2].map(|engine| {
         let condition = json!({ "cel": "steps.a.output.errors / steps.a.output.total < 0.05", "engine": engine });
-        let given = |_: &_| Some(compiler::binding::Given::Output(&output));
-        compiler::condition::holds(&serde_json::from_value(condition).unwrap(), given)
+        let given = |_: &_| Some(compiler::binding::StepResult::Output(&output));
+        compiler::condition::evaluate(&serde_json::from_value(condition).unwrap(), given)
     });
     assert_eq!(decided, [Ok(true), Ok(false)]);
 }

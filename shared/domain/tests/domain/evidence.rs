@@ -2,10 +2,10 @@
 
 use contracts::{canonical::Digest, position::StreamId, time::Timestamp};
 use domain::evidence::{
-    checkpoint::{Checkpoint, InvalidCheckpoint, Signatory, Tree, Verifier},
-    growth::{Break, Contradiction, Proofs, breaks},
-    shown::Shown,
-    tree::{self, Growing},
+    checkpoint::{Checkpoint, CheckpointSigner, InvalidCheckpoint, Tree, Verifier},
+    growth::{Contradiction, Inconsistency, Proofs, find_inconsistencies},
+    shown::CompletenessClaim,
+    tree::{self, IncrementalTree},
 };
 use ed25519_dalek::SigningKey;
 use proptest::prelude::*;
@@ -54,10 +54,14 @@ fn roots_match_the_certificate_transparency_vectors() {
     for (size, expected) in (1..).zip(roots) {
         let nodes = tree::nodes(0..size).into_iter().map(|node| {
             let first = usize::try_from(node.number << node.height).unwrap();
-            tree::whole(leaves[first..first + (1 << node.height)].to_vec()).unwrap()
+            tree::hash_subtree(leaves[first..first + (1 << node.height)].to_vec()).unwrap()
         });
         let nodes: Vec<_> = nodes.collect();
-        assert_eq!(tree::over(&nodes).to_string(), expected, "size {size}");
+        assert_eq!(
+            tree::combine_subtrees(&nodes).to_string(),
+            expected,
+            "size {size}"
+        );
     }
 }
 
@@ -71,7 +75,7 @@ proptest! {
             root(&events[usize::try_from(range.start).unwrap()..usize::try_from(range.end).unwrap()])
         };
         let (old_root, new_root) = (at(0..old), at(0..new));
-        let mut growing = Growing::default();
+        let mut growing = IncrementalTree::default();
         for event in &events {
             if growing.size() == old {
                 prop_assert_eq!(growing.root(), old_root);
@@ -80,16 +84,16 @@ proptest! {
         }
         prop_assert_eq!(growing.root(), new_root);
 
-        let proof: Vec<_> = tree::inclusion(index, new).into_iter().map(at).collect();
+        let proof: Vec<_> = tree::inclusion_ranges(index, new).into_iter().map(at).collect();
         let includes = |event: &Digest, proof: &[Digest]| {
-            tree::includes(&new_root, new, index, event, proof)
+            tree::verify_inclusion(&new_root, new, index, event, proof)
         };
         prop_assert_eq!(includes(&event(index), &proof), index < new);
         prop_assert!(!includes(&event(index + 1), &proof));
 
-        let proof: Vec<_> = tree::consistency(old, new).into_iter().map(at).collect();
+        let proof: Vec<_> = tree::consistency_ranges(old, new).into_iter().map(at).collect();
         let grew = |old_root: &Digest, proof: &[Digest]| {
-            tree::grew((old, old_root), (new, &new_root), proof)
+            tree::verify_consistency((old, old_root), (new, &new_root), proof)
         };
         prop_assert!(grew(&old_root, &proof));
         prop_assert!(!grew(&event(7), &proof));
@@ -100,14 +104,14 @@ proptest! {
             prop_assert!(!grew(&old_root, &changed));
         }
         if more > 0 {
-            prop_assert!(!tree::grew((new, &new_root), (old, &old_root), &proof));
+            prop_assert!(!tree::verify_consistency((new, &new_root), (old, &old_root), &proof));
         }
     }
 }
 
-fn signatory(name: &str) -> Signatory {
+fn signatory(name: &str) -> CheckpointSigner {
     let key = SigningKey::from_bytes(&[7; 32]);
-    Signatory::new(name.parse().unwrap(), key)
+    CheckpointSigner::new(name.parse().unwrap(), key)
 }
 
 fn checkpoint() -> Checkpoint {
@@ -122,7 +126,7 @@ fn checkpoint() -> Checkpoint {
             (StreamId::Catalogue, tree(2, 2)),
         ]
         .into(),
-        shown: None,
+        claim: None,
     }
 }
 
@@ -135,7 +139,7 @@ fn signed_notes_from_other_implementations_are_verified() {
     let note = "This is an example message.\n\n\u{2014} example.com/foo \
                 Uw2QOkn8srV1yJGh2VYRlL1Tnagv1YEq6TfXppzi2ONncAlTgK7Ztg1ERYNZXsYjOBH3mFXmRKuwHjG1Yu72IneyaQM=\n";
     // The signature is valid, but the signed text is not a checkpoint.
-    assert_eq!(verifier.open(note), Err(InvalidCheckpoint::Form));
+    assert_eq!(verifier.open(note), Err(InvalidCheckpoint::Malformed));
     let other = note.replace("an example", "no example");
     let unsigned = InvalidCheckpoint::Unsigned {
         name: "example.com/foo".to_owned(),
@@ -177,7 +181,7 @@ fn only_correctly_signed_checkpoints_are_accepted() {
     let other = self::signatory("another.example").verifier();
     assert!(other.open(&note).is_err());
     let shown = Checkpoint {
-        shown: Some(Shown::new(
+        claim: Some(CompletenessClaim::new(
             "acme".parse().unwrap(),
             "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192".parse().unwrap(),
             &[event(1), event(2)],
@@ -192,7 +196,7 @@ fn only_correctly_signed_checkpoints_are_accepted() {
     endless.trees.get_mut(&StreamId::Log(0)).unwrap().size = u64::MAX;
     for faulty in [lacking, endless] {
         let opened = verifier.open(&signatory.sign(&faulty));
-        assert_eq!(opened, Err(InvalidCheckpoint::Form));
+        assert_eq!(opened, Err(InvalidCheckpoint::Malformed));
     }
     for name in ["", "two words", "a+b", "line\nbreak"] {
         assert!(name.parse::<domain::evidence::checkpoint::Name>().is_err());
@@ -202,27 +206,36 @@ fn only_correctly_signed_checkpoints_are_accepted() {
 #[test]
 fn a_contradicting_log_is_distinguished_from_an_unproven_one() {
     let before = checkpoint();
-    assert_eq!(breaks(&before, &before, &Proofs::new()), []);
+    assert_eq!(find_inconsistencies(&before, &before, &Proofs::new()), []);
     let stream = StreamId::Catalogue;
     let changed = |change: fn(&mut Tree)| {
         let mut now = checkpoint();
         change(now.trees.get_mut(&StreamId::Catalogue).unwrap());
-        breaks(&before, &now, &Proofs::new())
+        find_inconsistencies(&before, &now, &Proofs::new())
     };
     let shrunk = Contradiction::Shrunk {
         stream,
         before: 2,
         now: 1,
     };
-    assert_eq!(changed(|tree| tree.size = 1), [Break::Contradicts(shrunk)]);
-    let exchanged = Contradiction::Exchanged { stream, size: 2 };
+    assert_eq!(
+        changed(|tree| tree.size = 1),
+        [Inconsistency::Contradicts(shrunk)]
+    );
+    let exchanged = Contradiction::Rewritten { stream, size: 2 };
     assert_eq!(
         changed(|tree| tree.root = event(7)),
-        [Break::Contradicts(exchanged)]
+        [Inconsistency::Contradicts(exchanged)]
     );
-    assert_eq!(changed(|tree| tree.size = 3), [Break::Unproved(stream)]);
+    assert_eq!(
+        changed(|tree| tree.size = 3),
+        [Inconsistency::Unproved(stream)]
+    );
     let mut other = checkpoint();
     other.trees.remove(&StreamId::Log(0));
-    let other = breaks(&before, &other, &Proofs::new());
-    assert_eq!(other, [Break::Contradicts(Contradiction::OtherStreams)]);
+    let other = find_inconsistencies(&before, &other, &Proofs::new());
+    assert_eq!(
+        other,
+        [Inconsistency::Contradicts(Contradiction::StreamsChanged)]
+    );
 }

@@ -10,8 +10,8 @@ use super::kit::{DAY, Input, SECOND, World, assist, given, paused, states::state
 
 fn explained(world: &World) -> Vec<Explained> {
     let mut record = record::record(world.known());
-    Progress::of(&world.log).tell(&mut record);
-    explained::of(&record)
+    Progress::of(&world.log).annotate(&mut record);
+    explained::explain_execution(&record)
 }
 
 /// Returns the explanations of a state, each with its suggested next action.
@@ -29,7 +29,7 @@ fn told(world: &World) -> String {
 fn every_state_is_explained() {
     let mut page = String::new();
     for (name, world) in states() {
-        if world.state.known().is_some() {
+        if world.state.valid_state().is_some() {
             write!(page, "{name}\n{}", told(&world)).unwrap();
         }
     }

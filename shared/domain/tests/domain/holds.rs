@@ -36,13 +36,13 @@ fn a_hold_stops_new_steps_until_it_is_lifted() {
             .then_nothing()
             .is(Status::Running);
         assert!(waits_for_hold(&held));
-        assert!(waits::held(&held.state, at(0)).is_some());
+        assert!(waits::hold_recheck_at(&held.state, at(0)).is_some());
         let lifted = held
             .catalogue(|shop| shop.lift(scope))
             .when_timer(2)
             .then(["a started #1"]);
         assert!(!waits_for_hold(&lifted));
-        assert_eq!(waits::held(&lifted.state, at(0)), None);
+        assert_eq!(waits::hold_recheck_at(&lifted.state, at(0)), None);
     }
 }
 
@@ -68,7 +68,7 @@ fn a_hold_on_a_skill_covers_the_parts_that_it_was_split_into() {
         (3, "shop-partner", false),
         (2, "shop-part2", false),
     ] {
-        let mut placed = hold::Placed::default();
+        let mut placed = hold::ActiveHolds::default();
         placed.place(
             &workspace(),
             &HoldPlaced {
@@ -76,7 +76,7 @@ fn a_hold_on_a_skill_covers_the_parts_that_it_was_split_into() {
                 ..HoldPlaced::clone(event)
             },
         );
-        let found = placed.on(&who("sam"), &skill.parse().unwrap(), None);
+        let found = placed.covering(&who("sam"), &skill.parse().unwrap(), None);
         assert_eq!(found.is_some(), is_held, "{skill} under rules {rules}");
     }
 }
@@ -189,7 +189,7 @@ fn the_timer_of_a_held_execution_is_always_in_the_future() {
         .driven();
     for days in [0, 29, 30, 31, 400] {
         let now = at(days * DAY);
-        assert!(waits::held(&held.state, now).unwrap() > now);
+        assert!(waits::hold_recheck_at(&held.state, now).unwrap() > now);
     }
 }
 

@@ -7,7 +7,7 @@ use contracts::{
     events::{executor, planner, verifier},
     ids::{PlanId, RunId},
     plan::{Mode, Status},
-    record::{Cause, Recorded, seal},
+    record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
 };
 use domain::execution::Execution;
@@ -268,5 +268,5 @@ fn the_second_event_is_chained_to_the_hash_of_the_first() {
     .unwrap();
     assert_eq!(again, world.log[1]);
     assert_eq!(again.attributes.prev_hash, Some(world.log[0].hash));
-    assert_eq!(world.state.head(), Some(&Recorded::head(&again)));
+    assert_eq!(world.state.head(), Some(&RecordedEvent::head(&again)));
 }

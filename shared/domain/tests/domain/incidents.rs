@@ -2,7 +2,7 @@
 
 use contracts::{
     event::{Event, Service},
-    events::{RULES, host::IncidentRaised},
+    events::{RULES_VERSION, host::IncidentRaised},
     ids::IncidentId,
     record::{Cause, seal},
     subject::AggregateId,
@@ -29,7 +29,7 @@ fn raised(state: Incidents, code: &str, cause: &str) -> Incidents {
         event_id: None,
         service: Service::Verifier.to_string(),
         raised_at: at(0),
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     stored(state, event.into())
 }

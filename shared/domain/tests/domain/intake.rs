@@ -1,7 +1,7 @@
 //! Tests for caller requests: submit, draft, verify, start and cancel.
 
 use contracts::plan::{Mode, Start, Status};
-use domain::execution::intake::{Door, keyed_id, submit};
+use domain::execution::intake::{SubmissionEndpoint, keyed_id, submit};
 use expect_test::expect;
 
 use super::kit::{
@@ -51,16 +51,20 @@ fn an_unknown_execution_is_not_found() {
 #[test]
 fn idempotency_keys_are_scoped_by_workspace_endpoint_and_sender() {
     let id = |door, sender, key| keyed_id(&workspace(), door, sender, key).to_string();
-    expect!["186f7809-5af0-5223-99de-b17bff4fabec"].assert_eq(&id(Door::Http, "sam", "order-1"));
+    expect!["186f7809-5af0-5223-99de-b17bff4fabec"].assert_eq(&id(
+        SubmissionEndpoint::Http,
+        "sam",
+        "order-1",
+    ));
     let others = [
-        id(Door::CloudEvents, "sam", "order-1"),
-        id(Door::Http, "ann", "order-1"),
-        id(Door::Http, "sam", "order-2"),
+        id(SubmissionEndpoint::CloudEvents, "sam", "order-1"),
+        id(SubmissionEndpoint::Http, "ann", "order-1"),
+        id(SubmissionEndpoint::Http, "sam", "order-2"),
         // The lengths of the parts are hashed too, so moving a boundary changes the ID.
-        id(Door::Http, "samo", "rder-1"),
+        id(SubmissionEndpoint::Http, "samo", "rder-1"),
     ];
     for other in others {
-        assert_ne!(other, id(Door::Http, "sam", "order-1"));
+        assert_ne!(other, id(SubmissionEndpoint::Http, "sam", "order-1"));
     }
 }
 

@@ -13,17 +13,17 @@ use contracts::{
     facts::facts_digest,
     ids::{EventId, ExecutionId, Incarnation, StepId},
     plan::{Mode, Start, Status},
-    record::{Cause, Recorded, seal},
+    record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
     time::Timestamp,
 };
 use domain::execution::{
-    Execution, Known, Step,
+    Execution, ExecutionState, Step,
     ending::{self, Failure, Outcome},
     intake::{self, Ballot, Submission},
     planning,
     running::{self, Context},
-    verification::{self, Basis, Question},
+    verification::{self, Basis, VerifierTask},
     waits::{self, Wait},
 };
 use serde_json::{Value, json};
@@ -67,7 +67,7 @@ pub struct World {
     pub shop: Shop,
     pub judge: judge::Judge,
     pub now: i64,
-    pub log: Vec<Recorded>,
+    pub log: Vec<RecordedEvent>,
     pub envelopes: Vec<Envelope>,
     pub state: Execution,
     /// Whether executors have lost track of their own attempts.
@@ -156,9 +156,9 @@ impl World {
         }
     }
 
-    pub fn known(&self) -> &Known {
+    pub fn known(&self) -> &ExecutionState {
         match &self.state {
-            Execution::Known(known) => known,
+            Execution::Valid(known) => known,
             Execution::NeverReceived => panic!("no intent was received"),
             Execution::Corrupt(corruption) => panic!("{corruption}"),
         }
@@ -188,7 +188,7 @@ impl World {
     }
 
     pub fn waits(&self) -> Vec<Wait> {
-        waits::of_executor(&self.state, &self.shop.catalogue)
+        waits::executor_timers(&self.state, &self.shop.catalogue)
     }
 
     /// Sets the clock, in milliseconds since the start of the test.
@@ -372,7 +372,7 @@ impl World {
                 intake::submit(&self.state, execution_id(), submission, now)
             }
             Input::Offer(draft) => {
-                intake::offer_draft(self.existing()?, draft, Some("llm"), &who("bot"), now)
+                intake::submit_draft(self.existing()?, draft, Some("llm"), &who("bot"), now)
             }
             Input::Verify => {
                 let known = self.existing()?;
@@ -389,7 +389,7 @@ impl World {
             Input::Verifier => Ok(self.verify(now)),
             Input::Executor(owner, wake) => Ok(self.drive(*owner, *wake)),
             Input::Result(step, attempt, outcome) => {
-                return ending::end(&self.state, step, *attempt, outcome, now)
+                return ending::finish_attempt(&self.state, step, *attempt, outcome, now)
                     .map(|event| vec![event])
                     .map_err(|refused| format!("{refused:?}"));
             }
@@ -397,8 +397,8 @@ impl World {
         decision.map_err(|rejection| rejection.code().to_owned())
     }
 
-    fn existing(&self) -> Result<&Known, String> {
-        intake::existing(&self.state, execution_id())
+    fn existing(&self) -> Result<&ExecutionState, String> {
+        intake::require_existing(&self.state, execution_id())
             .map_err(|rejection| rejection.code().to_owned())
     }
 
@@ -409,18 +409,18 @@ impl World {
             engine_version: "test",
             catalogue: self.shop.catalogue.sequence(),
         };
-        match verification::question(&self.state) {
-            Question::Plan(compiled) => {
+        match verification::pending_task(&self.state) {
+            VerifierTask::Plan(compiled) => {
                 let answer = self.judge.plan(policy, &compiled.plan);
                 verification::plan_verified(self.known(), compiled, answer, &basis, now)
             }
-            Question::Reject(judged) => vec![verification::plan_rejected(
+            VerifierTask::Reject(judged) => vec![verification::plan_rejected(
                 self.known(),
                 &judged.compiled,
                 &judged.verdict,
                 now,
             )],
-            Question::Steps(proposed) => proposed
+            VerifierTask::Steps(proposed) => proposed
                 .iter()
                 .map(|proposed| {
                     let verdict = self.judge.step(policy, proposed.step, true);
@@ -431,7 +431,7 @@ impl World {
                     verification::step_judged(known, proposed, facts, verdict, counts, &basis, now)
                 })
                 .collect(),
-            Question::Nothing => Vec::new(),
+            VerifierTask::Idle => Vec::new(),
         }
     }
 
@@ -443,8 +443,8 @@ impl World {
             &Context {
                 now: at(self.now).max(head),
                 owner,
-                fresh: &BTreeSet::from([wake]),
-                under_way: &|_, _| !self.forgetful,
+                fresh_triggers: &BTreeSet::from([wake]),
+                in_flight: &|_, _| !self.forgetful,
                 overdue: &|_, _| self.overdue,
                 catalogue: &self.shop.catalogue,
                 token_hash: &|step, attempt| Digest::of(format!("{step} {attempt}").as_bytes()),
@@ -455,7 +455,7 @@ impl World {
     /// Seals an event as the next one in the log, and folds it.
     pub fn store(&mut self, event: Event, writer: Service, cause: Option<EventId>) {
         let aggregate = AggregateId::execution(workspace(), execution_id());
-        let head = self.log.last().map(Recorded::head);
+        let head = self.log.last().map(RecordedEvent::head);
         let cause = Cause {
             id: cause,
             ..Cause::default()
@@ -476,7 +476,7 @@ impl World {
     }
 }
 
-fn plan_of(known: &Known) -> contracts::ids::PlanId {
+fn plan_of(known: &ExecutionState) -> contracts::ids::PlanId {
     let none = contracts::ids::PlanId::of(Uuid::nil());
     known.compiled().map_or(none, |compiled| compiled.plan_id)
 }

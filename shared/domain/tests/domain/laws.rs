@@ -14,7 +14,7 @@ use contracts::{
     facts::StepVerdict,
     ids::{PrincipalId, StepId},
     plan::{Mode, RiskTier, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 use domain::execution::{Execution, Step, StepState};
@@ -66,7 +66,7 @@ proptest! {
         happenings in life::happenings(),
     ) {
         let world = life::finish(live(&beginning, &happenings));
-        prop_assert!(world.known().is_ended());
+        prop_assert!(world.known().is_finished());
         check_history(&world);
     }
 }
@@ -75,7 +75,7 @@ fn check_history(world: &World) {
     assert_eq!(Execution::fold(&world.log), world.state);
     let mut history = History::default();
     for (envelope, recorded) in world.envelopes.iter().zip(&world.log) {
-        assert_eq!(&Recorded::decode(envelope).unwrap(), recorded);
+        assert_eq!(&RecordedEvent::decode(envelope).unwrap(), recorded);
         let event = &recorded.event;
         let json = event.to_json().unwrap();
         assert_eq!(&Event::from_json(event.name(), json).unwrap(), event);
@@ -104,7 +104,7 @@ struct History {
 }
 
 impl History {
-    fn take(&mut self, recorded: &Recorded) {
+    fn take(&mut self, recorded: &RecordedEvent) {
         let event = &recorded.event;
         let may_follow = [
             EventName::RetryRequested,

@@ -1,7 +1,7 @@
 //! Tests for `forEach`: the steps that it expands to, and how they affect other steps.
 
 use compiler::{
-    compile::{Source, compile, compile_by},
+    compile::{Source, compile, compile_with_rules},
     rules::Rules,
 };
 use contracts::{
@@ -245,6 +245,7 @@ fn rules_version_1_does_not_support_lists() {
         origin: PlanSource::Intent,
     };
     let first = Rules::of(1).unwrap();
-    let refused = compile_by(first, source, &workspace(), &Shop::stocked().catalogue).unwrap_err();
+    let refused =
+        compile_with_rules(first, source, &workspace(), &Shop::stocked().catalogue).unwrap_err();
     assert_eq!(refused.findings[0].code, "NOT_SUPPORTED_YET");
 }

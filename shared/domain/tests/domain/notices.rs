@@ -49,7 +49,7 @@ fn set(notices: Notices, rules: &[NoticeRule], now: i64) -> Notices {
 }
 
 fn told(notices: &Notices, happening: Happening, now: i64) -> Vec<&str> {
-    let told = notices.told(happening, at(now));
+    let told = notices.subscribers(happening, at(now));
     told.map(DestinationName::as_str).collect()
 }
 
@@ -76,7 +76,7 @@ fn a_reminder_is_sent_before_expiry_but_not_before_half_the_timeout() {
     ];
     let notices = set(Notices::default(), &rules, 0);
     let reminds = |to: &str, minutes: i64| {
-        let at = notices.reminds_at(&name(to), at(0), at(minutes * MINUTE));
+        let at = notices.reminder_at(&name(to), at(0), at(minutes * MINUTE));
         (at.as_millis() - super::kit::at(0).as_millis()) / MINUTE
     };
     assert_eq!(reminds("usual", 24 * 60), 23 * 60);

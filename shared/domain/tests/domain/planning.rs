@@ -81,7 +81,7 @@ fn a_valid_draft_is_accepted_after_a_compile_rejection() {
 #[test]
 fn the_findings_of_a_draft_are_kept_until_the_next_one() {
     let world = offered(draft(&[])).when(Input::Planner);
-    let Stage::DraftRefused { attempt, findings } = &world.known().stage else {
+    let Stage::DraftRejected { attempt, findings } = &world.known().stage else {
         panic!("{:?}", world.known().stage);
     };
     assert_eq!(*attempt, 1);
@@ -147,13 +147,13 @@ fn a_draft_submitted_in_time_is_compiled_even_after_the_timeout() {
 #[test]
 fn the_planner_sets_a_timer_for_the_requested_draft() {
     let world = awaiting();
-    let waits: Vec<_> = waits::of_planner(&world.state)
+    let waits: Vec<_> = waits::planner_timers(&world.state)
         .into_iter()
         .map(|wait| (wait.due, wait.kind.key()))
         .collect();
     assert_eq!(waits, [(at(HOUR), "draft".to_owned())]);
     let world = world.when(Input::Offer(draft(&[step("a")])));
-    assert_eq!(waits::of_planner(&world.state), []);
+    assert_eq!(waits::planner_timers(&world.state), []);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests for selecting playbooks by name or by phrase, and for their parameters.
 
-use compiler::compile::{Compiled, Source, compile, playbook_of};
+use compiler::compile::{CompiledPlan, Source, compile, find_playbook};
 use contracts::{events::planner::PlanSource, ids::WorkspaceId};
 use serde_json::{Value, json};
 
@@ -41,7 +41,11 @@ fn stocked() -> Shop {
 }
 
 /// Compiles an intent with this text and metadata. Returns the plan or its findings.
-fn compiled(shop: &Shop, text: &str, metadata: &Value) -> Result<Option<Compiled>, Vec<String>> {
+fn compiled(
+    shop: &Shop,
+    text: &str,
+    metadata: &Value,
+) -> Result<Option<CompiledPlan>, Vec<String>> {
     let workspace = workspace();
     let words = |findings: Vec<contracts::plan::Finding>| {
         findings
@@ -49,7 +53,7 @@ fn compiled(shop: &Shop, text: &str, metadata: &Value) -> Result<Option<Compiled
             .map(|finding| format!("{} {}", finding.code, finding.path))
             .collect::<Vec<_>>()
     };
-    let source = playbook_of(text, metadata.as_object(), &workspace, &shop.catalogue);
+    let source = find_playbook(text, metadata.as_object(), &workspace, &shop.catalogue);
     match source.map_err(words)? {
         None => Ok(None),
         Some(source) => compile(source, &workspace, &shop.catalogue)
@@ -177,7 +181,7 @@ fn a_shared_playbook_is_available_unless_a_workspace_skill_hides_it() {
     assert!(compiled(&shop, "", &named("ops/refund", &params)).is_err());
     let other: WorkspaceId = "other".parse().unwrap();
     let metadata = named("refund", &params);
-    let elsewhere = playbook_of("", metadata.as_object(), &other, &shop.catalogue);
+    let elsewhere = find_playbook("", metadata.as_object(), &other, &shop.catalogue);
     assert!(matches!(elsewhere, Err(findings) if findings[0].code == "PLAYBOOK_AMBIGUOUS"));
 }
 
@@ -258,7 +262,7 @@ fn the_source_identifies_the_playbook() {
     let shop = stocked();
     let workspace = workspace();
     let metadata = named("refund", &json!({}));
-    let source = playbook_of("", metadata.as_object(), &workspace, &shop.catalogue);
+    let source = find_playbook("", metadata.as_object(), &workspace, &shop.catalogue);
     assert!(matches!(
         source,
         Ok(Some(Source::Playbook { name: "refund", .. }))

@@ -3,7 +3,7 @@
 use contracts::{canonical::Digest, event::Service};
 use domain::execution::{
     ending::{ACCEPTED_MS_DEFAULT, ACCEPTED_MS_MAX, FACTS_CHANGED, Outcome},
-    intake::{Decision, Failed, Report, report},
+    intake::{Decision, Report, ReportedFailure, report},
 };
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use super::kit::{
     DEADLINE, HOUR, Input, World, after, at, given, step, succeeded, tried, who, with_deadline,
 };
 
-fn a_report(attempt: u32, result: Result<Value, Failed>) -> Report {
+fn a_report(attempt: u32, result: Result<Value, ReportedFailure>) -> Report {
     Report {
         step: "a".parse().unwrap(),
         // The test kit's executors derive their tokens this way.
@@ -25,20 +25,20 @@ fn done() -> Value {
     json!({ "value": 7 })
 }
 
-fn broken(retryable: bool) -> Failed {
-    Failed {
+fn broken(retryable: bool) -> ReportedFailure {
+    ReportedFailure {
         code: Some("SOLD_OUT".to_owned()),
         message: Some("no lamp is left".to_owned()),
         retryable,
     }
 }
 
-fn ask(world: &World, attempt: u32, result: Result<Value, Failed>) -> Decision {
+fn ask(world: &World, attempt: u32, result: Result<Value, ReportedFailure>) -> Decision {
     report(world.known(), &a_report(attempt, result), at(world.now))
 }
 
 /// Stores a report, and checks that repeating it changes nothing.
-fn reported(mut world: World, attempt: u32, result: Result<Value, Failed>) -> World {
+fn reported(mut world: World, attempt: u32, result: Result<Value, ReportedFailure>) -> World {
     let events = ask(&world, attempt, result.clone()).unwrap();
     assert_eq!(events.len(), 1);
     for event in events {
@@ -48,7 +48,7 @@ fn reported(mut world: World, attempt: u32, result: Result<Value, Failed>) -> Wo
     world
 }
 
-fn refused(world: &World, attempt: u32, result: Result<Value, Failed>) -> &'static str {
+fn refused(world: &World, attempt: u32, result: Result<Value, ReportedFailure>) -> &'static str {
     ask(world, attempt, result).unwrap_err().code()
 }
 
@@ -102,7 +102,7 @@ fn a_reported_failure_is_retried_if_it_is_retryable() {
         .when_woken(2)
         .then(["a failed #1: SOLD_OUT", "failed: STEP_FAILED"]);
     // Only an executor can record that a call was never sent, so that the attempt does not count.
-    let as_if_unsent = Failed {
+    let as_if_unsent = ReportedFailure {
         code: Some(FACTS_CHANGED.to_owned()),
         ..broken(true)
     };

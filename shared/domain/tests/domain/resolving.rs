@@ -9,7 +9,7 @@ use contracts::{
 use domain::{
     execution::{
         StepState,
-        intake::{self, Answer, Rejection},
+        intake::{self, Rejection, ResolutionRequest},
     },
     record,
 };
@@ -38,8 +38,8 @@ fn in_doubt() -> World {
         .then(["failed: STEP_FAILED"])
 }
 
-fn answer(step: &str, resolution: Resolution, by: &str) -> Answer {
-    Answer {
+fn answer(step: &str, resolution: Resolution, by: &str) -> ResolutionRequest {
+    ResolutionRequest {
         step: step.parse().unwrap(),
         run: None,
         resolution,
@@ -50,7 +50,7 @@ fn answer(step: &str, resolution: Resolution, by: &str) -> Answer {
 }
 
 /// Resolves a step as the intake service does: the resolution is stored before the execution resumes.
-fn say(mut world: World, answer: &Answer) -> Result<(World, Vec<String>), Rejection> {
+fn say(mut world: World, answer: &ResolutionRequest) -> Result<(World, Vec<String>), Rejection> {
     let now = at(world.now);
     let mut said = Vec::new();
     let catalogue = world.shop.catalogue.clone();
@@ -60,7 +60,9 @@ fn say(mut world: World, answer: &Answer) -> Result<(World, Vec<String>), Reject
     }
     let run = world.step(answer.step.as_str()).resolved.as_ref();
     let run = run.expect("the resolution is recorded").run_id;
-    for event in intake::go_on(world.known(), run, &answer.by, &answer.reason, now)? {
+    for event in
+        intake::resume_after_resolution(world.known(), run, &answer.by, &answer.reason, now)?
+    {
         said.push(words(&event));
         world.store(event, Service::Intake, None);
     }
@@ -71,14 +73,14 @@ const RESOLVED: &str = "execution.step.resolved";
 const RETRIED: &str = "execution.retry.requested";
 
 #[track_caller]
-fn said(world: World, answer: &Answer) -> World {
+fn said(world: World, answer: &ResolutionRequest) -> World {
     let (world, events) = say(world, answer).unwrap();
     assert_eq!(events, [RESOLVED, RETRIED]);
     world.is(Status::Verified)
 }
 
 #[track_caller]
-fn refused(world: &World, answer: &Answer) -> String {
+fn refused(world: &World, answer: &ResolutionRequest) -> String {
     let rejection = say(world.clone(), answer).map(|(_, events)| events);
     rejection.unwrap_err().code().to_owned()
 }
@@ -120,7 +122,7 @@ fn a_step_resolved_as_not_done_runs_again_with_no_unknown_outcome() {
     let world = said(in_doubt(), &answer("pay", Resolution::NotDone, "ann"))
         .when_woken(1)
         .then(["run 2 started", "pay started #2"]);
-    assert!(world.step("pay").doubts.is_empty());
+    assert!(world.step("pay").unknown_outcomes.is_empty());
     let keys = world.log.iter().filter_map(|it| match &it.event {
         Event::StepStarted(event) => Some(event.idempotency_key),
         _ => None,
@@ -177,7 +179,7 @@ fn the_requester_cannot_resolve_a_step_that_required_approval() {
 fn the_first_resolution_counts() {
     let done = answer("pay", Resolution::Done, "ann");
     let world = said(in_doubt(), &done);
-    let same = Answer {
+    let same = ResolutionRequest {
         reason: "I saw it too".to_owned(),
         ..answer("pay", Resolution::Done, "bob")
     };
@@ -218,11 +220,11 @@ fn the_execution_resumes_once_every_unknown_outcome_is_resolved() {
     let run = world.known().run_id().unwrap();
     let (world, events) = say(world, &answer("one", Resolution::Retry, "ann")).unwrap();
     assert_eq!(events, [RESOLVED]);
-    let open = intake::unresolved(world.known(), run);
+    let open = intake::unresolved_steps(world.known(), run);
     assert_eq!(open, ["two".parse().unwrap()]);
     let (world, events) = say(world, &answer("two", Resolution::Done, "ann")).unwrap();
     assert_eq!(events, [RESOLVED, RETRIED]);
-    assert!(intake::unresolved(world.known(), run).is_empty());
+    assert!(intake::unresolved_steps(world.known(), run).is_empty());
     world
         .when_woken(1)
         .then(["run 2 started", "one proposed: InputsKnown"])
@@ -241,7 +243,7 @@ fn a_later_failure_needs_a_new_resolution() {
         .when(silent("pay", 2))
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
-    let late = Answer {
+    let late = ResolutionRequest {
         run: first,
         ..not_done.clone()
     };
@@ -257,7 +259,7 @@ fn a_supplied_output_must_match_the_action_schema() {
         "id": "a", "uses": "ops/lookup", "with": { "order": "7" }, "retry": { "maxAttempts": 1 },
     });
     let failed = given(&[lookup]).driven().when_failed("a").when_woken(1);
-    let wrong = Answer {
+    let wrong = ResolutionRequest {
         output: Some(json!({ "name": 7, "total": "much", "lines": ["a"] })),
         ..answer("a", Resolution::Done, "ann")
     };
@@ -270,7 +272,7 @@ fn a_supplied_output_must_match_the_action_schema() {
         .map(|it| it.path.as_str())
         .collect();
     assert_eq!(places, ["/output/name", "/output/total"]);
-    let right = Answer {
+    let right = ResolutionRequest {
         output: Some(json!({ "name": "Ada", "total": 12 })),
         ..wrong
     };
@@ -287,7 +289,7 @@ fn only_a_step_that_failed_or_has_an_unknown_outcome_can_be_resolved() {
     assert_eq!(refused(&running, &done("z")), "STEP_NOT_FOUND");
     let failed = running.when_failed("a").when_woken(1);
     assert_eq!(refused(&failed, &done("b")), "NOTHING_TO_RESOLVE");
-    let other = Answer {
+    let other = ResolutionRequest {
         run: failed
             .known()
             .run_id()
@@ -336,7 +338,7 @@ fn the_record_shows_who_resolved_a_step_and_why() {
     let said = steps[1].resolved.as_ref().unwrap();
     assert_eq!((said.by.as_str(), said.run_id.number), ("bob", 1));
     assert_eq!(said.reason, "it is in the books");
-    let told = record::explained::of(&record);
+    let told = record::explained::explain_execution(&record);
     let told: Vec<_> = told.iter().map(|it| it.text.as_str()).collect();
     let said =
         "`bob` reported at 2023-11-14T22:13:20.000Z that step `pay` was done: it is in the books.";

@@ -88,7 +88,7 @@ fn a_retry_is_allowed_after_failures_that_are_not_decisions() {
     ] {
         assert!(code.may_retry());
         assert!(
-            world.known().ends_by(code).is_some(),
+            world.known().stop_with_code(code).is_some(),
             "{:?}",
             world.known().stage
         );
@@ -120,7 +120,7 @@ fn a_retry_never_bypasses_a_decision() {
         let world = world.when_woken(1);
         assert!(!code.may_retry());
         assert!(
-            world.known().ends_by(code).is_some(),
+            world.known().stop_with_code(code).is_some(),
             "{:?}",
             world.known().stage
         );

@@ -2,11 +2,11 @@
 
 use contracts::{
     event::{Event, Service},
-    events::{RULES, intake::ScheduleCreated},
+    events::{RULES_VERSION, intake::ScheduleCreated},
     ids::{EventId, ExecutionId},
     plan::{Mode, Start},
     record::{Cause, seal},
-    schedule::{CATCH_UP_MS, Overlap},
+    schedule::{CATCH_UP_MS_DEFAULT, Overlap},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -14,7 +14,7 @@ use domain::{
     execution::Execution,
     schedule::{
         self, Definition, Rejection, Schedule,
-        run::{self, Due, MADE_UP_MAX},
+        run::{self, CATCH_UP_RUNS_MAX, DueWork},
         timing::Timing,
     },
 };
@@ -42,10 +42,10 @@ fn hourly() -> ScheduleCreated {
         mode: Mode::Autonomous,
         deadline_after_ms: None,
         overlap: Overlap::Skip,
-        catch_up_ms: CATCH_UP_MS,
+        catch_up_ms: CATCH_UP_MS_DEFAULT,
         by: who("sam"),
         created_at: at(MINUTE),
-        rules: RULES,
+        rules: RULES_VERSION,
     }
 }
 
@@ -125,12 +125,12 @@ fn disabling_is_idempotent_and_an_unknown_schedule_is_rejected() {
     assert_eq!(disable(&Schedule::default()), Err(refused));
 }
 
-fn due(schedule: &ScheduleCreated, since: Timestamp, now: Timestamp) -> Due {
+fn due(schedule: &ScheduleCreated, since: Timestamp, now: Timestamp) -> DueWork {
     run::due(schedule, &Timing::of(schedule).unwrap(), since, now)
 }
 
 /// Returns the due run and the next run time, both in minutes, and the number of missed runs.
-fn told(due: &Due) -> (Option<i64>, Option<i64>, usize) {
+fn told(due: &DueWork) -> (Option<i64>, Option<i64>, usize) {
     let minutes = |instant: Timestamp| (instant.as_millis() - at(0).as_millis()) / MINUTE;
     let missed = due.missed.as_ref().map_or(0, |missed| missed.count);
     (due.run.map(minutes), due.next.map(minutes), missed)
@@ -200,7 +200,7 @@ fn catching_up_after_months_is_bounded() {
     let mut schedule = hourly();
     schedule.cron = "* * * * *".to_owned();
     let late = due(&schedule, at(HOUR), at(200 * DAY));
-    let first = 200 * 24 * 60 - i64::try_from(MADE_UP_MAX).unwrap() + 1;
+    let first = 200 * 24 * 60 - i64::try_from(CATCH_UP_RUNS_MAX).unwrap() + 1;
     assert_eq!(told(&late), (Some(first), Some(first + 1), 1000));
     assert!(
         late.missed
@@ -216,7 +216,7 @@ fn definition() -> Definition {
 
 fn id(definition: &Definition, time: i64) -> ExecutionId {
     let schedule = &definition.created.schedule_id;
-    run::execution(&workspace(), schedule, definition.event, at(time))
+    run::derive_execution_id(&workspace(), schedule, definition.event, at(time))
 }
 
 #[test]
@@ -300,17 +300,17 @@ fn a_skipped_run_is_recorded_and_refers_to_the_running_one() {
 
 #[test]
 fn only_an_unfinished_execution_counts_as_running() {
-    assert!(!run::is_under_way(&Execution::NeverReceived));
+    assert!(!run::is_in_flight(&Execution::NeverReceived));
     let running = given(&[step("a")]).driven();
-    assert!(run::is_under_way(&running.state));
+    assert!(run::is_in_flight(&running.state));
     let ended = running.when_succeeded("a").when_woken(1);
-    assert!(!run::is_under_way(&ended.state));
+    assert!(!run::is_in_flight(&ended.state));
 }
 
 #[test]
 fn a_draft_that_would_always_be_rejected_is_reported_in_advance() {
     let catalogue = Shop::stocked().catalogue;
-    let faults = |schedule: &ScheduleCreated| run::faults(&workspace(), schedule, &catalogue);
+    let faults = |schedule: &ScheduleCreated| run::validate(&workspace(), schedule, &catalogue);
     let mut schedule = hourly();
     assert_eq!(faults(&schedule), []);
     let unknown = json!({ "steps": [{ "id": "a", "uses": "nobody/act" }] });

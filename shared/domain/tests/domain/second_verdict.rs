@@ -256,6 +256,6 @@ fn a_step_verdict_records_its_policy_version() {
     let world = proposed(|world| world)
         .catalogue(|shop| shop.activate("other"))
         .when(Input::Verifier);
-    let judgement = world.step("b").judgement.as_ref().unwrap();
+    let judgement = world.step("b").evaluation.as_ref().unwrap();
     assert_eq!(judgement.event.policy_version, Some(policy("other")));
 }

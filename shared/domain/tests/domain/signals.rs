@@ -128,7 +128,7 @@ fn the_record_shows_the_latest_comments() {
         world.store(events[0].clone(), Service::Intake, None);
     }
     let mut record = record::record(world.known());
-    record::progress::Progress::of(&world.log).tell(&mut record);
+    record::progress::Progress::of(&world.log).annotate(&mut record);
     let comments = record.comments.unwrap();
     assert_eq!(comments.len(), 50);
     assert_eq!(comments[0].text, "comment 10");

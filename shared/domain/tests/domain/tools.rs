@@ -3,7 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use compiler::schema::{PATTERNS_BYTES_MAX, Spelling, check, check_spelt, faults};
+use compiler::schema::{
+    PATTERNS_BYTES_MAX, SchemaDialect, check, check_with_dialect, validate_instance,
+};
 use serde_json::{Value, json};
 
 fn tools() -> Vec<Value> {
@@ -19,11 +21,11 @@ fn schemas_from_common_tools_are_accepted_and_validate_correctly() {
         let mut room = PATTERNS_BYTES_MAX;
         check(schema, &mut room).unwrap_or_else(|error| panic!("{by}, {name}: {error}"));
         for instance in tool["fits"].as_array().unwrap() {
-            let found = faults(schema, instance).unwrap();
+            let found = validate_instance(schema, instance).unwrap();
             assert_eq!(found, [], "{by}, {name}: {instance}");
         }
         for instance in tool["not"].as_array().unwrap() {
-            let found = faults(schema, instance).unwrap();
+            let found = validate_instance(schema, instance).unwrap();
             assert_ne!(found, [], "{by}, {name}: {instance}");
         }
     }
@@ -32,11 +34,11 @@ fn schemas_from_common_tools_are_accepted_and_validate_correctly() {
 /// Replay must reject an installation that was originally rejected.
 #[test]
 fn older_rules_still_reject_the_same_schemas() {
-    assert_eq!(Spelling::of_rules(1), Spelling::Strict);
-    assert_eq!(Spelling::of_rules(2), Spelling::Usual);
+    assert_eq!(SchemaDialect::of_rules(1), SchemaDialect::Strict);
+    assert_eq!(SchemaDialect::of_rules(2), SchemaDialect::Extended);
     let refused = |schema: &Value| {
         let mut room = PATTERNS_BYTES_MAX;
-        check_spelt(Spelling::Strict, schema, &mut room).is_err()
+        check_with_dialect(SchemaDialect::Strict, schema, &mut room).is_err()
     };
     assert!(refused(&json!({ "pattern": "(?=a)b" })));
     let encoded = json!({ "$ref": "#/$defs/%61", "$defs": { "a": {} } });
@@ -80,11 +82,11 @@ fn lookaround_cost_is_bounded() {
                 let text = text.repeat(length / text.len());
                 let began = Instant::now();
                 let instance: Value = (0..count).map(|_| json!(text)).collect();
-                let first = faults(&schema, &instance).unwrap();
+                let first = validate_instance(&schema, &instance).unwrap();
                 let took = began.elapsed();
                 let limit = Duration::from_secs(20);
                 assert!(took < limit, "{pattern} on {count} of {length}: {took:?}");
-                assert_eq!(faults(&schema, &instance).unwrap(), first);
+                assert_eq!(validate_instance(&schema, &instance).unwrap(), first);
             }
         }
     }

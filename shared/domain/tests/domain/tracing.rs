@@ -7,7 +7,7 @@ use contracts::{
     operations::trace::Stage,
     plan::Status,
     position::{Position, StreamId},
-    record::{Cause, Recorded, seal},
+    record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
 };
 use domain::{
@@ -42,7 +42,7 @@ const WORDS: [&str; 16] = [
 /// Fields that refer to people and show only their identity.
 const PEOPLE: [&str; 2] = ["by", "actor"];
 
-fn recorded(event: Event) -> Recorded {
+fn recorded(event: Event) -> RecordedEvent {
     let workspace = "acme".parse().unwrap();
     let aggregate = AggregateId::execution(workspace, execution_id());
     let writer = event.name().writers()[0];
@@ -90,7 +90,7 @@ fn masked_events_contain_no_user_written_text() {
             sequence: 1,
         };
         let told = |payloads| cloud_event_json(position, &recorded, payloads).unwrap();
-        let (masked, whole) = (told(Payloads::Masked), told(Payloads::Whole));
+        let (masked, whole) = (told(Payloads::Masked), told(Payloads::Full));
         assert_eq!(masked["masked"], true, "{name}");
         assert_eq!(whole.get("masked"), None, "{name}");
         assert_eq!(whole["data"], recorded.event.to_json().unwrap());
@@ -121,7 +121,7 @@ fn masked_events_contain_no_user_written_text() {
                 "{name}: {member}"
             );
         }
-        let told = &entries(std::slice::from_ref(&recorded), Payloads::Whole)[0];
+        let told = &entries(std::slice::from_ref(&recorded), Payloads::Full)[0];
         let payload = told.payload.clone().map(Value::Object);
         assert_eq!(payload, Some(whole["data"].clone()), "{name}");
     }
@@ -137,7 +137,7 @@ fn sequences_sort_correctly_as_strings() {
             stream: StreamId::Log(0),
             sequence,
         };
-        let event = cloud_event(position, &world.log[0], Payloads::Whole).unwrap();
+        let event = cloud_event(position, &world.log[0], Payloads::Full).unwrap();
         event.extension("sequence").unwrap().to_string()
     });
     assert!(sequences.is_sorted(), "{sequences:?}");

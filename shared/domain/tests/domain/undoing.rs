@@ -278,7 +278,7 @@ fn a_hold_delays_compensation_but_a_pause_does_not() {
         .then(["held: b-undo by all"])
         .again()
         .then_nothing();
-    assert!(waits::held(&held.state, at(0)).is_some());
+    assert!(waits::hold_recheck_at(&held.state, at(0)).is_some());
     held.catalogue(|shop| shop.lift("all"))
         .when_timer(1)
         .then(["b-undo started #1"]);

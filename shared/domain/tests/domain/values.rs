@@ -1,8 +1,8 @@
 //! Tests for input values: string templates, literals and defaults.
 
 use compiler::{
-    binding::{Given, resolve},
-    compile::{Source, compile, compile_by},
+    binding::{StepResult, resolve},
+    compile::{Source, compile, compile_with_rules},
     rules::Rules,
 };
 use contracts::{events::planner::PlanSource, plan::Finding};
@@ -26,7 +26,7 @@ fn inputs(with: &Value, output: &Value) -> Result<Value, String> {
         .driven()
         .when(Input::Result("a".parse().unwrap(), 1, ended))
         .when_woken(1);
-    match &world.state.known().unwrap().steps().unwrap()[&"b".parse().unwrap()].state {
+    match &world.state.valid_state().unwrap().steps().unwrap()[&"b".parse().unwrap()].state {
         StepState::Proposed { inputs, .. } => Ok((**inputs).clone()),
         _ => Err(domain::record::record(world.known())
             .failure
@@ -50,7 +50,7 @@ fn findings(rules: Rules, with: &Value) -> Vec<Finding> {
         draft: &draft,
         origin: PlanSource::Intent,
     };
-    compile_by(rules, source, &workspace(), &Shop::stocked().catalogue)
+    compile_with_rules(rules, source, &workspace(), &Shop::stocked().catalogue)
         .err()
         .map(|refused| refused.findings)
         .unwrap_or_default()
@@ -135,7 +135,7 @@ fn a_default_replaces_a_missing_value() {
 fn a_default_applies_only_after_the_step_has_finished() {
     let with = json!({ "$from": "/steps/a/output", "default": 1 });
     assert!(resolve(&with, |_| None).is_err());
-    assert_eq!(resolve(&with, |_| Some(Given::Nothing)), Ok(json!(1)));
+    assert_eq!(resolve(&with, |_| Some(StepResult::Skipped)), Ok(json!(1)));
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn literals_are_passed_through_unchanged() {
     let world = given(&[taking(&json!({ "filter": { "$literal": filter } }))]).driven();
     let planned = &world.known().compiled().unwrap().plan.steps[0];
     assert!(!planned.has_bindings() && planned.needs.is_empty());
-    let given = world.known().effective_of(planned).inputs();
+    let given = world.known().effective_for(planned).inputs();
     assert_eq!(given, Ok(json!({ "filter": filter })));
 }
 
@@ -315,7 +315,7 @@ proptest! {
     fn a_parameter_cannot_inject_an_output_reference(name in "[{}a/|]{0,12}") {
         let with = json!({ "x": { "$text": "{{/params/name}}{{/steps/a/output}}{{/params/name}}{" } });
         let planned = filled(&with, &json!({ "name": name })).unwrap();
-        let given = resolve(&planned, |_| Some(Given::Output(&Value::Bool(true))));
+        let given = resolve(&planned, |_| Some(StepResult::Output(&Value::Bool(true))));
         prop_assert_eq!(given, Ok(json!({ "x": format!("{name}true{name}{{") })));
     }
 }

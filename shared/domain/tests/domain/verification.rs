@@ -1,7 +1,7 @@
 //! Tests for the verifier: verdicts on plans, and the rejection of blocked plans.
 
 use contracts::{event::Event, plan::Status};
-use domain::execution::verification::{Question, question};
+use domain::execution::verification::{VerifierTask, pending_task};
 
 use super::kit::{Input, assist, blocked, bound, given, policy, step};
 
@@ -118,8 +118,8 @@ fn proposals_are_evaluated_in_the_order_they_were_made() {
         .when_succeeded("a")
         .when_woken(1)
         .then(["b proposed: InputsKnown"]);
-    let Question::Steps(proposed) = question(&world.state) else {
-        panic!("{:?}", question(&world.state));
+    let VerifierTask::Steps(proposed) = pending_task(&world.state) else {
+        panic!("{:?}", pending_task(&world.state));
     };
     let steps: Vec<&str> = proposed
         .iter()

@@ -1,7 +1,7 @@
 //! Tests for the timers that each state needs, and for timers that fire early, late or twice.
 
 use contracts::plan::Start;
-use domain::execution::waits::{self, Left};
+use domain::execution::waits::{self, RemoteAttempt};
 
 use super::kit::{
     DAY, HOUR, Input, MINUTE, SECOND, World, after, assist, at, draft, given, paused, process,
@@ -28,11 +28,11 @@ fn a_running_step_needs_no_timer_in_its_own_process() {
 /// Checks the attempts that a process leaves to other processes, and the timers that it sets for them.
 #[track_caller]
 fn leaves<const N: usize>(world: &World, number: u128, expected: [(&str, i64, u64); N]) {
-    let left = waits::left_to_others(&world.state, process(number));
+    let left = waits::remote_attempts(&world.state, process(number));
     let left: Vec<(String, i64, u64)> = left
         .into_iter()
         .map(|left| {
-            let key = Left::key(&left.step, left.attempt);
+            let key = RemoteAttempt::key(&left.step, left.attempt);
             let due = left.due.as_millis() - at(0).as_millis();
             (key, due, left.after_ms)
         })

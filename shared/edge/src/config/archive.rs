@@ -5,7 +5,7 @@ use std::time::Duration;
 use auth::secret::Secret;
 use journal::{archive::LiveWindow, jetstream::ConnectOptions};
 
-use super::{Config, ConfigError, names, parsed, secret_file};
+use super::{Config, ConfigError, names, parse_var, secret_file};
 
 /// The broker user for archiving.
 pub const USER: &str = "archiver";
@@ -21,24 +21,24 @@ impl Default for Archive {
     fn default() -> Self {
         Self {
             password: None,
-            live: LiveWindow::USUAL,
+            live: LiveWindow::DEFAULT,
         }
     }
 }
 
 impl Archive {
     pub(super) fn from_env() -> Result<Self, ConfigError> {
-        let usual = LiveWindow::USUAL;
-        let events = parsed(
+        let usual = LiveWindow::DEFAULT;
+        let events = parse_var(
             names::LIVE_EVENTS,
             "use a number of events, at least 1",
             |text| text.parse().ok().filter(|events| *events > 0),
         )?;
-        let age = parsed(
+        let age = parse_var(
             names::LIVE_AGE,
             "use a duration such as `90m`, `1h` or `2d`, at least `10m`",
             |text| {
-                let age = time(text)?;
+                let age = parse_duration(text)?;
                 LiveWindow::try_new(usual.events(), age).ok().map(|_| age)
             },
         )?;
@@ -66,7 +66,7 @@ impl Config {
 }
 
 /// Parses a duration: a number followed by `s`, `m`, `h` or `d`.
-pub(super) fn time(text: &str) -> Option<Duration> {
+pub(super) fn parse_duration(text: &str) -> Option<Duration> {
     let unit = text.chars().next_back()?;
     let number: u64 = text.strip_suffix(unit)?.parse().ok()?;
     let seconds = match unit {

@@ -9,13 +9,13 @@ use axum::http::{
 use std::time::Duration;
 use tower_http::cors::CorsLayer;
 
-use super::{ConfigError, names, parsed};
+use super::{ConfigError, names, parse_var};
 
 /// How long browsers cache a preflight response.
-const REMEMBERED_FOR: Duration = Duration::from_hours(1);
+const PREFLIGHT_MAX_AGE: Duration = Duration::from_hours(1);
 
 /// The allowed request headers, in addition to the CORS-safelisted ones.
-const SENT: [HeaderName; 7] = [
+const ALLOWED_HEADERS: [HeaderName; 7] = [
     AUTHORIZATION,
     CONTENT_TYPE,
     IF_NONE_MATCH,
@@ -26,7 +26,7 @@ const SENT: [HeaderName; 7] = [
 ];
 
 /// The response headers exposed to cross-origin pages.
-const READ: [HeaderName; 4] = [ETAG, LOCATION, RETRY_AFTER, WWW_AUTHENTICATE];
+const EXPOSED_HEADERS: [HeaderName; 4] = [ETAG, LOCATION, RETRY_AFTER, WWW_AUTHENTICATE];
 
 /// The allowed origins. Empty by default. Wildcards are not supported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -36,11 +36,11 @@ impl Origins {
     pub fn from_env() -> Result<Self, ConfigError> {
         let expected =
             "use a comma-separated list of origins such as `https://dashboard.example.com`";
-        Ok(parsed(names::ALLOWED_ORIGINS, expected, Self::parse)?.unwrap_or_default())
+        Ok(parse_var(names::ALLOWED_ORIGINS, expected, Self::parse)?.unwrap_or_default())
     }
 
     pub fn parse(text: &str) -> Option<Self> {
-        let origins = text.split(',').map(|origin| origin_of(origin.trim()));
+        let origins = text.split(',').map(|origin| parse_origin(origin.trim()));
         origins.collect::<Option<_>>().map(Self)
     }
 
@@ -51,15 +51,15 @@ impl Origins {
             CorsLayer::new()
                 .allow_origin(self.0.clone())
                 .allow_methods([Method::GET, Method::POST])
-                .allow_headers(SENT)
-                .expose_headers(READ)
-                .max_age(REMEMBERED_FOR)
+                .allow_headers(ALLOWED_HEADERS)
+                .expose_headers(EXPOSED_HEADERS)
+                .max_age(PREFLIGHT_MAX_AGE)
         })
     }
 }
 
 /// Parses an origin in the form that browsers send: scheme, host and, unless it is the default, port.
-fn origin_of(text: &str) -> Option<HeaderValue> {
+fn parse_origin(text: &str) -> Option<HeaderValue> {
     let uri: Uri = text.parse().ok()?;
     let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
     let origin = format!("{scheme}://{authority}").to_ascii_lowercase();

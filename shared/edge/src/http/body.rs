@@ -10,9 +10,9 @@ use axum::{
         header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE},
     },
 };
-use compiler::input::{object, read, unreadable};
+use compiler::input::{object, problem_from_read_error, read};
 use contracts::{
-    canonical::reading::{Reader, Unreadable},
+    canonical::reading::{JsonParseError, Reader},
     problem::{Code, Problem},
     size::REQUEST_BYTES_MAX,
 };
@@ -24,7 +24,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub const BYTES_MAX: usize = 1024 * 1024;
 
 /// The maximum size of a body from an unauthenticated caller. Large enough for the longest token.
-const BYTES_OF_STRANGER_MAX: usize = 64 * 1024;
+const UNAUTHENTICATED_BYTES_MAX: usize = 64 * 1024;
 
 /// The maximum nesting depth of arrays and objects.
 pub const DEPTH_MAX: usize = Reader::INPUT.depth_max;
@@ -33,7 +33,7 @@ pub const DEPTH_MAX: usize = Reader::INPUT.depth_max;
 pub const VALUES_MAX: usize = Reader::INPUT.values_max;
 
 /// The timeout for receiving a body. The request occupies a concurrency slot in the meantime.
-const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
+const RECEIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The minimum transfer rate for the part of a body beyond [`BYTES_MAX`].
 const BYTES_PER_SECOND_MIN: usize = 256 * 1024;
@@ -62,7 +62,7 @@ pub(super) async fn large_json(
 ) -> Result<(Value, Option<OwnedSemaphorePermit>), Problem> {
     media_type(headers, &[JSON])?;
     let take_slot = async || Arc::clone(slots).acquire_owned().await.ok();
-    let slot = match announced(headers) {
+    let slot = match content_length(headers) {
         Some(length) if length > REQUEST_BYTES_MAX => return Err(too_large(REQUEST_BYTES_MAX)),
         Some(length) if length <= BYTES_MAX => None,
         Some(_) | None => take_slot().await,
@@ -75,21 +75,24 @@ pub(super) async fn large_json(
     let slot = match slot {
         Some(slot) => Some(slot),
         None => match ordinary.value(&bytes) {
-            Err(Unreadable::TooMany(_)) => take_slot().await,
-            small => return Ok((small.map_err(unreadable)?, None)),
+            Err(JsonParseError::TooManyValues(_)) => take_slot().await,
+            small => return Ok((small.map_err(problem_from_read_error)?, None)),
         },
     };
     Ok((read(reader, &bytes)?, slot))
 }
 
 /// Reads a small JSON object from an unauthenticated caller.
-pub async fn of_stranger(headers: &HeaderMap, body: Body) -> Result<Map<String, Value>, Problem> {
+pub async fn read_unauthenticated(
+    headers: &HeaderMap,
+    body: Body,
+) -> Result<Map<String, Value>, Problem> {
     media_type(headers, &[JSON])?;
-    sent(&bytes(headers, body, BYTES_OF_STRANGER_MAX).await?)
+    parse_object(&bytes(headers, body, UNAUTHENTICATED_BYTES_MAX).await?)
 }
 
 pub async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u8>, Problem> {
-    let announced = announced(headers);
+    let announced = content_length(headers);
     if announced.is_some_and(|length| length > most) {
         return Err(too_large(most));
     }
@@ -112,7 +115,7 @@ pub async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u
         Ok(whole)
     };
     let extra = announced.unwrap_or(0).saturating_sub(BYTES_MAX) / BYTES_PER_SECOND_MIN;
-    let within = ARRIVES_WITHIN + Duration::from_secs(extra as u64);
+    let within = RECEIVE_TIMEOUT + Duration::from_secs(extra as u64);
     match tokio::time::timeout(within, reading).await {
         Ok(read) => read,
         Err(_) => Err(Problem::new(
@@ -125,13 +128,13 @@ pub async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u
     }
 }
 
-fn announced(headers: &HeaderMap) -> Option<usize> {
+fn content_length(headers: &HeaderMap) -> Option<usize> {
     headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
 /// Returns an upper bound on the size of the request body.
-pub(super) fn bytes_at_most(headers: &HeaderMap) -> usize {
-    announced(headers).unwrap_or(BYTES_MAX).min(BYTES_MAX)
+pub(super) fn size_upper_bound(headers: &HeaderMap) -> usize {
+    content_length(headers).unwrap_or(BYTES_MAX).min(BYTES_MAX)
 }
 
 fn too_large(most: usize) -> Problem {
@@ -173,6 +176,6 @@ fn media_type(headers: &HeaderMap, kinds: &[&'static str]) -> Result<&'static st
 }
 
 /// Parses a JSON object sent by a caller, preserving the full precision of its numbers.
-pub fn sent(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
+pub fn parse_object(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
     object(read(Reader::INPUT, bytes)?)
 }

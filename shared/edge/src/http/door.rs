@@ -31,7 +31,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::{Refused, body};
+use super::{HttpRejection, body};
 use crate::session::forgery;
 
 /// Request limits.
@@ -42,9 +42,9 @@ pub struct Limits {
     /// Total body size of concurrent requests, in KiB.
     pub bodies_kib_max: u32,
     /// Total body size of one principal's concurrent requests, in KiB. Allows several bodies of the maximum size.
-    pub bodies_kib_of_one_max: u32,
+    pub bodies_kib_per_principal_max: u32,
     /// Concurrent requests per principal.
-    pub in_flight_of_one_max: usize,
+    pub in_flight_per_principal_max: usize,
     /// Sustained requests per second, per principal.
     pub per_second_max: u32,
     /// Requests that one principal may send in a burst after being idle.
@@ -57,8 +57,8 @@ impl Default for Limits {
         Self {
             in_flight_max: 512,
             bodies_kib_max: 32 * 1024,
-            bodies_kib_of_one_max: 8 * 1024,
-            in_flight_of_one_max: 128,
+            bodies_kib_per_principal_max: 8 * 1024,
+            in_flight_per_principal_max: 128,
             per_second_max: 1000,
             burst_max: 2000,
         }
@@ -66,23 +66,23 @@ impl Default for Limits {
 }
 
 /// A service's authenticator and rate limiter.
-pub struct Door {
+pub struct Authenticator {
     principals: Principals,
     limits: Limits,
     ambient: Arc<dyn Ambient>,
-    taken: Mutex<Taken>,
+    usage: Mutex<UsageTable>,
     /// The remaining capacity for request bodies, in KiB.
-    room: Arc<Semaphore>,
+    body_capacity: Arc<Semaphore>,
     /// Free slots for large bodies.
-    large: Arc<Semaphore>,
+    large_body_slots: Arc<Semaphore>,
 }
 
 #[derive(Default)]
-struct Taken {
+struct UsageTable {
     in_flight: usize,
-    by_one: BTreeMap<Key, Use>,
+    by_principal: BTreeMap<Key, PrincipalUsage>,
     /// The number of tracked principals that triggers eviction of idle ones.
-    swept_at: usize,
+    sweep_threshold: usize,
 }
 
 /// The maximum number of large bodies in memory at once. Further bodies wait unread. Each one also reserves the
@@ -93,42 +93,42 @@ type Key = (WorkspaceId, PrincipalId);
 
 /// The number of principals tracked before idle ones are evicted. Eviction is needed because identity providers can
 /// have any number of principals.
-const KNOWN_MIN: usize = 1024;
+const SWEEP_THRESHOLD_MIN: usize = 1024;
 
-impl Taken {
+impl UsageTable {
     /// Evicts principals that have no requests in flight and a fully replenished rate allowance. Their state is the
     /// same as that of a new principal.
     fn sweep(&mut self, now: Instant) {
-        if self.by_one.len() >= self.swept_at.max(KNOWN_MIN) {
-            let is_used = |used: &Use| used.in_flight > 0 || used.whole_at > now;
-            self.by_one.retain(|_, used| is_used(used));
-            self.swept_at = self.by_one.len() * 2;
+        if self.by_principal.len() >= self.sweep_threshold.max(SWEEP_THRESHOLD_MIN) {
+            let is_used = |used: &PrincipalUsage| used.in_flight > 0 || used.replenished_at > now;
+            self.by_principal.retain(|_, used| is_used(used));
+            self.sweep_threshold = self.by_principal.len() * 2;
         }
     }
 }
 
-struct Use {
+struct PrincipalUsage {
     in_flight: usize,
     bodies_kib: u32,
     /// When the rate allowance will be fully replenished.
-    whole_at: Instant,
+    replenished_at: Instant,
 }
 
 /// The caller as presented by the request, before admission.
 pub struct Caller {
     pub headers: HeaderMap,
     method: Method,
-    vouched: Option<Principal>,
-    let_in: LetIn,
+    preauthenticated: Option<Principal>,
+    admitted: AdmissionFlag,
 }
 
 /// A flag that is set when the request is admitted. Stored as a request extension so that middleware outside the
 /// handler can read it.
 #[derive(Debug, Clone, Default)]
-pub struct LetIn(Arc<AtomicBool>);
+pub struct AdmissionFlag(Arc<AtomicBool>);
 
-impl LetIn {
-    pub fn is(&self) -> bool {
+impl AdmissionFlag {
+    pub fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
@@ -136,31 +136,31 @@ impl LetIn {
 /// A principal authenticated by a transport other than HTTP. HTTP clients cannot forge it, because it is a request
 /// extension that only this process can attach.
 #[derive(Clone)]
-pub struct Vouched(pub Principal);
+pub struct Preauthenticated(pub Principal);
 
 /// Returns `true` if the request arrived over a transport other than HTTP.
-pub fn is_vouched(extensions: &Extensions) -> bool {
-    extensions.get::<Vouched>().is_some()
+pub fn is_preauthenticated(extensions: &Extensions) -> bool {
+    extensions.get::<Preauthenticated>().is_some()
 }
 
 impl Caller {
     pub fn of(parts: &Parts) -> Self {
-        let vouched = parts.extensions.get::<Vouched>();
+        let vouched = parts.extensions.get::<Preauthenticated>();
         Self {
             headers: parts.headers.clone(),
             method: parts.method.clone(),
-            vouched: vouched.map(|Vouched(principal)| principal.clone()),
-            let_in: parts.extensions.get().cloned().unwrap_or_default(),
+            preauthenticated: vouched.map(|Preauthenticated(principal)| principal.clone()),
+            admitted: parts.extensions.get().cloned().unwrap_or_default(),
         }
     }
 
     /// Creates a caller that needs no credential because another transport has already authenticated it.
-    pub fn vouched(Vouched(principal): Vouched) -> Self {
+    pub fn preauthenticated(Preauthenticated(principal): Preauthenticated) -> Self {
         Self {
             headers: HeaderMap::new(),
             method: Method::POST,
-            vouched: Some(principal),
-            let_in: LetIn::default(),
+            preauthenticated: Some(principal),
+            admitted: AdmissionFlag::default(),
         }
     }
 }
@@ -174,23 +174,23 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
 }
 
 /// An admitted caller. Dropping it releases its concurrency slot.
-pub struct Admitted {
+pub struct AdmittedCaller {
     pub principal: Principal,
-    door: Arc<Door>,
-    body: Option<OwnedSemaphorePermit>,
+    authenticator: Arc<Authenticator>,
+    body_permit: Option<OwnedSemaphorePermit>,
     body_kib: u32,
-    large: Option<OwnedSemaphorePermit>,
+    large_body_permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Door {
+impl Authenticator {
     pub fn new(principals: Principals, limits: Limits, ambient: Arc<dyn Ambient>) -> Arc<Self> {
         Arc::new(Self {
             principals,
-            room: Arc::new(Semaphore::new(limits.bodies_kib_max as usize)),
-            large: Arc::new(Semaphore::new(LARGE_BODIES_MAX)),
+            body_capacity: Arc::new(Semaphore::new(limits.bodies_kib_max as usize)),
+            large_body_slots: Arc::new(Semaphore::new(LARGE_BODIES_MAX)),
             limits,
             ambient,
-            taken: Mutex::new(Taken::default()),
+            usage: Mutex::new(UsageTable::default()),
         })
     }
 
@@ -200,10 +200,10 @@ impl Door {
         self.principals.authenticate(headers, now).await
     }
 
-    /// Exchanges a valid token for a session value that a browser can store. See [`Principals::session`].
-    pub async fn session(&self, token: &str) -> Result<String, Unauthenticated> {
+    /// Exchanges a valid token for a session value that a browser can store. See [`Principals::create_session`].
+    pub async fn create_session(&self, token: &str) -> Result<String, Unauthenticated> {
         let (now, random) = (self.now(), self.random_bytes());
-        self.principals.session(token, now, random).await
+        self.principals.create_session(token, now, random).await
     }
 
     pub fn principals(&self) -> &Principals {
@@ -215,7 +215,7 @@ impl Door {
     }
 
     /// Returns the current Unix time in seconds.
-    pub fn seconds(&self) -> u64 {
+    pub fn unix_seconds(&self) -> u64 {
         u64::try_from(self.now().as_millis()).unwrap_or(0) / 1000
     }
 
@@ -223,18 +223,20 @@ impl Door {
         self.ambient.random_bytes()
     }
 
-    /// Returns the actor for `principal` acting as `named` at the current time. See [`Principals::acting`].
-    pub fn acting(
+    /// Returns the actor for `principal` acting as `named` at the current time. See [`Principals::resolve_actor`].
+    pub fn resolve_actor(
         &self,
         principal: &Principal,
         named: Option<&PrincipalId>,
     ) -> Result<Actor, Problem> {
-        self.principals.acting(principal, named, self.ambient.now())
+        self.principals
+            .resolve_actor(principal, named, self.ambient.now())
     }
 
-    /// Looks up the principal for a broker identity at the current time. See [`Principals::named`].
-    pub fn named(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<Principal> {
-        self.principals.named(workspace, id, self.ambient.now())
+    /// Looks up the principal for a broker identity at the current time. See [`Principals::find_by_identity`].
+    pub fn find_by_identity(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<Principal> {
+        self.principals
+            .find_by_identity(workspace, id, self.ambient.now())
     }
 
     /// Returns the workspaces that currently have principals who may have a broker identity.
@@ -242,54 +244,57 @@ impl Door {
         self.principals.workspaces()
     }
 
-    pub async fn admit(self: &Arc<Self>, caller: &Caller) -> Result<Admitted, Refused> {
-        let principal = if let Some(principal) = &caller.vouched {
+    pub async fn admit(self: &Arc<Self>, caller: &Caller) -> Result<AdmittedCaller, HttpRejection> {
+        let principal = if let Some(principal) = &caller.preauthenticated {
             principal.clone()
         } else {
             forgery::check(&caller.method, &caller.headers)?;
             self.authenticate(&caller.headers).await?
         };
-        self.take_place(&key(&principal))?;
-        caller.let_in.0.store(true, Ordering::Relaxed);
-        Ok(Admitted {
+        self.acquire_slot(&key(&principal))?;
+        caller.admitted.0.store(true, Ordering::Relaxed);
+        Ok(AdmittedCaller {
             principal,
-            door: Arc::clone(self),
-            body: None,
+            authenticator: Arc::clone(self),
+            body_permit: None,
             body_kib: 0,
-            large: None,
+            large_body_permit: None,
         })
     }
 
-    fn take_place(&self, key: &Key) -> Result<(), Refused> {
+    fn acquire_slot(&self, key: &Key) -> Result<(), HttpRejection> {
         let Limits {
             in_flight_max,
-            in_flight_of_one_max,
+            in_flight_per_principal_max: in_flight_of_one_max,
             per_second_max,
             burst_max,
             // These two are checked when a body is read.
             bodies_kib_max: _,
-            bodies_kib_of_one_max: _,
+            bodies_kib_per_principal_max: _,
         } = self.limits;
         let now = Instant::now();
-        let mut taken = self.taken();
+        let mut taken = self.usage();
         if taken.in_flight >= in_flight_max {
             return Err(busy(&format!(
                 "{in_flight_max} concurrent requests across all callers"
             )));
         }
         taken.sweep(now);
-        let used = taken.by_one.entry(key.clone()).or_insert(Use {
-            in_flight: 0,
-            bodies_kib: 0,
-            whole_at: now,
-        });
+        let used = taken
+            .by_principal
+            .entry(key.clone())
+            .or_insert(PrincipalUsage {
+                in_flight: 0,
+                bodies_kib: 0,
+                replenished_at: now,
+            });
         if used.in_flight >= in_flight_of_one_max {
             return Err(busy(&format!(
                 "{in_flight_of_one_max} concurrent requests per principal"
             )));
         }
         let each = Duration::from_secs(1) / per_second_max.max(1);
-        let whole_at = used.whole_at.max(now) + each;
+        let whole_at = used.replenished_at.max(now) + each;
         let ahead = whole_at
             .duration_since(now)
             .saturating_sub(each * burst_max.max(1));
@@ -297,74 +302,76 @@ impl Door {
             let limit = format!("{per_second_max} requests per second per principal");
             return Err(busy(&limit).retry_after(ahead));
         }
-        used.whole_at = whole_at;
+        used.replenished_at = whole_at;
         used.in_flight += 1;
         taken.in_flight += 1;
         Ok(())
     }
 
-    fn taken(&self) -> MutexGuard<'_, Taken> {
+    fn usage(&self) -> MutexGuard<'_, UsageTable> {
         // A panic cannot leave the counters partially updated, so a poisoned lock is safe to use.
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
+        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Admitted {
+impl AdmittedCaller {
     /// Reads the body as a JSON object, if there is capacity for it. The capacity stays reserved until `self` is
     /// dropped.
-    pub async fn object(
+    pub async fn read_object(
         &mut self,
         headers: &HeaderMap,
         body: Body,
-    ) -> Result<Map<String, Value>, Refused> {
-        let (_, value) = self.json(headers, body, &[body::JSON]).await?;
+    ) -> Result<Map<String, Value>, HttpRejection> {
+        let (_, value) = self.read_json(headers, body, &[body::JSON]).await?;
         Ok(input::object(value)?)
     }
 
-    /// Like [`Self::object`], but for a request that may contain a manifest, step inputs or step output.
-    pub async fn large_object(
+    /// Like [`Self::read_object`], but for a request that may contain a manifest, step inputs or step output.
+    pub async fn read_large_object(
         &mut self,
         headers: &HeaderMap,
         body: Body,
         reader: Reader,
-    ) -> Result<Map<String, Value>, Refused> {
+    ) -> Result<Map<String, Value>, HttpRejection> {
         self.reserve(headers)?;
-        let (value, slot) = body::large_json(headers, body, reader, &self.door.large).await?;
-        self.large = slot;
+        let (value, slot) =
+            body::large_json(headers, body, reader, &self.authenticator.large_body_slots).await?;
+        self.large_body_permit = slot;
         Ok(input::object(value)?)
     }
 
-    /// Reads any JSON value with one of the given media types, under the limits of [`Self::object`]. Also returns
+    /// Reads any JSON value with one of the given media types, under the limits of [`Self::read_object`]. Also returns
     /// the matched type.
-    pub async fn json(
+    pub async fn read_json(
         &mut self,
         headers: &HeaderMap,
         body: Body,
         kinds: &[&'static str],
-    ) -> Result<(&'static str, Value), Refused> {
+    ) -> Result<(&'static str, Value), HttpRejection> {
         self.reserve(headers)?;
         Ok(body::json(headers, body, kinds).await?)
     }
 
-    fn reserve(&mut self, headers: &HeaderMap) -> Result<(), Refused> {
-        let kib = body::bytes_at_most(headers).div_ceil(1024);
+    fn reserve(&mut self, headers: &HeaderMap) -> Result<(), HttpRejection> {
+        let kib = body::size_upper_bound(headers).div_ceil(1024);
         let kib = u32::try_from(kib).unwrap_or(u32::MAX);
-        self.take_room(kib)?;
-        let Ok(room) = Arc::clone(&self.door.room).try_acquire_many_owned(kib) else {
-            let limit = self.door.limits.bodies_kib_max;
+        self.reserve_capacity(kib)?;
+        let Ok(room) = Arc::clone(&self.authenticator.body_capacity).try_acquire_many_owned(kib)
+        else {
+            let limit = self.authenticator.limits.bodies_kib_max;
             return Err(busy(&format!(
                 "{limit} KiB of concurrent request bodies across all callers"
             )));
         };
-        self.body = Some(room);
+        self.body_permit = Some(room);
         Ok(())
     }
 
     /// Reserves capacity from the principal's share, so that a slow sender cannot exhaust the global capacity.
-    fn take_room(&mut self, kib: u32) -> Result<(), Refused> {
-        let most = self.door.limits.bodies_kib_of_one_max;
-        let mut taken = self.door.taken();
-        if let Some(used) = taken.by_one.get_mut(&key(&self.principal)) {
+    fn reserve_capacity(&mut self, kib: u32) -> Result<(), HttpRejection> {
+        let most = self.authenticator.limits.bodies_kib_per_principal_max;
+        let mut taken = self.authenticator.usage();
+        if let Some(used) = taken.by_principal.get_mut(&key(&self.principal)) {
             let all = used.bodies_kib.saturating_add(kib);
             if all > most {
                 return Err(busy(&format!(
@@ -378,11 +385,11 @@ impl Admitted {
     }
 }
 
-impl Drop for Admitted {
+impl Drop for AdmittedCaller {
     fn drop(&mut self) {
-        let mut taken = self.door.taken();
+        let mut taken = self.authenticator.usage();
         taken.in_flight = taken.in_flight.saturating_sub(1);
-        if let Some(used) = taken.by_one.get_mut(&key(&self.principal)) {
+        if let Some(used) = taken.by_principal.get_mut(&key(&self.principal)) {
             used.in_flight = used.in_flight.saturating_sub(1);
             used.bodies_kib = used.bodies_kib.saturating_sub(self.body_kib);
         }
@@ -393,7 +400,7 @@ fn key(principal: &Principal) -> Key {
     (principal.workspace.clone(), principal.actor.id.clone())
 }
 
-fn busy(limit: &str) -> Refused {
+fn busy(limit: &str) -> HttpRejection {
     let detail = format!("reached the limit of {limit}: retry after the delay in `Retry-After`");
-    Refused::from(Problem::new(Code::RateLimited, detail)).retry_after(Duration::from_secs(1))
+    HttpRejection::from(Problem::new(Code::RateLimited, detail)).retry_after(Duration::from_secs(1))
 }

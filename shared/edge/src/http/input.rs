@@ -7,7 +7,7 @@ use compiler::{
     input::{DUPLICATE_MEMBER, invalid, pointer},
     schema::{
         self,
-        findings::{INVALID_VALUE, faults, finding},
+        findings::{INVALID_VALUE, finding, validate_document},
     },
 };
 use contracts::{
@@ -30,15 +30,15 @@ pub fn parse<T: DeserializeOwned>(
     input: Map<String, Value>,
 ) -> Result<T, Problem> {
     let input = Value::Object(input);
-    if let Some(schema) = WITH_DOCUMENTS.get(operation.key) {
-        let findings = faults(schema, &input);
+    if let Some(schema) = NESTED_INPUT_SCHEMAS.get(operation.key) {
+        let findings = validate_document(schema, &input);
         if !findings.is_empty() {
             return Err(invalid(findings));
         }
     }
     serde_path_to_error::deserialize(&input).map_err(|error| {
         let schema = operation.input().to_value();
-        let mut findings = faults(&schema, &input);
+        let mut findings = validate_document(&schema, &input);
         let path = pointer(error.path());
         if findings.is_empty() {
             findings.push(finding(path, INVALID_VALUE, error.inner().to_string()));
@@ -48,7 +48,7 @@ pub fn parse<T: DeserializeOwned>(
 }
 
 /// The schemas of inputs that contain nested objects of a named type.
-static WITH_DOCUMENTS: LazyLock<BTreeMap<&'static str, Value>> = LazyLock::new(|| {
+static NESTED_INPUT_SCHEMAS: LazyLock<BTreeMap<&'static str, Value>> = LazyLock::new(|| {
     let holds_document = |schema: &Value| {
         let definitions = schema.get("$defs").and_then(Value::as_object);
 
@@ -84,7 +84,7 @@ pub fn from_query(operation: &Operation, uri: &Uri) -> Result<Map<String, Value>
             continue;
         }
         let path = schema::join("", &name);
-        if input.insert(name, typed(described, text)).is_some() {
+        if input.insert(name, coerce_value(described, text)).is_some() {
             twice.push(finding(
                 path,
                 DUPLICATE_MEMBER,
@@ -106,7 +106,7 @@ fn is_list(schema: &Value) -> bool {
         || choices.is_some_and(|choices| choices.iter().any(is_list))
 }
 
-fn typed(schema: Option<&Value>, text: String) -> Value {
+fn coerce_value(schema: Option<&Value>, text: String) -> Value {
     let types = schema.map(schema::types).unwrap_or_default();
     let read: Option<Value> = if types.contains(&"integer") {
         text.parse::<u64>().ok().map(Value::from)

@@ -12,12 +12,12 @@ use axum::{
 };
 use serde_json::Value;
 
-use super::Refused;
+use super::HttpRejection;
 
-static OPENAPI: LazyLock<Bytes> = LazyLock::new(|| text(&openapi::document()));
-static ASYNCAPI: LazyLock<Bytes> = LazyLock::new(|| text(&asyncapi::document()));
+static OPENAPI: LazyLock<Bytes> = LazyLock::new(|| serialize_document(&openapi::document()));
+static ASYNCAPI: LazyLock<Bytes> = LazyLock::new(|| serialize_document(&asyncapi::document()));
 
-static CATALOGUE: LazyLock<Bytes> = LazyLock::new(|| text(&capabilities::document()));
+static CATALOGUE: LazyLock<Bytes> = LazyLock::new(|| serialize_document(&capabilities::document()));
 
 /// Returns the routes `/openapi.json`, `/asyncapi.json` and `/v1/capabilities`, which require no authentication.
 pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
@@ -34,10 +34,10 @@ pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
         .route("/v1/capabilities", serves(&CATALOGUE))
 }
 
-async fn only_get() -> Refused {
-    Refused::method_not_allowed("GET")
+async fn only_get() -> HttpRejection {
+    HttpRejection::method_not_allowed("GET")
 }
 
-fn text(document: &Value) -> Bytes {
+fn serialize_document(document: &Value) -> Bytes {
     document.to_string().into()
 }

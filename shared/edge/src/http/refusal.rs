@@ -11,22 +11,22 @@ use super::traceparent;
 const PATH_CHARS_MAX: usize = 200;
 
 /// The request details to include in an error response.
-pub struct Refusing {
-    trace: Option<String>,
+pub struct RejectionContext {
+    trace_id: Option<String>,
     path: String,
 }
 
-impl Refusing {
+impl RejectionContext {
     pub fn of(request: &Request) -> Self {
         let trace = traceparent(request.headers()).and_then(trace_id);
         Self {
-            trace: trace.map(str::to_owned),
+            trace_id: trace.map(str::to_owned),
             path: request.uri().path().chars().take(PATH_CHARS_MAX).collect(),
         }
     }
 
-    pub fn complete(&self, problem: Problem) -> Problem {
-        let trace = problem.trace_id.clone().or_else(|| self.trace.clone());
+    pub fn annotate_problem(&self, problem: Problem) -> Problem {
+        let trace = problem.trace_id.clone().or_else(|| self.trace_id.clone());
         let instance = problem.instance.clone();
         Problem {
             trace_id: trace,
@@ -36,11 +36,11 @@ impl Refusing {
     }
 
     /// Adds the request details to an error response created by this process. Returns other responses unchanged.
-    pub fn told(&self, mut response: Response) -> Response {
+    pub fn annotate_response(&self, mut response: Response) -> Response {
         let Some(problem) = response.extensions_mut().remove::<Problem>() else {
             return response;
         };
-        let Ok(body) = serde_json::to_vec(&self.complete(problem)) else {
+        let Ok(body) = serde_json::to_vec(&self.annotate_problem(problem)) else {
             return response;
         };
         response.headers_mut().remove(CONTENT_LENGTH);

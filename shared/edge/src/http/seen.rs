@@ -19,85 +19,92 @@ use contracts::{
 };
 use host::process::Host;
 use telemetry::{
-    metrics::requests::{Interface, RequestTarget, TurnedAway},
+    metrics::requests::{Interface, RejectionReason, RequestTarget},
     trace::{
         self, KeyValue, SpanContext, SpanKind,
-        span::{self, Above, Span},
+        span::{self, ParentSpan, Span},
         told,
     },
 };
 use tokio::time::Instant;
 
 use super::{
-    door::{LetIn, is_vouched},
+    door::{AdmissionFlag, is_preauthenticated},
     operation,
-    refusal::Refusing,
+    refusal::RejectionContext,
     traceparent,
 };
 
 /// The route for operations that are called by name.
-const NAMED: &str = "/v1/{operation}";
+const OPERATION_ROUTE: &str = "/v1/{operation}";
 
 /// Adds the instrumentation middleware to the routes.
-pub fn seen(routes: Router, host: &Arc<Host>) -> Router {
-    routes.layer(from_fn_with_state(Arc::clone(host), see))
+pub fn instrument_routes(routes: Router, host: &Arc<Host>) -> Router {
+    routes.layer(from_fn_with_state(Arc::clone(host), instrument_request))
 }
 
 /// The execution that a response refers to, for the request's span. Stored as a response extension.
 #[derive(Debug, Clone)]
-pub struct About {
+pub struct ExecutionTrace {
     pub execution: ExecutionId,
     /// The root span of the trace that the request started.
-    pub began: Option<SpanContext>,
+    pub root_span: Option<SpanContext>,
 }
 
 /// The request's own span in the caller's trace. Stored as a request extension.
 #[derive(Clone)]
-struct Own(SpanContext);
+struct RequestSpan(SpanContext);
 
 /// Returns the `traceparent` to propagate to downstream work: that of the request's own span, or else the caller's.
-pub fn passed_on(extensions: &Extensions, headers: &axum::http::HeaderMap) -> Option<String> {
-    match extensions.get::<Own>() {
-        Some(Own(context)) => Some(span::traceparent(context)),
+pub fn propagated_traceparent(
+    extensions: &Extensions,
+    headers: &axum::http::HeaderMap,
+) -> Option<String> {
+    match extensions.get::<RequestSpan>() {
+        Some(RequestSpan(context)) => Some(span::traceparent(context)),
         None => traceparent(headers).map(str::to_owned),
     }
 }
 
-/// Returns the `tracestate` that accompanies [`passed_on`].
+/// Returns the `tracestate` that accompanies [`propagated_traceparent`].
 pub fn tracestate(headers: &axum::http::HeaderMap) -> Option<String> {
     traceparent(headers)?;
     let values = headers.get_all("tracestate").iter();
     trace::tracestate(values.filter_map(|value| value.to_str().ok()))
 }
 
-async fn see(State(host): State<Arc<Host>>, mut request: Request, next: Next) -> Response {
+async fn instrument_request(
+    State(host): State<Arc<Host>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let (began_at, began) = (host.now(), Instant::now());
-    let asked = asked(&request);
-    let interface = if is_vouched(request.extensions()) {
+    let asked = request_target(&request);
+    let interface = if is_preauthenticated(request.extensions()) {
         Interface::Nats
     } else {
         Interface::Http
     };
-    let caller = caller(&host, &request);
+    let caller = caller_span_context(&host, &request);
     let own = caller.as_ref().map(|caller| {
-        let id = span::of_random(host.ambient.random_bytes());
-        span::beside(caller, id)
+        let id = span::random_span_id(host.ambient.random_bytes());
+        span::context_in_trace(caller, id)
     });
     if let Some(own) = &own {
-        request.extensions_mut().insert(Own(own.clone()));
+        request.extensions_mut().insert(RequestSpan(own.clone()));
     }
-    let let_in = LetIn::default();
+    let let_in = AdmissionFlag::default();
     request.extensions_mut().insert(let_in.clone());
     let requests = &host.metrics.requests;
-    let in_flight = requests.came(interface);
-    let refusing = Refusing::of(&request);
-    let response = refusing.told(next.run(request).await);
+    let in_flight = requests.track_request(interface);
+    let refusing = RejectionContext::of(&request);
+    let response = refusing.annotate_response(next.run(request).await);
     drop(in_flight);
-    if !let_in.is() {
+    if !let_in.is_set() {
         // Published documents require no authentication, so this response is not necessarily a rejection.
-        match TurnedAway::of(response.status()) {
-            Some(why) => requests.turned_away(interface, why),
-            None => requests.answered(
+        match RejectionReason::of(response.status()) {
+            Some(why) => requests.record_rejection(interface, why),
+            None => requests.record_response(
                 RequestTarget::Other,
                 interface,
                 response.status(),
@@ -106,9 +113,9 @@ async fn see(State(host): State<Arc<Host>>, mut request: Request, next: Next) ->
         }
         return response;
     }
-    requests.answered(asked, interface, response.status(), began.elapsed());
-    let about = response.extensions().get::<About>();
-    let context = own.or_else(|| about?.began.clone());
+    requests.record_response(asked, interface, response.status(), began.elapsed());
+    let about = response.extensions().get::<ExecutionTrace>();
+    let context = own.or_else(|| about?.root_span.clone());
     if let (Some(tracer), Some(context)) = (&host.tracer, context.filter(SpanContext::is_sampled)) {
         let status = response.status();
         let code = i64::from(status.as_u16());
@@ -116,12 +123,12 @@ async fn see(State(host): State<Arc<Host>>, mut request: Request, next: Next) ->
         if let Some(about) = about {
             attributes.push(KeyValue::new(told::EXECUTION, about.execution.to_string()));
         }
-        tracer.tell(Span {
+        tracer.record(Span {
             context,
-            parent: caller.map(|caller| Above::remote(caller.span_id())),
+            parent: caller.map(|caller| ParentSpan::remote(caller.span_id())),
             name: asked.as_str().into(),
             kind: SpanKind::Server,
-            began: began_at,
+            started: began_at,
             ended: host.now().max(began_at),
             attributes,
             error: status.is_server_error().then(|| status.to_string()),
@@ -131,7 +138,7 @@ async fn see(State(host): State<Arc<Host>>, mut request: Request, next: Next) ->
 }
 
 /// Returns the caller's span context if span export is enabled. An unsampled trace is propagated unchanged.
-fn caller(host: &Host, request: &Request) -> Option<SpanContext> {
+fn caller_span_context(host: &Host, request: &Request) -> Option<SpanContext> {
     let tracer = host.tracer.as_ref()?;
     let headers = request.headers();
     let caller = span::context(traceparent(headers)?, tracestate(headers).as_deref())?;
@@ -139,12 +146,12 @@ fn caller(host: &Host, request: &Request) -> Option<SpanContext> {
     (sampled.is_sampled() || caller.is_sampled()).then_some(sampled)
 }
 
-fn asked(request: &Request) -> RequestTarget {
+fn request_target(request: &Request) -> RequestTarget {
     let Some(matched) = request.extensions().get::<MatchedPath>() else {
         return RequestTarget::Other;
     };
     match matched.as_str() {
-        NAMED => operation(request.method(), request.uri().path())
+        OPERATION_ROUTE => operation(request.method(), request.uri().path())
             .map_or(RequestTarget::Other, RequestTarget::Operation),
         // Attribute the request to its operation, regardless of the envelope format.
         cloud_events::PATH => RequestTarget::Operation(cloud_events::OPERATION),

@@ -32,35 +32,35 @@ use super::tls::Tls;
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// The delay before accepting again after running out of file descriptors.
-const ACCEPT_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Connection limits and timeouts.
 #[derive(Debug, Clone, Copy)]
-pub struct Bounds {
+pub struct ConnectionLimits {
     /// The maximum number of concurrent connections. Further connections wait to be accepted.
     pub connections_max: usize,
     /// The TLS handshake timeout, measured from when the connection is accepted.
-    pub handshake_within: Duration,
+    pub handshake_timeout: Duration,
     /// The timeout for receiving a request head, measured from the first byte of the connection or the end of the
     /// previous request. Also the idle timeout.
-    pub head_within: Duration,
+    pub head_timeout: Duration,
     /// How long the client may leave response data unread.
-    pub unread_within: Duration,
+    pub write_timeout: Duration,
     /// The grace period for in-flight requests at shutdown.
-    pub drain_within: Duration,
+    pub drain_timeout: Duration,
 }
 
-impl Default for Bounds {
+impl Default for ConnectionLimits {
     /// Returns the default limits. The connection limit covers both feeds and requests, and stays below the usual
     /// limit of 1,024 open files per process. A request head of a few kilobytes arrives in one packet, so the
     /// timeouts accommodate even very poor networks. Shutdown takes no longer than other processes wait for it.
     fn default() -> Self {
         Self {
             connections_max: 960,
-            handshake_within: Duration::from_secs(10),
-            head_within: Duration::from_secs(20),
-            unread_within: Duration::from_secs(30),
-            drain_within: Duration::from_secs(2),
+            handshake_timeout: Duration::from_secs(10),
+            head_timeout: Duration::from_secs(20),
+            write_timeout: Duration::from_secs(30),
+            drain_timeout: Duration::from_secs(2),
         }
     }
 }
@@ -71,7 +71,7 @@ pub async fn serve(
     tls: Option<Arc<Tls>>,
     routes: Router,
     shutdown: CancellationToken,
-    bounds: Bounds,
+    bounds: ConnectionLimits,
 ) {
     let places = Arc::new(Semaphore::new(bounds.connections_max));
     let mut connections = JoinSet::new();
@@ -84,11 +84,11 @@ pub async fn serve(
         };
         let (stream, place) = match accepted {
             Ok(accepted) => accepted,
-            Err(error) if is_of_the_caller(&error) => continue,
+            Err(error) if is_connection_error(&error) => continue,
             Err(error) => {
                 tracing::error!(%error, "cannot accept connections");
                 tokio::select! {
-                    () = sleep(ACCEPT_AGAIN_AFTER) => continue,
+                    () = sleep(ACCEPT_RETRY_DELAY) => continue,
                     () = shutdown.cancelled() => break,
                 }
             }
@@ -97,12 +97,12 @@ pub async fn serve(
         let _ = stream.set_nodelay(true);
         let (routes, shutdown, tls) = (routes.clone(), shutdown.clone(), tls.clone());
         connections.spawn(async move {
-            let stream = Impatient::new(stream, bounds.unread_within);
+            let stream = WriteTimeoutStream::new(stream, bounds.write_timeout);
             match tls {
-                None => converse(stream, routes, shutdown, bounds).await,
+                None => serve_connection(stream, routes, shutdown, bounds).await,
                 Some(tls) => {
-                    if let Some(stream) = greeted(stream, &tls, &shutdown, bounds).await {
-                        converse(stream, routes, shutdown, bounds).await;
+                    if let Some(stream) = tls_handshake(stream, &tls, &shutdown, bounds).await {
+                        serve_connection(stream, routes, shutdown, bounds).await;
                     }
                 }
             }
@@ -111,21 +111,24 @@ pub async fn serve(
     }
     drop(listener);
     let ended = async { while connections.join_next().await.is_some() {} };
-    if timeout(bounds.drain_within, ended).await.is_err() {
+    if timeout(bounds.drain_timeout, ended).await.is_err() {
         tracing::info!("aborting requests that did not finish within the grace period");
     }
 }
 
-type Place = tokio::sync::OwnedSemaphorePermit;
+type ConnectionPermit = tokio::sync::OwnedSemaphorePermit;
 
-async fn accept(listener: &TcpListener, places: &Arc<Semaphore>) -> io::Result<(TcpStream, Place)> {
+async fn accept(
+    listener: &TcpListener,
+    places: &Arc<Semaphore>,
+) -> io::Result<(TcpStream, ConnectionPermit)> {
     let place = Arc::clone(places).acquire_owned().await;
     let place = place.map_err(io::Error::other)?;
     let (stream, _) = listener.accept().await?;
     Ok((stream, place))
 }
 
-fn is_of_the_caller(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionRefused
@@ -135,13 +138,13 @@ fn is_of_the_caller(error: &io::Error) -> bool {
 }
 
 /// Performs the TLS handshake. Returns `None` if it fails or times out.
-async fn greeted(
-    stream: Impatient,
+async fn tls_handshake(
+    stream: WriteTimeoutStream,
     tls: &Tls,
     shutdown: &CancellationToken,
-    bounds: Bounds,
-) -> Option<TlsStream<Impatient>> {
-    let greeting = timeout(bounds.handshake_within, tls.accept(stream));
+    bounds: ConnectionLimits,
+) -> Option<TlsStream<WriteTimeoutStream>> {
+    let greeting = timeout(bounds.handshake_timeout, tls.accept(stream));
     let greeted = tokio::select! {
         greeted = greeting => greeted,
         // No request has arrived yet, so none is lost.
@@ -160,16 +163,16 @@ async fn greeted(
     }
 }
 
-async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
+async fn serve_connection<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     routes: Router,
     shutdown: CancellationToken,
-    bounds: Bounds,
+    bounds: ConnectionLimits,
 ) {
     let stream = TokioIo::new(stream);
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(bounds.head_within)
+        .header_read_timeout(bounds.head_timeout)
         .max_buf_size(HEAD_BYTES_MAX)
         .serve_connection(stream, TowerToHyperService::new(routes));
     let mut connection = pin!(connection);
@@ -182,41 +185,41 @@ async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
     };
     if let Err(error) = ended {
         tracing::debug!(
-            reason = journal::chain(&error),
+            reason = journal::format_error_chain(&error),
             "connection closed with an error"
         );
     }
 }
 
 /// A stream whose writes time out if they make no progress.
-struct Impatient {
+struct WriteTimeoutStream {
     stream: TcpStream,
-    unread_within: Duration,
+    write_timeout: Duration,
     /// The deadline of the pending write.
-    patience: Option<Pin<Box<Sleep>>>,
+    deadline: Option<Pin<Box<Sleep>>>,
 }
 
-impl Impatient {
+impl WriteTimeoutStream {
     fn new(stream: TcpStream, unread_within: Duration) -> Self {
         Self {
             stream,
-            unread_within,
-            patience: None,
+            write_timeout: unread_within,
+            deadline: None,
         }
     }
 
-    fn poll_patiently<T>(
+    fn poll_with_timeout<T>(
         &mut self,
         cx: &mut Context<'_>,
         attempt: impl FnOnce(Pin<&mut TcpStream>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         if let Poll::Ready(done) = attempt(Pin::new(&mut self.stream), cx) {
-            self.patience = None;
+            self.deadline = None;
             return Poll::Ready(done);
         }
-        let until = Instant::now() + self.unread_within;
+        let until = Instant::now() + self.write_timeout;
         let patience = self
-            .patience
+            .deadline
             .get_or_insert_with(|| Box::pin(sleep_until(until)));
         ready!(patience.as_mut().poll(cx));
         let error = io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading");
@@ -224,7 +227,7 @@ impl Impatient {
     }
 }
 
-impl AsyncRead for Impatient {
+impl AsyncRead for WriteTimeoutStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -234,13 +237,13 @@ impl AsyncRead for Impatient {
     }
 }
 
-impl AsyncWrite for Impatient {
+impl AsyncWrite for WriteTimeoutStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.poll_patiently(cx, |stream, cx| stream.poll_write(cx, bytes))
+        self.poll_with_timeout(cx, |stream, cx| stream.poll_write(cx, bytes))
     }
 
     fn poll_write_vectored(
@@ -248,7 +251,7 @@ impl AsyncWrite for Impatient {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.poll_patiently(cx, |stream, cx| stream.poll_write_vectored(cx, slices))
+        self.poll_with_timeout(cx, |stream, cx| stream.poll_write_vectored(cx, slices))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -256,10 +259,10 @@ impl AsyncWrite for Impatient {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_patiently(cx, AsyncWrite::poll_flush)
+        self.poll_with_timeout(cx, AsyncWrite::poll_flush)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_patiently(cx, AsyncWrite::poll_shutdown)
+        self.poll_with_timeout(cx, AsyncWrite::poll_shutdown)
     }
 }

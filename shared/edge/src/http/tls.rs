@@ -49,14 +49,14 @@ pub enum TlsError {
         source: pem::Error,
     },
     #[error("the certificate in `{cert}` does not match the key in `{key}`")]
-    Unfit {
+    KeyMismatch {
         cert: String,
         key: String,
         #[source]
         source: rustls::Error,
     },
     #[error("cannot use the CA certificates in `{path}` to verify clients")]
-    Authorities {
+    ClientCa {
         path: String,
         #[source]
         source: Box<dyn Error + Send + Sync>,
@@ -105,13 +105,14 @@ fn read(files: &Files) -> Result<Arc<ServerConfig>, TlsError> {
         None => builder.with_no_client_auth(),
         Some(path) => builder.with_client_cert_verifier(verifier(path, provider)?),
     };
-    let mut config = builder
-        .with_single_cert(chain, key)
-        .map_err(|source| TlsError::Unfit {
-            cert: files.cert.display().to_string(),
-            key: files.key.display().to_string(),
-            source,
-        })?;
+    let mut config =
+        builder
+            .with_single_cert(chain, key)
+            .map_err(|source| TlsError::KeyMismatch {
+                cert: files.cert.display().to_string(),
+                key: files.key.display().to_string(),
+                source,
+            })?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     tracing::info!(cert = %files.cert.display(), "certificate loaded");
     Ok(Arc::new(config))
@@ -121,7 +122,7 @@ fn verifier(
     path: &Path,
     provider: Arc<rustls::crypto::CryptoProvider>,
 ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-    let refused = |source: Box<dyn Error + Send + Sync>| TlsError::Authorities {
+    let refused = |source: Box<dyn Error + Send + Sync>| TlsError::ClientCa {
         path: path.display().to_string(),
         source,
     };

@@ -9,7 +9,7 @@ use std::{
 
 use contracts::{registry::OperationName, time::Timestamp};
 use host::process::Host;
-use journal::chain;
+use journal::format_error_chain;
 use journal::{
     Journal, Unavailable,
     request::{Incoming, Reply},
@@ -31,7 +31,7 @@ pub struct Endpoint {
 impl Endpoint {
     pub fn of(operation: OperationName, below: &str, queue: &str) -> Self {
         let entry = operation.entry();
-        let name = operation.short();
+        let name = operation.short_name();
         Self {
             // Microservice endpoint names cannot contain dots.
             name: name.replace('.', "-"),
@@ -63,12 +63,12 @@ struct ServiceDescription<'a> {
     #[serde(flatten)]
     identity: &'a Identity,
     #[serde(flatten)]
-    rest: Rest<'a>,
+    rest: DescriptionDetails<'a>,
 }
 
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Rest<'a> {
+enum DescriptionDetails<'a> {
     Ping {},
     Info {
         description: &'static str,
@@ -76,13 +76,13 @@ enum Rest<'a> {
     },
     Stats {
         started: Timestamp,
-        endpoints: Vec<Counted<'a>>,
+        endpoints: Vec<EndpointStats<'a>>,
     },
 }
 
 /// An endpoint's request counts and processing times, in nanoseconds.
 #[derive(Serialize)]
-struct Counted<'a> {
+struct EndpointStats<'a> {
     name: &'a str,
     subject: &'a str,
     queue_group: &'a str,
@@ -94,11 +94,11 @@ struct Counted<'a> {
 }
 
 #[derive(Debug, Clone, Default)]
-struct Count {
+struct EndpointCounters {
     requests: u64,
     errors: u64,
     last_error: String,
-    took: Duration,
+    processing_time: Duration,
 }
 
 /// The endpoints of an instance and their request counts.
@@ -106,7 +106,7 @@ pub struct Statistics {
     identity: Identity,
     endpoints: Vec<Endpoint>,
     started: Timestamp,
-    counts: Mutex<Vec<Count>>,
+    counts: Mutex<Vec<EndpointCounters>>,
 }
 
 impl Statistics {
@@ -118,7 +118,7 @@ impl Statistics {
                 version: env!("CARGO_PKG_VERSION"),
                 metadata: BTreeMap::new(),
             },
-            counts: Mutex::new(vec![Count::default(); endpoints.len()]),
+            counts: Mutex::new(vec![EndpointCounters::default(); endpoints.len()]),
             endpoints,
             started: host.now(),
         }
@@ -128,13 +128,13 @@ impl Statistics {
         &self.endpoints
     }
 
-    pub fn count(&self, endpoint: usize, took: Duration, error: Option<String>) {
+    pub fn record(&self, endpoint: usize, took: Duration, error: Option<String>) {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(count) = counts.get_mut(endpoint) else {
             return;
         };
         count.requests += 1;
-        count.took += took;
+        count.processing_time += took;
         if let Some(error) = error {
             count.errors += 1;
             count.last_error = error;
@@ -142,7 +142,7 @@ impl Statistics {
     }
 
     /// Builds the response to a request on `subject`. Returns `None` if it addresses another instance.
-    fn answer(&self, subject: &str) -> Option<Vec<u8>> {
+    fn build_response(&self, subject: &str) -> Option<Vec<u8>> {
         let mut tokens = subject.split('.').skip(1);
         let verb = tokens.next()?;
         let is_asked = tokens.next().is_none_or(|name| name == self.identity.name)
@@ -153,10 +153,13 @@ impl Statistics {
         }
         let counts;
         let (kind, rest) = match verb {
-            "PING" => ("io.nats.micro.v1.ping_response", Rest::Ping {}),
+            "PING" => (
+                "io.nats.micro.v1.ping_response",
+                DescriptionDetails::Ping {},
+            ),
             "INFO" => (
                 "io.nats.micro.v1.info_response",
-                Rest::Info {
+                DescriptionDetails::Info {
                     description: "Control plane operations",
                     endpoints: &self.endpoints,
                 },
@@ -169,9 +172,14 @@ impl Statistics {
                     .clone();
                 (
                     "io.nats.micro.v1.stats_response",
-                    Rest::Stats {
+                    DescriptionDetails::Stats {
                         started: self.started,
-                        endpoints: self.endpoints.iter().zip(&counts).map(counted).collect(),
+                        endpoints: self
+                            .endpoints
+                            .iter()
+                            .zip(&counts)
+                            .map(endpoint_stats)
+                            .collect(),
                     },
                 )
             }
@@ -186,9 +194,11 @@ impl Statistics {
     }
 }
 
-fn counted<'a>((endpoint, count): (&'a Endpoint, &'a Count)) -> Counted<'a> {
-    let took = u64::try_from(count.took.as_nanos()).unwrap_or(u64::MAX);
-    Counted {
+fn endpoint_stats<'a>(
+    (endpoint, count): (&'a Endpoint, &'a EndpointCounters),
+) -> EndpointStats<'a> {
+    let took = u64::try_from(count.processing_time.as_nanos()).unwrap_or(u64::MAX);
+    EndpointStats {
         name: &endpoint.name,
         subject: &endpoint.subject,
         queue_group: &endpoint.queue_group,
@@ -201,7 +211,7 @@ fn counted<'a>((endpoint, count): (&'a Endpoint, &'a Count)) -> Counted<'a> {
 }
 
 /// Responds to discovery requests for this instance until the connection closes.
-pub async fn answer_all(
+pub async fn serve_discovery(
     host: &Host,
     journal: &dyn Journal,
     statistics: &Arc<Statistics>,
@@ -212,13 +222,13 @@ pub async fn answer_all(
     let statistics = Arc::clone(statistics);
     Ok(async move {
         while let Some(question) = questions.next().await {
-            answer(&statistics, question).await;
+            handle_request(&statistics, question).await;
         }
     })
 }
 
-async fn answer(statistics: &Statistics, question: Incoming) {
-    let Some(payload) = statistics.answer(&question.subject) else {
+async fn handle_request(statistics: &Statistics, question: Incoming) {
+    let Some(payload) = statistics.build_response(&question.subject) else {
         return;
     };
     let answer = Reply {
@@ -226,6 +236,9 @@ async fn answer(statistics: &Statistics, question: Incoming) {
         payload: payload.into(),
     };
     if let Err(error) = question.respond(answer).await {
-        tracing::debug!(reason = chain(&error), "cannot send the response");
+        tracing::debug!(
+            reason = format_error_chain(&error),
+            "cannot send the response"
+        );
     }
 }

@@ -5,19 +5,19 @@ use std::time::Duration;
 use tokio::{sync::Mutex, time::Instant};
 
 /// How long a result is cached. The query runs at most once per interval, regardless of the number of callers.
-const GOOD_FOR: Duration = Duration::from_secs(1);
+const CACHE_TTL: Duration = Duration::from_secs(1);
 
 /// The most recent result and when it arrived.
 #[derive(Default)]
-pub(super) struct SharedAnswer<T>(Mutex<Option<(Instant, T)>>);
+pub(super) struct CachedQuery<T>(Mutex<Option<(Instant, T)>>);
 
-impl<T: Copy> SharedAnswer<T> {
+impl<T: Copy> CachedQuery<T> {
     /// Returns the cached result if it is fresh, and otherwise runs the query. Concurrent callers wait for the same
     /// result.
-    pub async fn answer(&self, question: impl Future<Output = T>) -> T {
+    pub async fn get_or_fetch(&self, question: impl Future<Output = T>) -> T {
         let mut last = self.0.lock().await;
         if let Some((at, answer)) = *last
-            && at.elapsed() < GOOD_FOR
+            && at.elapsed() < CACHE_TTL
         {
             return answer;
         }
@@ -38,25 +38,25 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn however_many_ask_it_is_one_question_a_second() {
-        let (asked, questions) = (SharedAnswer::default(), AtomicUsize::new(0));
+        let (asked, questions) = (CachedQuery::default(), AtomicUsize::new(0));
         let question = async || {
             let number = questions.fetch_add(1, Ordering::Relaxed);
             tokio::task::yield_now().await;
             number
         };
         for number in 0..3 {
-            let answers = join_all((0..100).map(|_| asked.answer(question()))).await;
+            let answers = join_all((0..100).map(|_| asked.get_or_fetch(question()))).await;
             assert_eq!(answers, [number; 100]);
-            advance(GOOD_FOR).await;
+            advance(CACHE_TTL).await;
         }
     }
 
     /// Cancelling one caller does not prevent others from getting a result.
     #[tokio::test(start_paused = true)]
     async fn a_question_that_was_given_up_is_asked_again() {
-        let asked = SharedAnswer::default();
-        let given_up = tokio::time::timeout(GOOD_FOR, asked.answer(std::future::pending()));
+        let asked = CachedQuery::default();
+        let given_up = tokio::time::timeout(CACHE_TTL, asked.get_or_fetch(std::future::pending()));
         assert!(given_up.await.is_err());
-        assert_eq!(asked.answer(async { 1 }).await, 1);
+        assert_eq!(asked.get_or_fetch(async { 1 }).await, 1);
     }
 }

@@ -13,7 +13,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use contracts::problem::{Code, Problem};
-use host::{health::Why, process::Host};
+use host::{health::UnreadyReason, process::Host};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     sync::watch,
@@ -21,10 +21,10 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::http::{Refused, refusal::Refusing};
+use crate::http::{HttpRejection, refusal::RejectionContext};
 
 /// If the metrics were scraped within this interval, another scrape is expected.
-const READS_AGAIN_WITHIN: Duration = Duration::from_mins(1);
+const SCRAPE_INTERVAL_MAX: Duration = Duration::from_mins(1);
 
 const TOPIC: &str = "process";
 const METRICS: &str = "/metrics";
@@ -53,30 +53,30 @@ impl Signals {
 }
 
 /// The shutdown state of a service.
-pub struct Ending {
+pub struct ShutdownState {
     host: Arc<Host>,
     /// Cancelled once connections should be closed after their next response.
-    leaving: CancellationToken,
+    draining: CancellationToken,
     /// When the metrics were last scraped.
-    read_at: watch::Sender<Option<Instant>>,
+    scraped_at: watch::Sender<Option<Instant>>,
 }
 
-impl Ending {
+impl ShutdownState {
     pub fn new(host: Arc<Host>) -> Self {
         Self {
             host,
-            leaving: CancellationToken::new(),
-            read_at: watch::Sender::new(None),
+            draining: CancellationToken::new(),
+            scraped_at: watch::Sender::new(None),
         }
     }
 
     /// Waits for a signal and starts the shutdown. After SIGTERM, waits for `grace` first. Ctrl-C or a second
     /// signal starts the shutdown immediately.
-    pub async fn heed(&self, mut signals: Signals, grace: Duration) {
+    pub async fn shut_down_on_signal(&self, mut signals: Signals, grace: Duration) {
         if signals.next().await == SignalKind::terminate() && !grace.is_zero() {
-            let why = Why::of("the process is shutting down");
+            let why = UnreadyReason::new("the process is shutting down");
             self.host.health.unready(TOPIC, why);
-            self.leaving.cancel();
+            self.draining.cancel();
             tracing::info!(
                 grace_ms = grace.as_millis(),
                 "received SIGTERM: serving requests until load balancers have drained"
@@ -91,24 +91,28 @@ impl Ending {
 
     /// After a fatal error, waits for a final scrape of the metrics, which show the cause. Returns immediately if
     /// the metrics are not being scraped.
-    pub async fn last_words(&self) {
+    pub async fn wait_for_final_scrape(&self) {
         if self.host.failure.get().is_none() {
             return;
         }
-        let why = Why::of("the process failed and must be restarted: see its log");
+        let why = UnreadyReason::new("the process failed and must be restarted: see its log");
         self.host.health.unready(TOPIC, why);
-        let mut read_at = self.read_at.subscribe();
+        let mut read_at = self.scraped_at.subscribe();
         let is_read = read_at
             .borrow_and_update()
-            .is_some_and(|at| at.elapsed() < READS_AGAIN_WITHIN);
+            .is_some_and(|at| at.elapsed() < SCRAPE_INTERVAL_MAX);
         if is_read {
-            let _ = timeout(READS_AGAIN_WITHIN, read_at.changed()).await;
+            let _ = timeout(SCRAPE_INTERVAL_MAX, read_at.changed()).await;
         }
     }
 }
 
 /// Middleware that rejects requests after a fatal error and records metrics scrapes.
-pub async fn attend(State(ending): State<Arc<Ending>>, request: Request, next: Next) -> Response {
+pub async fn shutdown_middleware(
+    State(ending): State<Arc<ShutdownState>>,
+    request: Request,
+    next: Next,
+) -> Response {
     let path = request.uri().path();
     let reads_numbers = path == METRICS;
     let is_about_the_process = reads_numbers || matches!(path, "/healthz" | "/readyz");
@@ -121,16 +125,17 @@ pub async fn attend(State(ending): State<Arc<Ending>>, request: Request, next: N
                 Code::ServiceUnavailable.advice()
             ),
         );
-        Refusing::of(&request).told(Refused::from(problem).into_response())
+        RejectionContext::of(&request)
+            .annotate_response(HttpRejection::from(problem).into_response())
     } else {
         next.run(request).await
     };
-    if ending.leaving.is_cancelled() || has_failed {
+    if ending.draining.is_cancelled() || has_failed {
         let close = HeaderValue::from_static("close");
         response.headers_mut().insert(CONNECTION, close);
     }
     if reads_numbers {
-        ending.read_at.send_replace(Some(Instant::now()));
+        ending.scraped_at.send_replace(Some(Instant::now()));
     }
     response
 }

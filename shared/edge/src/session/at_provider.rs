@@ -10,7 +10,7 @@ use auth::{
     cookie,
     identity::{
         Providers,
-        sign_in::{Begun, SignInError, provider_error},
+        sign_in::{PendingSignIn, SignInError, provider_error},
     },
     principals::Principals,
     seal::{Purpose, Seal},
@@ -27,25 +27,26 @@ use axum::{
 use contracts::{
     canonical::Digest,
     problem::{Code, Problem},
-    registry::routing::{SIGN_IN_ANSWER, is_page},
+    registry::routing::{SIGN_IN_CALLBACK, is_page},
 };
-use journal::chain;
+use journal::format_error_chain;
 use subtle::ConstantTimeEq as _;
 
 use super::Sessions;
-use crate::http::{Refused, single};
+use crate::http::{HttpRejection, single_header};
 
 /// How long a user has to complete sign-in at the provider.
-const ANSWERED_WITHIN: Duration = Duration::from_mins(10);
+const SIGN_IN_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The maximum length of the URL to return to after sign-in.
 const NEXT_BYTES_MAX: usize = 1024;
 
-type Asked = Result<Query<BTreeMap<String, String>>, axum::extract::rejection::QueryRejection>;
+type QueryParameters =
+    Result<Query<BTreeMap<String, String>>, axum::extract::rejection::QueryRejection>;
 
 /// Why a sign-in failed, as reported to the sign-in page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Trouble {
+enum FailureReason {
     /// The callback does not match a sign-in in progress in this browser.
     Stale,
     /// The user or the provider declined the request.
@@ -53,25 +54,25 @@ enum Trouble {
     /// The provider is unreachable or rejected the console's client.
     Unavailable,
     /// The provider authenticated the user, but the configured rules deny access.
-    Refused,
+    AccessDenied,
 }
 
-impl Trouble {
+impl FailureReason {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Stale => "stale",
             Self::Declined => "declined",
             Self::Unavailable => "unavailable",
-            Self::Refused => "refused",
+            Self::AccessDenied => "refused",
         }
     }
 
     fn of(error: &SignInError) -> Self {
         match error {
-            SignInError::Invalid { .. } => Self::Refused,
+            SignInError::Invalid { .. } => Self::AccessDenied,
             SignInError::UnknownProvider => Self::Stale,
             SignInError::Unreachable(_)
-            | SignInError::Refused { .. }
+            | SignInError::Rejected { .. }
             | SignInError::NoToken(_)
             | SignInError::Secret(_) => Self::Unavailable,
         }
@@ -80,14 +81,14 @@ impl Trouble {
 
 /// A failed sign-in, with the details that the user may see.
 struct Failure {
-    trouble: Trouble,
+    reason: FailureReason,
     details: Option<String>,
 }
 
-impl From<Trouble> for Failure {
-    fn from(trouble: Trouble) -> Self {
+impl From<FailureReason> for Failure {
+    fn from(trouble: FailureReason) -> Self {
         Self {
-            trouble,
+            reason: trouble,
             details: None,
         }
     }
@@ -96,7 +97,7 @@ impl From<Trouble> for Failure {
 impl From<SignInError> for Failure {
     fn from(error: SignInError) -> Self {
         let details = match &error {
-            SignInError::Refused { reason, .. } => Some(reason.clone()),
+            SignInError::Rejected { reason, .. } => Some(reason.clone()),
             SignInError::Invalid { reason, .. } => Some(reason.to_string()),
             // These errors reveal details of the operator's network and files, so they are only logged.
             SignInError::UnknownProvider
@@ -105,65 +106,74 @@ impl From<SignInError> for Failure {
             | SignInError::Secret(_) => None,
         };
         Self {
-            trouble: Trouble::of(&error),
+            reason: FailureReason::of(&error),
             details,
         }
     }
 }
 
 /// Returns the names of the providers that support sign-in.
-pub fn offered(principals: &Principals) -> Vec<String> {
-    open(principals).map_or(Vec::new(), |(providers, _)| providers.sign_ins())
+pub fn sign_in_providers(principals: &Principals) -> Vec<String> {
+    providers_and_seal(principals)
+        .map_or(Vec::new(), |(providers, _)| providers.sign_in_providers())
 }
 
-fn open(principals: &Principals) -> Option<(&Providers, &Seal)> {
+fn providers_and_seal(principals: &Principals) -> Option<(&Providers, &Seal)> {
     Some((principals.providers()?, principals.seal()?))
 }
 
 /// Redirects the browser to the provider.
-pub async fn begin(
+pub async fn start(
     State(sessions): State<Arc<Sessions>>,
     headers: HeaderMap,
-    asked: Asked,
-) -> Result<Response, Refused> {
+    asked: QueryParameters,
+) -> Result<Response, HttpRejection> {
     let asked = asked.map(|Query(asked)| asked).unwrap_or_default();
-    let principals = sessions.door.principals();
-    let names = offered(principals);
+    let principals = sessions.authenticator.principals();
+    let names = sign_in_providers(principals);
     let name = match asked.get("provider") {
         Some(name) => names.iter().find(|known| *known == name),
         None => names.first(),
     };
-    let (Some(name), Some((providers, seal))) = (name, open(principals)) else {
+    let (Some(name), Some((providers, seal))) = (name, providers_and_seal(principals)) else {
         let advice = "sign-in is not configured for this provider: see `signIn` in the identity providers file";
         return Err(Problem::new(Code::NotFound, advice).into());
     };
-    let is_encrypted = sessions.encryption.is_of(&headers);
-    let random = || Digest::from_bytes(sessions.door.random_bytes()).to_string();
-    let begun = Begun {
+    let is_encrypted = sessions.encryption.is_encrypted(&headers);
+    let random = || Digest::from_bytes(sessions.authenticator.random_bytes()).to_string();
+    let begun = PendingSignIn {
         provider: name.clone(),
         state: random(),
         nonce: random(),
         verifier: random(),
-        redirect_uri: own_address(&headers, is_encrypted)?,
-        next: own_page(asked.get("next").map_or("/", String::as_str)),
-        until: sessions.door.seconds() + ANSWERED_WITHIN.as_secs(),
+        redirect_uri: build_redirect_uri(&headers, is_encrypted)?,
+        next: safe_return_path(asked.get("next").map_or("/", String::as_str)),
+        until: sessions.authenticator.unix_seconds() + SIGN_IN_TIMEOUT.as_secs(),
     };
-    let to = match providers.question(&begun).await {
+    let to = match providers.authorization_url(&begun).await {
         Ok(url) => url.to_string(),
         Err(error) => {
-            tracing::error!(provider = name, "sign-in is unavailable: {}", chain(&error));
+            tracing::error!(
+                provider = name,
+                "sign-in is unavailable: {}",
+                format_error_chain(&error)
+            );
             return Ok(redirect(
-                &sign_in_page(Trouble::of(&error), &begun.next),
+                &sign_in_page(FailureReason::of(&error), &begun.next),
                 [],
             ));
         }
     };
-    let sealed = seal.seal(Purpose::SignIn, &begun, sessions.door.random_bytes());
+    let sealed = seal.seal(
+        Purpose::SignIn,
+        &begun,
+        sessions.authenticator.random_bytes(),
+    );
     let cookie = sealed.and_then(|text| cookie::SIGN_IN.header(&text, is_encrypted).ok());
     let cookie = cookie.ok_or_else(|| Problem::of(Code::Internal))?;
     let has_failed = cookie::SIGN_IN_FAILURE.value(&headers).is_some();
     let removals = cookie::SIGN_IN_FAILURE
-        .removals(is_encrypted)
+        .removal_headers(is_encrypted)
         .filter(|_| has_failed);
     Ok(redirect(&to, [cookie].into_iter().chain(removals)))
 }
@@ -172,24 +182,27 @@ pub async fn begin(
 pub async fn finish(
     State(sessions): State<Arc<Sessions>>,
     headers: HeaderMap,
-    asked: Asked,
+    asked: QueryParameters,
 ) -> Response {
     let asked = asked.map(|Query(asked)| asked).unwrap_or_default();
-    let is_encrypted = sessions.encryption.is_of(&headers);
-    let removals = cookie::SIGN_IN.removals(is_encrypted);
-    let principals = sessions.door.principals();
-    let begun = open(principals).and_then(|(_, seal)| {
-        let begun: Begun = seal.open(Purpose::SignIn, &cookie::SIGN_IN.value(&headers)?)?;
+    let is_encrypted = sessions.encryption.is_encrypted(&headers);
+    let removals = cookie::SIGN_IN.removal_headers(is_encrypted);
+    let principals = sessions.authenticator.principals();
+    let begun = providers_and_seal(principals).and_then(|(_, seal)| {
+        let begun: PendingSignIn = seal.open(Purpose::SignIn, &cookie::SIGN_IN.value(&headers)?)?;
         let state = asked.get("state")?;
         let is_own = bool::from(state.as_bytes().ct_eq(begun.state.as_bytes()));
-        (is_own && sessions.door.seconds() < begun.until).then_some(begun)
+        (is_own && sessions.authenticator.unix_seconds() < begun.until).then_some(begun)
     });
     let Some(begun) = begun else {
-        return redirect(&sign_in_page(Trouble::Stale, "/"), []);
+        return redirect(&sign_in_page(FailureReason::Stale, "/"), []);
     };
-    let session = match session(&sessions, &begun, &asked).await {
+    let session = match create_session(&sessions, &begun, &asked).await {
         Ok(session) => session,
-        Err(Failure { trouble, details }) => {
+        Err(Failure {
+            reason: trouble,
+            details,
+        }) => {
             let details =
                 details.and_then(|it| cookie::SIGN_IN_FAILURE.header(&it, is_encrypted).ok());
             return redirect(&sign_in_page(trouble, &begun.next), removals.chain(details));
@@ -199,14 +212,17 @@ pub async fn finish(
         Ok(cookie) => redirect(&begun.next, [cookie].into_iter().chain(removals)),
         Err(error) => {
             tracing::error!("sign-in is unavailable: {error}");
-            redirect(&sign_in_page(Trouble::Refused, &begun.next), removals)
+            redirect(
+                &sign_in_page(FailureReason::AccessDenied, &begun.next),
+                removals,
+            )
         }
     }
 }
 
-async fn session(
+async fn create_session(
     sessions: &Sessions,
-    begun: &Begun,
+    begun: &PendingSignIn,
     asked: &BTreeMap<String, String>,
 ) -> Result<String, Failure> {
     let provider = &begun.provider;
@@ -215,28 +231,30 @@ async fn session(
         let reason = provider_error(parameter("error"), parameter("error_description"));
         tracing::warn!(provider, reason, "the identity provider rejected a sign-in");
         return Err(Failure {
-            trouble: Trouble::Declined,
+            reason: FailureReason::Declined,
             details: Some(reason),
         });
     };
-    let principals = sessions.door.principals();
-    let (providers, seal) = open(principals).ok_or(Trouble::Stale)?;
-    let answered = providers.answered(begun, code, sessions.door.now()).await;
+    let principals = sessions.authenticator.principals();
+    let (providers, seal) = providers_and_seal(principals).ok_or(FailureReason::Stale)?;
+    let answered = providers
+        .complete_sign_in(begun, code, sessions.authenticator.now())
+        .await;
     let session = answered.map_err(|error| {
-        tracing::warn!(provider, "sign-in failed: {}", chain(&error));
+        tracing::warn!(provider, "sign-in failed: {}", format_error_chain(&error));
         Failure::from(error)
     })?;
     // Do not create a session that the next request would reject.
-    let admitted = principals.resume(&session, sessions.door.now());
-    admitted.map_err(|_| Trouble::Refused)?;
-    let random = sessions.door.random_bytes();
+    let admitted = principals.resume(&session, sessions.authenticator.now());
+    admitted.map_err(|_| FailureReason::AccessDenied)?;
+    let random = sessions.authenticator.random_bytes();
     seal.seal(Purpose::Session, &session, random)
-        .ok_or_else(|| Trouble::Unavailable.into())
+        .ok_or_else(|| FailureReason::Unavailable.into())
 }
 
 /// Returns this console's redirect URI.
-fn own_address(headers: &HeaderMap, is_encrypted: bool) -> Result<String, Problem> {
-    let host = single(headers, HOST.as_str()).and_then(|host| host.to_str().ok());
+fn build_redirect_uri(headers: &HeaderMap, is_encrypted: bool) -> Result<String, Problem> {
+    let host = single_header(headers, HOST.as_str()).and_then(|host| host.to_str().ok());
     let host = host.and_then(|host| host.parse::<Authority>().ok());
     let host = host.filter(|host| !host.as_str().contains('@'));
     let host = host.ok_or_else(|| {
@@ -244,11 +262,11 @@ fn own_address(headers: &HeaderMap, is_encrypted: bool) -> Result<String, Proble
         Problem::new(Code::InvalidInput, advice)
     })?;
     let scheme = if is_encrypted { "https" } else { "http" };
-    Ok(format!("{scheme}://{host}{SIGN_IN_ANSWER}"))
+    Ok(format!("{scheme}://{host}{SIGN_IN_CALLBACK}"))
 }
 
 /// Returns `next` if it is a page of this console, and otherwise the home page.
-fn own_page(next: &str) -> String {
+fn safe_return_path(next: &str) -> String {
     let is_own = next.len() <= NEXT_BYTES_MAX
         && next.starts_with('/')
         && next
@@ -257,14 +275,14 @@ fn own_page(next: &str) -> String {
     if is_own { next } else { "/" }.to_owned()
 }
 
-fn sign_in_page(trouble: Trouble, next: &str) -> String {
+fn sign_in_page(trouble: FailureReason, next: &str) -> String {
     let next: String = form_urlencoded::byte_serialize(next.as_bytes()).collect();
     format!("/sign-in?trouble={}&next={next}", trouble.as_str())
 }
 
 fn redirect(to: &str, cookies: impl IntoIterator<Item = HeaderValue>) -> Response {
     let Ok(location) = HeaderValue::try_from(to) else {
-        return Refused::from(Problem::of(Code::Internal)).into_response();
+        return HttpRejection::from(Problem::of(Code::Internal)).into_response();
     };
     let mut response = StatusCode::SEE_OTHER.into_response();
     let headers = response.headers_mut();

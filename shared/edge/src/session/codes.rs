@@ -20,45 +20,48 @@ use serde_json::Value;
 use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
-use crate::http::{Refused, body};
+use crate::http::{HttpRejection, body};
 
 /// How long a sign-in link remains valid after it is printed.
-const GOOD_FOR: Duration = Duration::from_mins(10);
+const CODE_TTL: Duration = Duration::from_mins(10);
 
 /// The codes that have been issued but not yet redeemed.
 #[derive(Clone, Default)]
-pub struct Codes(Arc<Mutex<Vec<Unused>>>);
+pub struct Codes(Arc<Mutex<Vec<UnredeemedCode>>>);
 
 /// An unredeemed code and its token.
-pub struct Unused {
+pub struct UnredeemedCode {
     hash: Digest,
     token: Secret,
-    until: Instant,
+    expires_at: Instant,
 }
 
 impl Codes {
     /// Registers `code` as a substitute for `token`. The code must have at least 128 random bits.
     pub fn add(&self, code: &str, token: &str) {
-        self.put(Unused {
+        self.insert(UnredeemedCode {
             hash: Digest::of(code.as_bytes()),
-            token: Secret::of(token),
-            until: Instant::now() + GOOD_FOR,
+            token: Secret::new(token),
+            expires_at: Instant::now() + CODE_TTL,
         });
     }
 
     /// Adds a code, or restores one after a failed sign-in.
-    pub fn put(&self, code: Unused) {
-        self.held().push(code);
+    pub fn insert(&self, code: UnredeemedCode) {
+        self.lock().push(code);
     }
 
     /// Replaces the code in a sign-in request with its token. Also returns the consumed code, if there was one.
-    pub async fn redeem(&self, request: Request) -> Result<(Request, Option<Unused>), Refused> {
+    pub async fn redeem(
+        &self,
+        request: Request,
+    ) -> Result<(Request, Option<UnredeemedCode>), HttpRejection> {
         let (mut parts, body) = request.into_parts();
-        let mut input = body::of_stranger(&parts.headers, body).await?;
+        let mut input = body::read_unauthenticated(&parts.headers, body).await?;
         let mut taken = None;
         if let (Some(Value::String(code)), 1) = (input.get("code"), input.len()) {
             let code = self.take(code).ok_or_else(|| {
-                let minutes = GOOD_FOR.as_secs() / 60;
+                let minutes = CODE_TTL.as_secs() / 60;
                 let detail = format!(
                     "the link has already been used or is more than {minutes} minutes old: sign in with a \
                      token, or restart the control plane to get a new link"
@@ -77,18 +80,18 @@ impl Codes {
 
     /// Removes and returns the matching code. Compares against every code even after a match, to avoid a timing
     /// leak.
-    fn take(&self, code: &str) -> Option<Unused> {
+    fn take(&self, code: &str) -> Option<UnredeemedCode> {
         let hash = Digest::of(code.as_bytes());
         let now = Instant::now();
-        let mut held = self.held();
-        held.retain(|code| now < code.until);
-        let is_it = |code: &Unused| bool::from(code.hash.bytes().ct_eq(hash.bytes()));
+        let mut held = self.lock();
+        held.retain(|code| now < code.expires_at);
+        let is_it = |code: &UnredeemedCode| bool::from(code.hash.bytes().ct_eq(hash.bytes()));
         let found = held.iter().map(is_it).collect::<Vec<_>>();
         let at = found.into_iter().position(|is_it| is_it)?;
         Some(held.swap_remove(at))
     }
 
-    fn held(&self) -> MutexGuard<'_, Vec<Unused>> {
+    fn lock(&self) -> MutexGuard<'_, Vec<UnredeemedCode>> {
         // A panic cannot leave the list partially updated.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -10,53 +10,53 @@ use axum::http::{
 };
 use contracts::problem::{Code, Problem};
 
-use crate::http::single;
+use crate::http::single_header;
 
 /// The header required on state-changing requests. A cross-origin page cannot send it unless this service allows
 /// it.
-const CONSOLE: &str = "x-control-plane-console";
+const CONSOLE_HEADER: &str = "x-control-plane-console";
 
 /// The header in which the browser reports whether the request is same-origin.
-const SITE: &str = "sec-fetch-site";
+const FETCH_SITE_HEADER: &str = "sec-fetch-site";
 
 /// Rejects a state-changing request that is authenticated only by a session cookie and may come from another site.
 pub fn check(method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
     if method.is_safe() || headers.contains_key(AUTHORIZATION) || cookie::token(headers).is_none() {
         return Ok(());
     }
-    if single(headers, CONSOLE).is_none_or(|value| value != "1") {
-        return Err(refused(
+    if single_header(headers, CONSOLE_HEADER).is_none_or(|value| value != "1") {
+        return Err(csrf_problem(
             "a session cookie alone cannot authorize changes: also send `X-Control-Plane-Console: 1`, or \
              use `Authorization: Bearer <token>`",
         ));
     }
-    refuse_other_origins(headers)
+    reject_cross_origin(headers)
 }
 
 /// Rejects a request whose headers show that it is cross-origin.
-pub fn refuse_other_origins(headers: &HeaderMap) -> Result<(), Problem> {
+pub fn reject_cross_origin(headers: &HeaderMap) -> Result<(), Problem> {
     // Prefer the browser's own comparison, which is more reliable than that of a service behind a proxy.
-    let is_own = match headers.get(SITE) {
+    let is_own = match headers.get(FETCH_SITE_HEADER) {
         Some(site) => site == "same-origin",
-        None => !headers.contains_key(ORIGIN) || is_of_host(headers).unwrap_or(false),
+        None => !headers.contains_key(ORIGIN) || origin_matches_host(headers).unwrap_or(false),
     };
     if is_own {
         return Ok(());
     }
-    Err(refused(
+    Err(csrf_problem(
         "cross-origin request rejected: open the console at its own URL. If you already did, configure the \
          proxy to forward the `Host` header",
     ))
 }
 
 /// Returns whether `Origin` matches the host that the request was sent to.
-fn is_of_host(headers: &HeaderMap) -> Option<bool> {
-    let origin: Uri = single(headers, ORIGIN.as_str())?
+fn origin_matches_host(headers: &HeaderMap) -> Option<bool> {
+    let origin: Uri = single_header(headers, ORIGIN.as_str())?
         .to_str()
         .ok()?
         .parse()
         .ok()?;
-    let host: Authority = single(headers, HOST.as_str())?
+    let host: Authority = single_header(headers, HOST.as_str())?
         .to_str()
         .ok()?
         .parse()
@@ -71,6 +71,6 @@ fn is_of_host(headers: &HeaderMap) -> Option<bool> {
     Some(named.host().eq_ignore_ascii_case(host.host()) && port(named) == port(&host))
 }
 
-fn refused(detail: &str) -> Problem {
+fn csrf_problem(detail: &str) -> Problem {
     Problem::new(Code::ForgedRequest, detail)
 }

@@ -13,7 +13,7 @@ use axum::{
 };
 use contracts::{event::Service, time::Timestamp};
 use edge::serve::{
-    ending::{Ending, attend},
+    ending::{ShutdownState, shutdown_middleware},
     usage,
 };
 use host::{clock::System, process::Host};
@@ -24,7 +24,7 @@ use tower::ServiceExt as _;
 
 use crate::metrics::repository;
 
-fn served() -> (Arc<Host>, Arc<Ending>, Router) {
+fn served() -> (Arc<Host>, Arc<ShutdownState>, Router) {
     let journal = MemoryJournal::new(StreamCount::ONE, Timestamp::from_millis(0));
     let shutdown = CancellationToken::new();
     let wait = Duration::from_secs(20);
@@ -36,12 +36,15 @@ fn served() -> (Arc<Host>, Arc<Ending>, Router) {
         shutdown,
     );
     let host = Arc::new(host);
-    let ending = Arc::new(Ending::new(Arc::clone(&host)));
+    let ending = Arc::new(ShutdownState::new(Arc::clone(&host)));
     let fine = || async { "fine".into_response() };
     let routes = Router::new()
         .route("/metrics", get(fine))
         .route("/v1/skills", get(fine))
-        .layer(middleware::from_fn_with_state(Arc::clone(&ending), attend));
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(&ending),
+            shutdown_middleware,
+        ));
     (host, ending, routes)
 }
 
@@ -56,13 +59,13 @@ async fn a_failing_process_waits_for_its_metrics_to_be_scraped() {
     assert_eq!(ask(&routes, "/metrics").await.status(), StatusCode::OK);
     assert_eq!(ask(&routes, "/v1/skills").await.status(), StatusCode::OK);
     host.fail("the log was put back".to_owned());
-    let mut last_words = Box::pin(ending.last_words());
+    let mut last_words = Box::pin(ending.wait_for_final_scrape());
     let wait = timeout(Duration::from_secs(15), &mut last_words);
     assert!(
         wait.await.is_err(),
         "the metrics have not been scraped again yet"
     );
-    assert_eq!(host.health.standing().len(), 1);
+    assert_eq!(host.health.current_reasons().len(), 1);
     let refused = ask(&routes, "/v1/skills").await;
     assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(refused.headers()["connection"], "close");
@@ -76,15 +79,15 @@ async fn a_failing_process_waits_for_its_metrics_to_be_scraped() {
 async fn a_failing_process_does_not_wait_if_nothing_scrapes_its_metrics() {
     let (host, ending, routes) = served();
     let begun = Instant::now();
-    ending.last_words().await;
+    ending.wait_for_final_scrape().await;
     host.fail("the log was put back".to_owned());
-    ending.last_words().await;
+    ending.wait_for_final_scrape().await;
     assert_eq!(begun.elapsed(), Duration::ZERO);
 
     let (host, ending, _) = served();
     drop(ask(&routes, "/metrics").await);
     host.fail("the log was put back".to_owned());
-    ending.last_words().await;
+    ending.wait_for_final_scrape().await;
     assert!(begun.elapsed() <= Duration::from_mins(1));
 }
 

@@ -11,8 +11,8 @@ use telemetry::{
     trace::{
         KeyValue, SpanKind,
         export::Tracer,
-        settings::{self, Traces},
-        span::{self, Above, Span},
+        settings::{self, TraceSettings},
+        span::{self, ParentSpan, Span},
     },
 };
 use tokio::time::Instant;
@@ -33,7 +33,7 @@ fn host() -> Host {
     )
 }
 
-pub fn tracer(traces: &Traces) -> Tracer {
+pub fn tracer(traces: &TraceSettings) -> Tracer {
     {
         let host = host();
         logging::tracer(&host.process(), traces, &host.metrics).unwrap()
@@ -49,9 +49,9 @@ struct Told {
 impl Told {
     fn to(collector: settings::Collector) -> Self {
         let host = host();
-        let traces = Traces {
-            to: Some(collector),
-            ..Traces::default()
+        let traces = TraceSettings {
+            collector: Some(collector),
+            ..TraceSettings::default()
         };
         let started = logging::tracer(&host.process(), &traces, &host.metrics);
         Self {
@@ -64,12 +64,12 @@ impl Told {
         let context = span::context(TRACE, None).unwrap();
         let began = Timestamp::from_millis(1_700_000_000_000);
         for number in 0..spans {
-            self.tracer.tell(Span {
-                context: span::beside(&context, span::of_random([7; 32])),
-                parent: Some(Above::remote(context.span_id())),
+            self.tracer.record(Span {
+                context: span::context_in_trace(&context, span::random_span_id([7; 32])),
+                parent: Some(ParentSpan::remote(context.span_id())),
                 name: "plan.compiled".into(),
                 kind: SpanKind::Internal,
-                began,
+                started: began,
                 ended: began.plus_ms(250),
                 attributes: vec![KeyValue::new("number", i64::try_from(number).unwrap())],
                 error: (number == 0).then(|| "TIMED_OUT".to_owned()),
@@ -80,7 +80,7 @@ impl Told {
     /// Returns the nonzero counts of exported spans and of dropped spans by reason.
     fn counted(&self) -> BTreeMap<String, u64> {
         let journal = self.host.journal.as_ref();
-        let text = self.host.metrics.text(true, journal);
+        let text = self.host.metrics.render(true, journal);
         let of_spans = text.lines().filter_map(|line| {
             let line = line.strip_prefix("control_plane_spans_")?;
             let (name, count) = line.rsplit_once(' ')?;
@@ -205,8 +205,8 @@ async fn an_unresponsive_collector_blocks_nothing() {
 
 #[tokio::test]
 async fn invalid_settings_are_not_fatal() {
-    let traces = Traces {
-        to: Some(settings::Collector {
+    let traces = TraceSettings {
+        collector: Some(settings::Collector {
             ca_file: Some("/nonexistent/ca.crt".into()),
             ..settings::Collector::at("https://localhost:4318/v1/traces".to_owned())
         }),

@@ -15,22 +15,22 @@ use contracts::{
     time::Timestamp,
 };
 use expect_test::expect_file;
-use host::trouble::Trouble;
+use host::trouble::ProcessingError;
 use journal::{
     append::AppendError,
     delivery::Purpose,
-    jetstream::{Fate, Server},
+    jetstream::{CommitOutcome, Server},
     layout::StreamCount,
     memory::MemoryJournal,
 };
 use telemetry::metrics::{
     Metrics,
     decisions::Outcome,
-    described::{Description, table},
-    driving::Brought,
+    described::{Description, render_table},
+    driving::SkillCallOutcome,
     notices,
-    requests::{Interface, RequestTarget, TurnedAway},
-    spans::Lost,
+    requests::{Interface, RejectionReason, RequestTarget},
+    spans::DropReason,
 };
 
 const START: i64 = 1_700_000_000_000;
@@ -40,7 +40,7 @@ fn text(service: Service, used: impl FnOnce(&Metrics)) -> String {
     let metrics = Metrics::new(service, start);
     used(&metrics);
     let journal = MemoryJournal::new(StreamCount::ONE, start);
-    metrics.text(true, &journal)
+    metrics.render(true, &journal)
 }
 
 /// Records every metric once.
@@ -48,45 +48,49 @@ fn everything(metrics: &Metrics) {
     let took = Duration::from_millis(7);
     let subject = "controlPlane.demo".to_owned();
     let conflict = AppendError::Conflict { subject };
-    metrics.log.not_stored(&conflict, took);
-    metrics.log.grouped(20, Fate::Refused);
-    metrics.log.incident("POISON_MESSAGE");
-    metrics.decisions.made("plan.verified", Outcome::Appended);
+    metrics.log.record_failure(&conflict, took);
+    metrics.log.record_group(20, CommitOutcome::Rejected);
+    metrics.log.record_incident("POISON_MESSAGE");
+    metrics.decisions.record("plan.verified", Outcome::Appended);
     metrics.consumption.consumer(Purpose::Drive, Box::new(|| 3));
     metrics
         .consumption
-        .trouble(Trouble::Transient(String::new()).kind());
+        .record_error(ProcessingError::Transient(String::new()).kind());
     let asked = RequestTarget::Operation(OperationName::ExecutionList);
     metrics
         .requests
-        .answered(asked, Interface::Nats, StatusCode::OK, took);
-    drop(metrics.requests.came(Interface::Http));
+        .record_response(asked, Interface::Nats, StatusCode::OK, took);
+    drop(metrics.requests.track_request(Interface::Http));
     metrics
         .requests
-        .turned_away(Interface::Http, TurnedAway::Unauthenticated);
-    metrics.driving.called(Brought::Completed, took);
+        .record_rejection(Interface::Http, RejectionReason::Unauthenticated);
+    metrics
+        .executor
+        .record_call(SkillCallOutcome::Completed, took);
     let position = Position {
         stream: StreamId::Catalogue,
         sequence: 9,
     };
     metrics
-        .reading
-        .projected(4, &Positions::from(position), Some(12));
+        .read_model
+        .record_batch(4, &Positions::from(position), Some(12));
     metrics
-        .reading
-        .waiting(WaitingFor::ALL.map(|kind| (kind, 2)));
-    metrics.archiving.stands(StreamId::Log(0), 17, 40, 2);
+        .read_model
+        .set_waiting(WaitingFor::ALL.map(|kind| (kind, 2)));
+    metrics.archiving.set_progress(StreamId::Log(0), 17, 40, 2);
     let server = Server {
-        stores: true,
+        can_store: true,
         bytes: 7,
         bytes_max: 100,
     };
     metrics
         .archiving
-        .servers([("n1".to_owned(), server)].into());
-    metrics.notices.ended("approvers", notices::Fate::Sent);
-    metrics.spans.exported(5);
-    metrics.spans.dropped(Lost::QueueFull, 1);
+        .set_servers([("n1".to_owned(), server)].into());
+    metrics
+        .notices
+        .record("approvers", notices::NoticeOutcome::Sent);
+    metrics.spans.record_exported(5);
+    metrics.spans.record_dropped(DropReason::QueueFull, 1);
 }
 
 /// Returns the series in a metrics response, each with its label names.
@@ -107,7 +111,7 @@ fn series(text: &str) -> BTreeMap<String, BTreeSet<String>> {
 }
 
 fn described(name: &str) -> Option<Description> {
-    let all = Metrics::of_all();
+    let all = Metrics::all_descriptions();
     let of_histogram = ["_bucket", "_sum", "_count"]
         .into_iter()
         .find_map(|end| name.strip_suffix(end));
@@ -126,18 +130,18 @@ pub fn repository() -> PathBuf {
 #[test]
 fn the_table_lists_every_metric() {
     let file = repository().join("schemas/metrics.md");
-    expect_file![file].assert_eq(&table(&Metrics::of_all()));
+    expect_file![file].assert_eq(&render_table(&Metrics::all_descriptions()));
 }
 
 #[test]
 fn every_metric_has_a_unique_name_and_a_description() {
-    let all = Metrics::of_all();
+    let all = Metrics::all_descriptions();
     let names: BTreeSet<&str> = all.iter().map(|it| it.name.as_str()).collect();
     assert_eq!(names.len(), all.len());
     for Description {
         name,
         kind,
-        meaning,
+        help: meaning,
         ..
     } in &all
     {
@@ -169,7 +173,10 @@ fn the_served_metrics_match_the_documented_ones() {
     }
     // Only deliveries from a real broker report how many messages are pending.
     seen.insert("control_plane_consumer_pending".to_owned());
-    let all: BTreeSet<String> = Metrics::of_all().into_iter().map(|it| it.name).collect();
+    let all: BTreeSet<String> = Metrics::all_descriptions()
+        .into_iter()
+        .map(|it| it.name)
+        .collect();
     assert_eq!(all, seen);
 }
 
@@ -238,7 +245,7 @@ fn the_dashboard_and_the_alerts_query_only_existing_metrics() {
         .iter()
         .map(|name| described(name).unwrap().name)
         .collect();
-    let ours = Metrics::of_all().into_iter().map(|it| it.name);
+    let ours = Metrics::all_descriptions().into_iter().map(|it| it.name);
     let missing: Vec<String> = ours
         .filter(|name| name.starts_with("control_plane_") && !shown.contains(name))
         .collect();

@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use telemetry::trace::{settings::Traces, span};
+use telemetry::trace::{settings::TraceSettings, span};
 
-fn read<const N: usize>(variables: [(&str, &str); N]) -> Traces {
+fn read<const N: usize>(variables: [(&str, &str); N]) -> TraceSettings {
     let variables = BTreeMap::from(variables);
     let set = |name: &str| variables.get(name).filter(|value| !value.is_empty());
-    Traces::read(&|name| set(name).map(|value| (*value).to_owned()))
+    TraceSettings::read(&|name| set(name).map(|value| (*value).to_owned()))
 }
 
 const ENDPOINT: (&str, &str) = ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector:4318/");
@@ -16,7 +16,7 @@ const ENDPOINT: (&str, &str) = ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector
 fn endpoint<const N: usize>(variables: [(&str, &str); N], expected: Option<&str>) {
     let traces = read(variables);
     assert_eq!(traces.ignored, [""; 0]);
-    assert_eq!(traces.to.map(|to| to.endpoint).as_deref(), expected);
+    assert_eq!(traces.collector.map(|to| to.endpoint).as_deref(), expected);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn invalid_values_are_reported_and_ignored() {
         ]
     "#]]
     .assert_debug_eq(&traces.ignored);
-    let to = traces.to.unwrap();
+    let to = traces.collector.unwrap();
     assert_eq!(to.endpoint, "http://collector:4318/v1/traces");
     assert_eq!(to.timeout, Some(Duration::from_secs(10)));
 }
@@ -82,7 +82,7 @@ fn the_more_specific_variable_wins_and_a_zero_timeout_means_no_limit() {
         ("OTEL_RESOURCE_ATTRIBUTES", "team=a%20b, zone = eu"),
     ]);
     assert_eq!(traces.ignored, [""; 0]);
-    let to = traces.to.unwrap();
+    let to = traces.collector.unwrap();
     assert_eq!(to.timeout, None);
     let said = [("team", "a b"), ("zone", "eu")];
     assert_eq!(

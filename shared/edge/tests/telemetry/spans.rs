@@ -11,7 +11,7 @@ use contracts::{
 use opentelemetry::Value;
 use telemetry::trace::{
     SpanId,
-    span::{self, Above, Span},
+    span::{self, ParentSpan, Span},
     told::{self, Parent},
 };
 use uuid::Uuid;
@@ -25,9 +25,9 @@ fn ids(first: u8) -> SpanId {
 #[test]
 fn a_span_id_is_derived_from_its_event() {
     let id = EventId::of(Uuid::from_u128(0x0011_2233_4455_6677_8899_aabb_ccdd_eeff));
-    assert_eq!(span::of_event(id).to_string(), "0011223344556677");
-    assert_ne!(span::of_call(id), span::of_event(id));
-    assert_eq!(span::of_call(id), span::of_call(id));
+    assert_eq!(span::event_span_id(id).to_string(), "0011223344556677");
+    assert_ne!(span::call_span_id(id), span::event_span_id(id));
+    assert_eq!(span::call_span_id(id), span::call_span_id(id));
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn told(traceparent: Option<&str>, wake: Option<EventId>, parent: Parent) -> Opt
     );
     let (_, recorded) = sealed.unwrap();
     let span = told::span(&recorded, Some(&head), &cause, parent)?;
-    assert_eq!(span.context.span_id(), span::of_event(recorded.id()));
+    assert_eq!(span.context.span_id(), span::event_span_id(recorded.id()));
     let stored = recorded.attributes.traceparent.unwrap();
     assert_eq!(stored, span::traceparent(&span.context));
     assert_eq!(span.context.trace_state().header(), "shop=1");
@@ -97,8 +97,11 @@ fn told(traceparent: Option<&str>, wake: Option<EventId>, parent: Parent) -> Opt
 fn a_span_starts_at_the_previous_event_and_is_a_child_of_its_cause() {
     let wake = EventId::of(Uuid::from_u128(7 << 64));
     let span = told(Some(TRACE), Some(wake), Parent::Cause).unwrap();
-    assert_eq!((span.began, span.ended), (at(100), at(1000)));
-    assert_eq!(span.parent, Some(Above::remote(span::of_event(wake))));
+    assert_eq!((span.started, span.ended), (at(100), at(1000)));
+    assert_eq!(
+        span.parent,
+        Some(ParentSpan::remote(span::event_span_id(wake)))
+    );
     assert_eq!(span.name, "execution.step.failed");
     assert_eq!(span.error.as_deref(), Some("TIMED_OUT"));
     let said = |key: &str| {
@@ -114,7 +117,7 @@ fn a_span_starts_at_the_previous_event_and_is_a_child_of_its_cause() {
 
 #[test]
 fn a_span_without_a_causing_event_is_a_child_of_the_first_span() {
-    let first = Above::remote(span::context(TRACE, None).unwrap().span_id());
+    let first = ParentSpan::remote(span::context(TRACE, None).unwrap().span_id());
     let timer = EventId::of(Uuid::from_u128(9 << 64));
     let span = told(Some(TRACE), Some(timer), Parent::Trace).unwrap();
     assert_eq!(span.parent, Some(first));
@@ -131,8 +134,8 @@ fn the_result_of_a_call_is_a_child_of_the_call() {
         ended: at(990),
     };
     let span = told(Some(TRACE), None, parent).unwrap();
-    assert_eq!(span.parent, Some(Above::here(ids(5))));
-    assert_eq!((span.began, span.ended), (at(990), at(1000)));
+    assert_eq!(span.parent, Some(ParentSpan::local(ids(5))));
+    assert_eq!((span.started, span.ended), (at(990), at(1000)));
 }
 
 #[test]

@@ -12,14 +12,14 @@ use axum::{
 };
 use contracts::{canonical::Digest, event::Service, facts::ActorType, time::Timestamp};
 use edge::http::{
-    Refused,
-    door::{Caller, Door, Limits},
+    HttpRejection,
+    door::{Authenticator, Caller, Limits},
     fallback,
-    seen::seen,
+    seen::instrument_routes,
 };
 use host::{clock::System, process::Host};
 use journal::{layout::StreamCount, memory::MemoryJournal};
-use telemetry::{logging, trace::settings::Traces};
+use telemetry::{logging, trace::settings::TraceSettings};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
@@ -63,13 +63,13 @@ async fn world() -> World {
         CancellationToken::new(),
     );
     let collector = Collector::start([]).await;
-    let traces = Traces {
-        to: Some(collector.settings()),
-        ..Traces::default()
+    let traces = TraceSettings {
+        collector: Some(collector.settings()),
+        ..TraceSettings::default()
     };
     host.tracer = logging::tracer(&host.process(), &traces, &host.metrics);
     let host = Arc::new(host);
-    let door = Door::new(
+    let door = Authenticator::new(
         Principals::of(ann()),
         Limits {
             burst_max: 1,
@@ -78,16 +78,16 @@ async fn world() -> World {
         },
         Arc::clone(&host.ambient),
     );
-    let me = async |State(door): State<Arc<Door>>, caller: Caller| {
+    let me = async |State(door): State<Arc<Authenticator>>, caller: Caller| {
         let _admitted = door.admit(&caller).await?;
-        Ok::<_, Refused>(StatusCode::OK)
+        Ok::<_, HttpRejection>(StatusCode::OK)
     };
     let routes = Router::new()
         .route("/v1/executions", get(me))
         .fallback(fallback)
         .with_state(door);
     World {
-        routes: seen(routes, &host),
+        routes: instrument_routes(routes, &host),
         host,
         collector,
     }
@@ -112,7 +112,7 @@ impl World {
     /// Returns the request metrics that are not zero.
     fn counted(&self) -> Vec<String> {
         let journal = Arc::clone(&self.host.journal);
-        let text = self.host.metrics.text(true, journal.as_ref());
+        let text = self.host.metrics.render(true, journal.as_ref());
         let mut counted: Vec<String> = text
             .lines()
             .filter(|line| line.starts_with("control_plane_request"))

@@ -12,7 +12,7 @@ use contracts::{
 use serde::{Deserialize, Serialize};
 
 use super::PARTS_ROOT;
-use crate::stored::{Kept, Raw};
+use crate::stored::{Raw, StoredMessage};
 
 /// The current part format: a sequence of events compressed together with LZ4. This halves the data that a broker
 /// reads when restarting after a kill. Stream-level compression would instead make the broker decompress everything
@@ -35,7 +35,7 @@ const PART_FRAME_BYTES: usize = 32;
 const STRAYS: &str = "_stray";
 
 #[derive(Serialize, Deserialize)]
-struct WrittenPart {
+struct EncodedPart {
     format: u32,
     /// The uncompressed size of the events, in bytes.
     length: usize,
@@ -44,7 +44,7 @@ struct WrittenPart {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct WrittenEvent<'a> {
+struct EncodedEvent<'a> {
     sequence: u64,
     /// Unix time in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -54,8 +54,8 @@ struct WrittenEvent<'a> {
     payload: Bytes,
 }
 
-impl<'a> From<&'a Kept> for WrittenEvent<'a> {
-    fn from(kept: &'a Kept) -> Self {
+impl<'a> From<&'a StoredMessage> for EncodedEvent<'a> {
+    fn from(kept: &'a StoredMessage) -> Self {
         Self {
             sequence: kept.sequence,
             stored_at: kept.stored_at.map(Timestamp::as_millis),
@@ -66,8 +66,8 @@ impl<'a> From<&'a Kept> for WrittenEvent<'a> {
     }
 }
 
-impl From<WrittenEvent<'_>> for Kept {
-    fn from(written: WrittenEvent<'_>) -> Self {
+impl From<EncodedEvent<'_>> for StoredMessage {
+    fn from(written: EncodedEvent<'_>) -> Self {
         Self {
             sequence: written.sequence,
             stored_at: written.stored_at.map(Timestamp::from_millis),
@@ -83,17 +83,17 @@ impl From<WrittenEvent<'_>> for Kept {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InvalidPart {
     #[error("malformed archive part")]
-    Shape(#[from] rmp_serde::decode::Error),
+    Malformed(#[from] rmp_serde::decode::Error),
     #[error("the part has format {0}, but this version supports only up to {FORMAT}: upgrade")]
     Newer(u32),
     #[error("cannot decompress the part's events")]
-    Compressed(#[from] lz4_flex::block::DecompressError),
+    Decompression(#[from] lz4_flex::block::DecompressError),
     #[error("the part is too large: {0} bytes when decompressed")]
     TooLarge(usize),
 }
 
 /// Decodes the events of a part, in sequence order.
-pub(crate) fn events_of(bytes: &[u8]) -> Result<Vec<Kept>, InvalidPart> {
+pub(crate) fn decode_events(bytes: &[u8]) -> Result<Vec<StoredMessage>, InvalidPart> {
     #[derive(Deserialize)]
     struct Format {
         format: u32,
@@ -101,13 +101,13 @@ pub(crate) fn events_of(bytes: &[u8]) -> Result<Vec<Kept>, InvalidPart> {
     #[derive(Deserialize)]
     struct Plain<'a> {
         #[serde(borrow)]
-        events: Vec<WrittenEvent<'a>>,
+        events: Vec<EncodedEvent<'a>>,
     }
     let Format { format } = rmp_serde::from_slice(bytes)?;
-    let events: Vec<WrittenEvent<'_>> = match format {
+    let events: Vec<EncodedEvent<'_>> = match format {
         FORMAT_PLAIN => rmp_serde::from_slice::<Plain<'_>>(bytes)?.events,
         FORMAT => {
-            let part: WrittenPart = rmp_serde::from_slice(bytes)?;
+            let part: EncodedPart = rmp_serde::from_slice(bytes)?;
             if part.length > EVENTS_BYTES_MAX {
                 return Err(InvalidPart::TooLarge(part.length));
             }
@@ -116,14 +116,14 @@ pub(crate) fn events_of(bytes: &[u8]) -> Result<Vec<Kept>, InvalidPart> {
         }
         _ => return Err(InvalidPart::Newer(format)),
     };
-    Ok(events.into_iter().map(Kept::from).collect())
+    Ok(events.into_iter().map(StoredMessage::from).collect())
 }
 
 /// Returns `true` if two parts contain the same events. Their bytes may differ, because versions may encode them
 /// differently.
-pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
+pub(crate) fn has_same_events(one: &[u8], other: &[u8]) -> bool {
     one == other
-        || matches!((events_of(one), events_of(other)), (Ok(one), Ok(other)) if one == other)
+        || matches!((decode_events(one), decode_events(other)), (Ok(one), Ok(other)) if one == other)
 }
 
 /// A part to be written.
@@ -137,15 +137,15 @@ pub(crate) struct Part {
 
 /// The version and hash of an aggregate's last archived event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Link {
+pub(crate) struct ChainHead {
     version: u64,
     hash: Digest,
 }
 
-impl Link {
+impl ChainHead {
     /// Returns the link for an event, or `None` if its subject has no version.
     pub fn of(raw: &Raw) -> Option<Self> {
-        let (_, version) = placed(&raw.subject)?;
+        let (_, version) = parse_event_subject(&raw.subject)?;
         Some(Self {
             version,
             hash: raw.stored_hash(),
@@ -169,16 +169,17 @@ pub(crate) struct Group {
     stream: StreamId,
     /// The common prefix of the aggregate's subjects, or `None` for strays.
     prefix: Option<String>,
-    events: Vec<Kept>,
+    events: Vec<StoredMessage>,
 }
 
 impl Group {
     /// Groups the events of a window, ordered by each group's first event.
-    pub fn all(stream: StreamId, events: Vec<Kept>) -> Vec<Self> {
+    pub fn all(stream: StreamId, events: Vec<StoredMessage>) -> Vec<Self> {
         let mut groups: Vec<Self> = Vec::new();
         let mut known: HashMap<Option<String>, usize> = HashMap::new();
         for event in events {
-            let prefix = placed(&event.raw.subject).map(|(prefix, _)| prefix.to_owned());
+            let prefix =
+                parse_event_subject(&event.raw.subject).map(|(prefix, _)| prefix.to_owned());
             let index = known.get(&prefix).copied().unwrap_or_else(|| {
                 known.insert(prefix.clone(), groups.len());
                 groups.push(Self {
@@ -197,9 +198,9 @@ impl Group {
 
     /// Returns a filter for the archived parts of the aggregate's history, or `None` if the history starts in this
     /// window.
-    pub fn continues(&self) -> Option<String> {
+    pub fn predecessor_filter(&self) -> Option<String> {
         let first = self.events.first()?;
-        let (_, version) = placed(&first.raw.subject)?;
+        let (_, version) = parse_event_subject(&first.raw.subject)?;
         (version > 1).then(|| self.history_filter()).flatten()
     }
 
@@ -210,9 +211,9 @@ impl Group {
 
     /// Splits the events into parts, given the last event archived before the window. Also returns the
     /// subjects of the events that do not continue the history.
-    pub fn parts(&self, mut head: Option<Link>) -> (Vec<Part>, Vec<String>) {
+    pub fn parts(&self, mut head: Option<ChainHead>) -> (Vec<Part>, Vec<String>) {
         let Some(prefix) = &self.prefix else {
-            let name = |first: &Kept| {
+            let name = |first: &StoredMessage| {
                 let (stream, sequence) = (self.stream.name(), first.sequence);
                 format!("{PARTS_ROOT}.{STRAYS}.{stream}.{sequence}")
             };
@@ -222,8 +223,8 @@ impl Group {
         let (mut history, mut aside) = (Vec::new(), Vec::new());
         for event in &self.events {
             let version = version_of(event);
-            if Link::is_followed_by(head.as_ref(), &event.raw, version) {
-                head = Link::of(&event.raw);
+            if ChainHead::is_followed_by(head.as_ref(), &event.raw, version) {
+                head = ChainHead::of(&event.raw);
                 history.push(event);
             } else {
                 aside.push(event);
@@ -241,40 +242,40 @@ impl Group {
 }
 
 /// Returns an upper bound on the encoded size of an event, including `MessagePack` type and length markers.
-fn written_max(event: &Kept) -> usize {
+fn encoded_size_max(event: &StoredMessage) -> usize {
     const FIELDS: usize = 100;
     const HEADER: usize = 16;
     FIELDS + event.raw.headers.len() * HEADER + event.raw.bytes()
 }
 
 /// Splits the events into parts, filling each up to the size limit.
-fn split(events: &[&Kept], name: impl Fn(&Kept) -> String) -> Vec<Part> {
-    let most: usize = events.iter().copied().map(written_max).sum();
+fn split(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String) -> Vec<Part> {
+    let most: usize = events.iter().copied().map(encoded_size_max).sum();
     if most + PART_FRAME_BYTES <= PART_BYTES_MAX {
         // Fast path: all events fit in one part.
-        return part(events, name).into_iter().collect();
+        return build_part(events, name).into_iter().collect();
     }
     let mut parts = Vec::new();
-    let (mut filling, mut bytes): (Vec<&Kept>, usize) = (Vec::new(), PART_FRAME_BYTES);
+    let (mut filling, mut bytes): (Vec<&StoredMessage>, usize) = (Vec::new(), PART_FRAME_BYTES);
     for &event in events {
-        let more = encode(&WrittenEvent::from(event)).len();
+        let more = encode(&EncodedEvent::from(event)).len();
         if bytes + more > PART_BYTES_MAX {
-            parts.extend(part(&filling, &name));
+            parts.extend(build_part(&filling, &name));
             filling.clear();
             bytes = PART_FRAME_BYTES;
         }
         filling.push(event);
         bytes += more;
     }
-    parts.extend(part(&filling, &name));
+    parts.extend(build_part(&filling, &name));
     parts
 }
 
-fn part(events: &[&Kept], name: impl Fn(&Kept) -> String) -> Option<Part> {
+fn build_part(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String) -> Option<Part> {
     let (first, last) = (events.first()?, events.last()?);
-    let events: Vec<_> = events.iter().copied().map(WrittenEvent::from).collect();
+    let events: Vec<_> = events.iter().copied().map(EncodedEvent::from).collect();
     let events = encode(&events);
-    let written = WrittenPart {
+    let written = EncodedPart {
         format: FORMAT,
         length: events.len(),
         events: lz4_flex::block::compress(&events).into(),
@@ -295,13 +296,13 @@ pub(super) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     rmp_serde::to_vec_named(value).expect("encoding plain data in memory cannot fail")
 }
 
-fn version_of(event: &Kept) -> u64 {
-    placed(&event.raw.subject).map_or(0, |(_, version)| version)
+fn version_of(event: &StoredMessage) -> u64 {
+    parse_event_subject(&event.raw.subject).map_or(0, |(_, version)| version)
 }
 
 /// Parses the aggregate prefix and version from an event subject, including for unknown event types. Returns `None`
 /// if the subject has a different form.
-pub(crate) fn placed(subject: &str) -> Option<(&str, u64)> {
+pub(crate) fn parse_event_subject(subject: &str) -> Option<(&str, u64)> {
     let mut dots = subject.match_indices('.').map(|(index, _)| index);
     let end = dots.nth(4)?;
     let version_end = dots.next()?;
@@ -319,15 +320,15 @@ fn archived_prefix(prefix: &str) -> String {
 
 /// The existing parts of an aggregate, identified by the version of their first event.
 #[derive(Debug, Default)]
-pub(crate) struct Names {
+pub(crate) struct PartIndex {
     prefix: String,
     /// The parts that form the contiguous history, in order.
     history: Vec<u64>,
     /// Parts that do not continue the history, with the sequences of their first events.
-    aside: Vec<(u64, u64)>,
+    detached: Vec<(u64, u64)>,
 }
 
-impl Names {
+impl PartIndex {
     /// Returns a filter for all parts of an aggregate.
     pub fn filter(aggregate: &AggregateId) -> String {
         format!("{}.>", archived_prefix(aggregate.prefix()))
@@ -353,21 +354,21 @@ impl Names {
         Self {
             prefix,
             history,
-            aside,
+            detached: aside,
         }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.history.is_empty() && self.aside.is_empty()
+        self.history.is_empty() && self.detached.is_empty()
     }
 
     /// Returns `true` if any part does not continue the history.
     pub fn is_broken(&self) -> bool {
-        !self.aside.is_empty()
+        !self.detached.is_empty()
     }
 
-    pub fn all(&self) -> Vec<String> {
-        let aside = self.aside.iter();
+    pub fn all_subjects(&self) -> Vec<String> {
+        let aside = self.detached.iter();
         let aside = aside.map(|(version, at)| format!("{}.{version}.{at}", self.prefix));
         self.history().chain(aside).collect()
     }
@@ -378,7 +379,7 @@ impl Names {
     }
 
     /// Returns the parts of the history, starting with the one that contains `version`.
-    pub fn beginning_with(&self, version: u64) -> Vec<String> {
+    pub fn history_since(&self, version: u64) -> Vec<String> {
         let later = self.history.iter().filter(|first| **first > version);
         let skipped = (self.history.len() - later.count()).saturating_sub(1);
         self.history().skip(skipped).collect()

@@ -16,7 +16,7 @@ pub(crate) struct Span {
     pub first: u64,
     pub last: u64,
     /// The part's sequence in the archive.
-    pub at: u64,
+    pub archive_sequence: u64,
 }
 
 /// The message that marks a window as archived.
@@ -29,7 +29,7 @@ pub(crate) struct Seal {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Written {
+struct EncodedSeal {
     format: u32,
     stream: String,
     first: u64,
@@ -43,11 +43,11 @@ struct Written {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InvalidSeal {
     #[error("malformed seal")]
-    Shape(#[from] rmp_serde::decode::Error),
+    Malformed(#[from] rmp_serde::decode::Error),
     #[error("the seal has format {0}, but this version supports only up to {FORMAT}: upgrade")]
     Newer(u32),
     #[error("the seal's sequence range does not match its subject")]
-    Other,
+    RangeMismatch,
 }
 
 impl Seal {
@@ -67,14 +67,20 @@ impl Seal {
 
     pub fn to_bytes(&self, stream: StreamId, window: Window) -> Bytes {
         let parts = self.parts.iter();
-        super::part::encode(&Written {
+        super::part::encode(&EncodedSeal {
             format: FORMAT,
             stream: stream.name(),
             first: window.first,
             last: window.last,
             events: self.events,
             parts: parts
-                .map(|Span { first, last, at }| (*at, *first, *last))
+                .map(
+                    |Span {
+                         first,
+                         last,
+                         archive_sequence: at,
+                     }| (*at, *first, *last),
+                )
                 .collect(),
             digest: self.digest,
         })
@@ -90,18 +96,22 @@ impl Seal {
         if format > FORMAT {
             return Err(InvalidSeal::Newer(format));
         }
-        let written: Written = rmp_serde::from_slice(bytes)?;
+        let written: EncodedSeal = rmp_serde::from_slice(bytes)?;
         let is_it = written.stream == stream.name()
             && written.first == window.first
             && written.last == window.last;
         if !is_it {
-            return Err(InvalidSeal::Other);
+            return Err(InvalidSeal::RangeMismatch);
         }
         let parts = written.parts.into_iter();
         Ok(Self {
             events: written.events,
             parts: parts
-                .map(|(at, first, last)| Span { first, last, at })
+                .map(|(at, first, last)| Span {
+                    first,
+                    last,
+                    archive_sequence: at,
+                })
                 .collect(),
             digest: written.digest,
         })

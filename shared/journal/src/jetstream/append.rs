@@ -8,9 +8,9 @@ use contracts::{
 use tokio::time::{Instant, timeout};
 
 use super::{
-    begun::Begun,
-    call::{CallError, Pause},
-    group::{Guarded, Outcome, Turn},
+    begun::AppendStart,
+    call::{Backoff, CallError},
+    group::{CommitGuard, GroupOutcome, PreparedEvent},
     headers::header_map,
     journal::JetStreamJournal,
     pipeline,
@@ -18,30 +18,33 @@ use super::{
 };
 use crate::{
     Aggregates as _, Unavailable,
-    append::{AppendAllError, AppendError, TOGETHER_MAX, claim, is_over, is_own},
+    append::{
+        AppendAllError, AppendError, BATCH_EVENTS_MAX, claim_check_digest, is_identical,
+        is_past_deadline,
+    },
     stored::Raw,
 };
 
 /// The result of storing the events of one decision as a batch.
-enum Together {
+enum BatchOutcome {
     Stored,
     /// The outcome is unknown: some, all or none of the events may be stored. Contains the outcome of the group
     /// commit attempt.
-    Unknown(Outcome),
+    Unknown(GroupOutcome),
     NotTried,
 }
 
 /// What the log contains at the conflicting version.
-enum Look {
+enum StoredVersion {
     Own(u64),
     Other,
     /// No event is stored at this version: a competing append is in flight, or the broker failed.
-    Nothing,
+    Absent,
 }
 
 impl JetStreamJournal {
     pub(super) async fn append_event(&self, envelope: &Envelope) -> Result<Position, AppendError> {
-        self.append_begun(envelope, Begun::now(&self.link), None)
+        self.append_one(envelope, AppendStart::now(&self.link), None)
             .await
     }
 
@@ -51,16 +54,16 @@ impl JetStreamJournal {
         envelopes: &[Envelope],
         until: Option<Instant>,
     ) -> Result<usize, AppendAllError> {
-        let asked = Begun::now(&self.link);
-        let mut alone = match self.append_together(envelopes, asked, until).await {
-            Together::Stored => return Ok(envelopes.len()),
-            Together::Unknown(joined) => Some((asked, joined)),
-            Together::NotTried => None,
+        let asked = AppendStart::now(&self.link);
+        let mut alone = match self.append_batch(envelopes, asked, until).await {
+            BatchOutcome::Stored => return Ok(envelopes.len()),
+            BatchOutcome::Unknown(joined) => Some((asked, joined)),
+            BatchOutcome::NotTried => None,
         };
         let may_be_stored = alone.is_some();
         let mut stored = 0;
         for envelope in envelopes {
-            if stored > 0 && is_over(until) {
+            if stored > 0 && is_past_deadline(until) {
                 // The deadline has passed, so do not append this event. It may already have been stored with the
                 // first one. The caller must be told, or it would attribute the event to another process.
                 if may_be_stored && self.is_stored_as_sent(envelope).await {
@@ -71,11 +74,11 @@ impl JetStreamJournal {
             }
             let (begun, joined) = alone.take().unzip();
             // All events were decided from the state known at the start.
-            let begun = begun.unwrap_or_else(|| Begun {
+            let begun = begun.unwrap_or_else(|| AppendStart {
                 at: Instant::now(),
                 ..asked
             });
-            match self.append_begun(envelope, begun, joined).await {
+            match self.append_one(envelope, begun, joined).await {
                 Ok(_) => stored += 1,
                 Err(source) => return Err(AppendAllError { stored, source }),
             }
@@ -84,26 +87,31 @@ impl JetStreamJournal {
     }
 
     /// Stores the events in a group commit or a pipeline.
-    async fn append_together(
+    async fn append_batch(
         &self,
         envelopes: &[Envelope],
-        begun: Begun,
+        begun: AppendStart,
         until: Option<Instant>,
-    ) -> Together {
+    ) -> BatchOutcome {
         let [first, _, ..] = envelopes else {
-            return Together::NotTried;
+            return BatchOutcome::NotTried;
         };
         let subject = &first.subject;
         let follow = (subject.version..).zip(envelopes).all(|(version, next)| {
             next.subject.version == version && next.subject.aggregate == subject.aggregate
         });
-        let is_inline = |it| matches!(claim(it), Ok(None));
-        let fit = follow && envelopes.len() <= TOGETHER_MAX && envelopes.iter().all(is_inline);
-        if !fit || !self.gathers() || is_over(until) {
-            return Together::NotTried;
+        let is_inline = |it| matches!(claim_check_digest(it), Ok(None));
+        let fit = follow && envelopes.len() <= BATCH_EVENTS_MAX && envelopes.iter().all(is_inline);
+        if !fit || !self.supports_batches() || is_past_deadline(until) {
+            return BatchOutcome::NotTried;
         }
-        let events = || envelopes.iter().map(as_sent).collect::<Option<Vec<_>>>();
-        let mut joined = Outcome::Alone(None);
+        let events = || {
+            envelopes
+                .iter()
+                .map(prepare_event)
+                .collect::<Option<Vec<_>>>()
+        };
+        let mut joined = GroupOutcome::Ungrouped(None);
         if let Some(groups) = &self.groups
             && let Some(events) = events()
         {
@@ -112,40 +120,43 @@ impl JetStreamJournal {
             // After a timeout the outcome is unknown, so each event is checked individually.
             joined = joining.await.unwrap_or(joined);
         }
-        if let Outcome::Stored(_) = joined {
-            return Together::Stored;
+        if let GroupOutcome::Stored(_) = joined {
+            return BatchOutcome::Stored;
         }
         // Waiting for the group may have taken a long time.
-        let is_late = is_over(until) || begun.is_over(&self.link);
+        let is_late = is_past_deadline(until) || begun.is_stale(&self.link);
         if self.pipelines
             && !is_late
             && let Some(events) = events()
         {
             match pipeline::send(&self.link, events).await {
-                Ok(()) => return Together::Stored,
+                Ok(()) => return BatchOutcome::Stored,
                 Err(error) => {
                     tracing::debug!(%error, "the outcome of a pipelined append is unknown")
                 }
             }
         }
-        Together::Unknown(joined)
+        BatchOutcome::Unknown(joined)
     }
 
     /// Returns `true` if the leader has the event exactly as sent. Returns `false` if the leader is unavailable.
     async fn is_stored_as_sent(&self, envelope: &Envelope) -> bool {
         let stream = self.count.stream_of(&envelope.subject.aggregate);
-        matches!(self.look(envelope, stream).await, Ok(Look::Own(_)))
+        matches!(
+            self.compare_stored(envelope, stream).await,
+            Ok(StoredVersion::Own(_))
+        )
     }
 
     /// Appends one event. `joined` is the outcome of an earlier group commit attempt, if any.
-    async fn append_begun(
+    async fn append_one(
         &self,
         envelope: &Envelope,
-        begun: Begun,
-        joined: Option<Outcome>,
+        begun: AppendStart,
+        joined: Option<GroupOutcome>,
     ) -> Result<Position, AppendError> {
         let subject = envelope.subject.text();
-        if claim(envelope)?.is_some() {
+        if claim_check_digest(envelope)?.is_some() {
             let kept = self.put(envelope.payload.clone()).await;
             kept.map_err(|source| AppendError::Payload {
                 subject: subject.clone(),
@@ -160,9 +171,9 @@ impl JetStreamJournal {
                 None => self.append_in_group(envelope, stream, begun).await,
             };
             match joined {
-                Outcome::Stored(sequence) => Ok(Position { stream, sequence }),
-                Outcome::Alone(turn) => {
-                    self.append_until_known(envelope, &subject, stream, (begun, turn), &mut last)
+                GroupOutcome::Stored(sequence) => Ok(Position { stream, sequence }),
+                GroupOutcome::Ungrouped(turn) => {
+                    self.append_with_retries(envelope, &subject, stream, (begun, turn), &mut last)
                         .await
                 }
             }
@@ -181,13 +192,13 @@ impl JetStreamJournal {
         &self,
         envelope: &Envelope,
         stream: StreamId,
-        begun: Begun,
-    ) -> Outcome {
-        let alone = Outcome::Alone(None);
+        begun: AppendStart,
+    ) -> GroupOutcome {
+        let alone = GroupOutcome::Ungrouped(None);
         let Some(groups) = &self.groups else {
             return alone;
         };
-        match as_sent(envelope) {
+        match prepare_event(envelope) {
             Some(event) => groups.join(stream, vec![event], begun).await,
             // The event cannot be sent. The individual append will report the error.
             None => alone,
@@ -196,20 +207,20 @@ impl JetStreamJournal {
 
     /// Resends the same bytes until the broker accepts or definitively rejects them. After a reconnection,
     /// continues only if the preceding event is still stored.
-    async fn append_until_known(
+    async fn append_with_retries(
         &self,
         envelope: &Envelope,
         subject: &str,
         stream: StreamId,
-        (mut begun, mut turn): (Begun, Option<Turn>),
+        (mut begun, mut turn): (AppendStart, Option<CommitGuard>),
         last: &mut CallError,
     ) -> Result<Position, AppendError> {
-        let guard = guard(envelope);
-        let headers = guarded(envelope, &guard);
+        let guard = concurrency_filter(envelope);
+        let headers = conditional_headers(envelope, &guard);
         let at = |sequence| Position { stream, sequence };
-        let mut pause = Pause::default();
+        let mut pause = Backoff::default();
         loop {
-            if begun.is_old() {
+            if begun.is_expired() {
                 return Err(AppendError::Unavailable {
                     subject: subject.to_owned(),
                     source: Unavailable::new("append an event", last.clone()),
@@ -218,7 +229,7 @@ impl JetStreamJournal {
             let epoch = self.link.epoch();
             if begun.epoch != epoch {
                 drop(turn.take());
-                match self.has_before(envelope, stream).await {
+                match self.has_predecessor(envelope, stream).await {
                     Ok(true) => begun.epoch = epoch,
                     Ok(false) => {
                         return Err(AppendError::Conflict {
@@ -241,20 +252,20 @@ impl JetStreamJournal {
                         .api_code()
                         .is_some_and(|code| CONFLICTS.contains(&code)) =>
                 {
-                    match self.look(envelope, stream).await {
-                        Ok(Look::Own(sequence)) => return Ok(at(sequence)),
-                        Ok(Look::Other) => {
+                    match self.compare_stored(envelope, stream).await {
+                        Ok(StoredVersion::Own(sequence)) => return Ok(at(sequence)),
+                        Ok(StoredVersion::Other) => {
                             return Err(AppendError::Conflict {
                                 subject: subject.to_owned(),
                             });
                         }
-                        Ok(Look::Nothing) => *last = error,
+                        Ok(StoredVersion::Absent) => *last = error,
                         Err(error) => *last = error,
                     }
                 }
                 Err(error) if error.is_transient() => *last = error,
                 Err(error) => {
-                    return Err(AppendError::Refused {
+                    return Err(AppendError::Rejected {
                         subject: subject.to_owned(),
                         reason: error.to_string(),
                     });
@@ -266,7 +277,11 @@ impl JetStreamJournal {
 
     /// Returns `true` if the leader has the preceding event. After a power loss the broker may have lost its last
     /// few seconds of writes, and the optimistic concurrency check does not detect missing earlier events.
-    async fn has_before(&self, envelope: &Envelope, stream: StreamId) -> Result<bool, CallError> {
+    async fn has_predecessor(
+        &self,
+        envelope: &Envelope,
+        stream: StreamId,
+    ) -> Result<bool, CallError> {
         let Subject {
             aggregate, version, ..
         } = &envelope.subject;
@@ -280,7 +295,11 @@ impl JetStreamJournal {
     }
 
     /// Compares the leader's event at this version byte for byte with the one sent.
-    async fn look(&self, envelope: &Envelope, stream: StreamId) -> Result<Look, CallError> {
+    async fn compare_stored(
+        &self,
+        envelope: &Envelope,
+        stream: StreamId,
+    ) -> Result<StoredVersion, CallError> {
         let aggregate = &envelope.subject.aggregate;
         let filter = aggregate.version_filter(envelope.subject.version);
         if let Some((sequence, stored)) = self.last_message(&stream.name(), &filter).await? {
@@ -288,10 +307,10 @@ impl JetStreamJournal {
                 payload: envelope.stored_payload(),
                 ..Raw::from(envelope)
             };
-            return Ok(if is_own(&stored, &sent) {
-                Look::Own(sequence)
+            return Ok(if is_identical(&stored, &sent) {
+                StoredVersion::Own(sequence)
             } else {
-                Look::Other
+                StoredVersion::Other
             });
         }
         // The concurrency check for version 1 covers the whole aggregate, which may contain only later versions.
@@ -299,19 +318,19 @@ impl JetStreamJournal {
             .last_message(&stream.name(), &aggregate.filter())
             .await?;
         Ok(match any {
-            Some(_) if envelope.subject.version == 1 => Look::Other,
-            Some(_) | None => Look::Nothing,
+            Some(_) if envelope.subject.version == 1 => StoredVersion::Other,
+            Some(_) | None => StoredVersion::Absent,
         })
     }
 }
 
 /// Converts the event for a group commit. Returns `None` if it cannot be sent.
-fn as_sent(envelope: &Envelope) -> Option<Guarded> {
-    let (subject, guard) = (envelope.subject.text(), guard(envelope));
-    let headers = guarded(envelope, &guard);
+fn prepare_event(envelope: &Envelope) -> Option<PreparedEvent> {
+    let (subject, guard) = (envelope.subject.text(), concurrency_filter(envelope));
+    let headers = conditional_headers(envelope, &guard);
     let bytes = headers.iter().map(|(name, value)| name.len() + value.len());
     let payload = envelope.stored_payload();
-    Some(Guarded {
+    Some(PreparedEvent {
         aggregate: envelope.subject.aggregate.clone(),
         bytes: subject.len() + bytes.sum::<usize>() + payload.len(),
         subject,
@@ -321,7 +340,7 @@ fn as_sent(envelope: &Envelope) -> Option<Guarded> {
 }
 
 /// Returns the subject filter for the optimistic concurrency check. No stored message may match it.
-fn guard(envelope: &Envelope) -> String {
+fn concurrency_filter(envelope: &Envelope) -> String {
     let aggregate = &envelope.subject.aggregate;
     match envelope.subject.version {
         1 => aggregate.filter(),
@@ -330,7 +349,7 @@ fn guard(envelope: &Envelope) -> String {
 }
 
 /// Returns the event's headers, including those for the optimistic concurrency check.
-fn guarded<'a>(envelope: &'a Envelope, guard: &'a str) -> Vec<(&'a str, &'a str)> {
+fn conditional_headers<'a>(envelope: &'a Envelope, guard: &'a str) -> Vec<(&'a str, &'a str)> {
     let guards = [
         ("Nats-Expected-Last-Subject-Sequence", "0"),
         ("Nats-Expected-Last-Subject-Sequence-Subject", guard),

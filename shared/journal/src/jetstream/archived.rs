@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    call::{CallError, READ_PATIENCE, patiently},
+    call::{CallError, READ_TIMEOUT, with_retries},
     delivered::version_of,
     direct::{BATCH_MAX, Batch, READ_BYTES_MAX},
     journal::JetStreamJournal,
@@ -20,18 +20,19 @@ use crate::{
     Unavailable,
     archive::{
         Window,
-        part::{Names, events_of},
+        part::{PartIndex, decode_events},
         seal::{Seal, Span},
     },
     history::{
-        Fault, LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Page, check_after, check_head, decoded,
+        HistoryError, LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Page, check_after, check_head,
+        decode_entries,
     },
     layout::ARCHIVE,
-    stored::{Entry, Kept, Raw},
+    stored::{Entry, Raw, StoredMessage},
 };
 
 /// The number of parts per request, totaling at most 4 MiB.
-const PARTS_AT_ONCE: usize = 8;
+const PARTS_PER_REQUEST: usize = 8;
 
 /// The result of requesting a page from the archive.
 pub(super) enum ArchivedPage {
@@ -39,7 +40,7 @@ pub(super) enum ArchivedPage {
     /// The requested page starts after the last archived event.
     AtEnd,
     /// The archive has none of the requested events.
-    Nothing,
+    NotArchived,
 }
 
 impl JetStreamJournal {
@@ -50,8 +51,8 @@ impl JetStreamJournal {
         let name = stream.name();
         let live = aggregate.filter();
         let found = async {
-            let is_live = !self.subjects_of(&name, &live).await?.is_empty();
-            Ok(is_live || is_archived(stream) && !self.parts_of(aggregate).await?.is_empty())
+            let is_live = !self.list_subjects(&name, &live).await?.is_empty();
+            Ok(is_live || is_archived(stream) && !self.list_parts(aggregate).await?.is_empty())
         };
         let found: Result<bool, CallError> = found.await;
         found
@@ -59,14 +60,14 @@ impl JetStreamJournal {
     }
 
     /// Lists the parts of an aggregate, according to the archive's leader.
-    async fn parts_of(&self, aggregate: &AggregateId) -> Result<Names, CallError> {
-        let filter = Names::filter(aggregate);
-        let subjects = self.subjects_of(ARCHIVE, &filter).await?;
-        Ok(Names::of(aggregate, &subjects))
+    async fn list_parts(&self, aggregate: &AggregateId) -> Result<PartIndex, CallError> {
+        let filter = PartIndex::filter(aggregate);
+        let subjects = self.list_subjects(ARCHIVE, &filter).await?;
+        Ok(PartIndex::of(aggregate, &subjects))
     }
 
     /// Lists the subjects that match a filter, using the stream leader's index. No messages are read.
-    pub(super) async fn subjects_of(
+    pub(super) async fn list_subjects(
         &self,
         stream: &str,
         filter: &str,
@@ -88,7 +89,7 @@ impl JetStreamJournal {
             let request = json!({ "subjects_filter": filter, "offset": all.len() });
             let info: Info = self
                 .link
-                .api_patiently(&operation, &request, READ_PATIENCE)
+                .api_with_retries(&operation, &request, READ_TIMEOUT)
                 .await?;
             let before = all.len();
             all.extend(info.state.subjects.into_keys());
@@ -99,13 +100,13 @@ impl JetStreamJournal {
     }
 
     /// Reads the archived events of an aggregate, keyed by sequence.
-    pub(super) async fn archived(
+    pub(super) async fn archived_events(
         &self,
         aggregate: &AggregateId,
     ) -> Result<BTreeMap<u64, Raw>, CallError> {
-        let names = self.parts_of(aggregate).await?;
+        let names = self.list_parts(aggregate).await?;
         let mut archived = BTreeMap::new();
-        for subjects in names.all().chunks(PARTS_AT_ONCE) {
+        for subjects in names.all_subjects().chunks(PARTS_PER_REQUEST) {
             let parts = self.read_parts(subjects).await?;
             archived.extend(parts.into_iter().map(|kept| (kept.sequence, kept.raw)));
         }
@@ -113,7 +114,7 @@ impl JetStreamJournal {
     }
 
     /// Reads the events in these parts. The subjects were listed by the leader, so each part must exist.
-    async fn read_parts(&self, subjects: &[String]) -> Result<Vec<Kept>, CallError> {
+    async fn read_parts(&self, subjects: &[String]) -> Result<Vec<StoredMessage>, CallError> {
         let mut found = BTreeMap::new();
         if let Batch::Messages { messages, .. } = self.newest(ARCHIVE, subjects).await? {
             found.extend(
@@ -128,8 +129,8 @@ impl JetStreamJournal {
                 payload
             } else {
                 // The replica is lagging, or omitted this part because the response was full.
-                let message = patiently(READ_PATIENCE, || self.last_message(ARCHIVE, subject));
-                let gone = || CallError::Answer(format!("`{subject}` is missing"));
+                let message = with_retries(READ_TIMEOUT, || self.last_message(ARCHIVE, subject));
+                let gone = || CallError::UnexpectedResponse(format!("`{subject}` is missing"));
                 message.await?.ok_or_else(gone)?.1.payload
             };
             events.extend(decode(subject, &payload)?);
@@ -142,7 +143,7 @@ impl JetStreamJournal {
         &self,
         aggregate: &AggregateId,
     ) -> Result<Option<(u64, Raw)>, CallError> {
-        let names = self.parts_of(aggregate).await?;
+        let names = self.list_parts(aggregate).await?;
         let Some(last) = names.history().last() else {
             return Ok(None);
         };
@@ -162,19 +163,19 @@ impl JetStreamJournal {
             aggregate: aggregate.clone(),
             fault,
         };
-        let names = self.parts_of(aggregate).await.map_err(unavailable)?;
+        let names = self.list_parts(aggregate).await.map_err(unavailable)?;
         if names.is_empty() {
-            return Ok(ArchivedPage::Nothing);
+            return Ok(ArchivedPage::NotArchived);
         }
         if names.is_broken() {
             // Only a full load can identify the first point of corruption.
-            self.load_events(aggregate, crate::history::Read::Confirmed)
+            self.load_events(aggregate, crate::history::ReadConsistency::Confirmed)
                 .await?;
         }
         let due = after.map_or(1, |head| head.version + 1);
         let (mut entries, mut bytes) = (Vec::new(), 0);
         let mut before = None;
-        'parts: for subject in names.beginning_with(due) {
+        'parts: for subject in names.history_since(due) {
             for kept in self.read_parts(&[subject]).await.map_err(unavailable)? {
                 let version = version_of(&kept.raw.subject);
                 let sequence = kept.sequence;
@@ -185,28 +186,32 @@ impl JetStreamJournal {
                 if entries.len() == PAGE_EVENTS_MAX || bytes >= PAGE_BYTES {
                     break 'parts;
                 }
-                let entry = self.entry(Position { stream, sequence }, kept.raw).await?;
+                let entry = self
+                    .decode_entry(Position { stream, sequence }, kept.raw)
+                    .await?;
                 bytes += entry.raw.payload.len();
                 entries.push(entry);
             }
         }
         if entries.is_empty() {
             let Some((sequence, raw)) = before else {
-                return Ok(ArchivedPage::Nothing);
+                return Ok(ArchivedPage::NotArchived);
             };
-            let before = self.entry(Position { stream, sequence }, raw).await?;
-            let before = decoded(vec![before])?;
+            let before = self
+                .decode_entry(Position { stream, sequence }, raw)
+                .await?;
+            let before = decode_entries(vec![before])?;
             let last = before.last().map(|(_, event)| event);
             let Some(after) =
                 after.filter(|after| last.is_some_and(|it| it.version() == after.version))
             else {
-                return Ok(ArchivedPage::Nothing);
+                return Ok(ArchivedPage::NotArchived);
             };
             // There is no later event whose chained hash would reveal a fork.
             check_head(after, last).map_err(corrupt)?;
             return Ok(ArchivedPage::AtEnd);
         }
-        let events = decoded(entries)?;
+        let events = decode_entries(entries)?;
         let checked = check_after(after, events.iter().map(|(_, event)| event));
         checked.map_err(corrupt)?;
         // More events may be in the live stream. The next page will return them.
@@ -224,14 +229,14 @@ impl JetStreamJournal {
     ) -> Result<Vec<Entry>, Unavailable> {
         let stream = self.count.stream_of(aggregate);
         let unavailable = |error| Unavailable::new(format!("follow `{aggregate}`"), error);
-        let archived = self.archived(aggregate).await.map_err(unavailable)?;
+        let archived = self.archived_events(aggregate).await.map_err(unavailable)?;
         let mut entries = Vec::new();
         for (sequence, raw) in archived.range(after + 1..) {
             let position = Position {
                 stream,
                 sequence: *sequence,
             };
-            entries.push(self.entry(position, raw.clone()).await?);
+            entries.push(self.decode_entry(position, raw.clone()).await?);
         }
         Ok(entries)
     }
@@ -249,7 +254,7 @@ impl JetStreamJournal {
         if is_purged && is_archived(stream) {
             return self.read_archived(stream, after, max_events).await;
         }
-        self.entries(stream, found).await
+        self.decode_batch(stream, found).await
     }
 
     /// Reads archived events after a purged sequence, up to the end of its window. The result is never empty.
@@ -270,29 +275,33 @@ impl JetStreamJournal {
         after: u64,
     ) -> Result<ArchivedWindow, Unavailable> {
         let window = self.window.window_of(after + 1);
-        let seal = match self.seal_of(stream, window).await {
+        let seal = match self.read_seal(stream, window).await {
             Ok(Some(seal)) => seal,
             Ok(None) => {
                 let (first, last) = (window.first, window.last);
                 let why = format!("sequences {first} to {last} were purged without being sealed");
-                return Err(unread(stream, after, CallError::Answer(why)));
+                return Err(archive_read_error(
+                    stream,
+                    after,
+                    CallError::UnexpectedResponse(why),
+                ));
             }
-            Err(error) => return Err(unread(stream, after, error)),
+            Err(error) => return Err(archive_read_error(stream, after, error)),
         };
         let spans = seal.parts.into_iter().filter(|span| span.last > after);
         let spans: VecDeque<Span> = spans.collect();
         Ok(ArchivedWindow {
             stream,
             last: window.last,
-            reached: after,
-            parts: Parts::new(&spans),
+            cursor: after,
+            parts: PartFetcher::new(&spans),
             spans,
-            waiting: BTreeMap::new(),
+            buffered: BTreeMap::new(),
         })
     }
 
     /// Reads the seal from any replica, falling back to the leader if the replica does not have it.
-    async fn seal_of(&self, stream: StreamId, window: Window) -> Result<Option<Seal>, CallError> {
+    async fn read_seal(&self, stream: StreamId, window: Window) -> Result<Option<Seal>, CallError> {
         let subject = Seal::subject(stream, window);
         let near = self.newest(ARCHIVE, std::slice::from_ref(&subject)).await?;
         let near = match near {
@@ -301,27 +310,28 @@ impl JetStreamJournal {
         };
         match near {
             Some(found) => decode_seal(&found.raw.payload, stream, window).map(Some),
-            None => self.leaders_seal(stream, window).await,
+            None => self.read_leader_seal(stream, window).await,
         }
     }
 
-    pub(super) async fn leaders_seal(
+    pub(super) async fn read_leader_seal(
         &self,
         stream: StreamId,
         window: Window,
     ) -> Result<Option<Seal>, CallError> {
         let subject = Seal::subject(stream, window);
-        let found = patiently(READ_PATIENCE, || self.last_message(ARCHIVE, &subject)).await?;
+        let found = with_retries(READ_TIMEOUT, || self.last_message(ARCHIVE, &subject)).await?;
         found
             .map(|(_, raw)| decode_seal(&raw.payload, stream, window))
             .transpose()
     }
 
     /// Reads a part from the leader, by its sequence in the archive.
-    async fn leaders_part(&self, at: u64) -> Result<Raw, CallError> {
+    async fn read_leader_part(&self, at: u64) -> Result<Raw, CallError> {
         let request = json!({ "seq": at });
-        let found = patiently(READ_PATIENCE, || self.leader_message(ARCHIVE, &request)).await?;
-        let found = found.ok_or_else(|| CallError::Answer(format!("part {at} is missing")))?;
+        let found = with_retries(READ_TIMEOUT, || self.leader_message(ARCHIVE, &request)).await?;
+        let found =
+            found.ok_or_else(|| CallError::UnexpectedResponse(format!("part {at} is missing")))?;
         Ok(found.raw)
     }
 }
@@ -332,18 +342,18 @@ pub(super) struct ArchivedWindow {
     stream: StreamId,
     last: u64,
     /// The last sequence returned, or initially the sequence to start after.
-    reached: u64,
+    cursor: u64,
     /// The parts that have not been read yet.
     spans: VecDeque<Span>,
-    parts: Parts,
+    parts: PartFetcher,
     /// Events that have been read but not yet returned.
-    waiting: BTreeMap<u64, Kept>,
+    buffered: BTreeMap<u64, StoredMessage>,
 }
 
 impl ArchivedWindow {
     /// Returns `true` if all events of the window have been returned.
     pub fn is_at_end(&self) -> bool {
-        self.reached >= self.last
+        self.cursor >= self.last
     }
 
     /// Returns the next events. The result is never empty before the end of the window.
@@ -352,29 +362,29 @@ impl ArchivedWindow {
         journal: &JetStreamJournal,
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
-        let (stream, after) = (self.stream, self.reached);
-        let kept = self.kept(journal, max_events.max(1)).await;
-        let kept = kept.map_err(|error| unread(stream, after, error))?;
+        let (stream, after) = (self.stream, self.cursor);
+        let kept = self.next_messages(journal, max_events.max(1)).await;
+        let kept = kept.map_err(|error| archive_read_error(stream, after, error))?;
         let Some(last) = kept.last() else {
-            let why = CallError::Answer(format!("the window ends at sequence {after}"));
-            return Err(unread(stream, after, why));
+            let why = CallError::UnexpectedResponse(format!("the window ends at sequence {after}"));
+            return Err(archive_read_error(stream, after, why));
         };
-        self.reached = last.sequence;
-        journal.entries(stream, kept).await
+        self.cursor = last.sequence;
+        journal.decode_batch(stream, kept).await
     }
 
-    async fn kept(
+    async fn next_messages(
         &mut self,
         journal: &JetStreamJournal,
         max_events: usize,
-    ) -> Result<Vec<Kept>, CallError> {
+    ) -> Result<Vec<StoredMessage>, CallError> {
         let (mut kept, mut bytes) = (Vec::new(), 0);
         loop {
             // All events before the start of the next part are already buffered.
             let there_up_to = self.spans.front().map_or(u64::MAX, |span| span.first);
             while kept.len() < max_events
                 && bytes < READ_BYTES_MAX
-                && let Some(next) = self.waiting.first_entry()
+                && let Some(next) = self.buffered.first_entry()
                 && *next.key() < there_up_to
             {
                 let next = next.remove();
@@ -387,65 +397,75 @@ impl ArchivedWindow {
             let Some(span) = self.spans.front().copied() else {
                 return Ok(kept);
             };
-            let events = decode_part(&self.parts.take(journal, span).await?)?;
+            let events = decode_part(&self.parts.fetch(journal, span).await?)?;
             self.spans.pop_front();
-            let reached = self.reached;
+            let reached = self.cursor;
             let events = events.into_iter().filter(|it| it.sequence > reached);
-            self.waiting.extend(events.map(|it| (it.sequence, it)));
+            self.buffered.extend(events.map(|it| (it.sequence, it)));
         }
     }
 }
 
-fn unread(stream: StreamId, after: u64, error: CallError) -> Unavailable {
+fn archive_read_error(stream: StreamId, after: u64, error: CallError) -> Unavailable {
     let refused = !error.is_transient();
     let doing = format!(
         "read the archive of `{}` after sequence {after}",
         stream.name()
     );
-    Unavailable::new(doing, error).refused(refused)
+    Unavailable::new(doing, error).permanent(refused)
 }
 
 /// Fetches the stored parts of a window. Parts are usually adjacent, so one request returns several. Any replica
 /// may respond, because replicas contain only what the leader has acknowledged. Parts that the replica does not
 /// have yet are fetched from the leader.
-pub(super) struct Parts {
+pub(super) struct PartFetcher {
     wanted: BTreeSet<u64>,
     found: BTreeMap<u64, Raw>,
 }
 
-impl Parts {
+impl PartFetcher {
     pub fn new<'a>(spans: impl IntoIterator<Item = &'a Span>) -> Self {
         Self {
-            wanted: spans.into_iter().map(|span| span.at).collect(),
+            wanted: spans
+                .into_iter()
+                .map(|span| span.archive_sequence)
+                .collect(),
             found: BTreeMap::new(),
         }
     }
 
-    pub async fn take(&mut self, journal: &JetStreamJournal, span: Span) -> Result<Raw, CallError> {
-        if let Some(part) = self.found.remove(&span.at) {
+    pub async fn fetch(
+        &mut self,
+        journal: &JetStreamJournal,
+        span: Span,
+    ) -> Result<Raw, CallError> {
+        if let Some(part) = self.found.remove(&span.archive_sequence) {
             return Ok(part);
         }
         let request = json!({
-            "seq": span.at,
+            "seq": span.archive_sequence,
             "batch": self.wanted.len().clamp(1, BATCH_MAX),
             "max_bytes": READ_BYTES_MAX / 2,
         });
-        let answer = patiently(READ_PATIENCE, || journal.direct(ARCHIVE, request.clone())).await?;
+        let answer = with_retries(READ_TIMEOUT, || {
+            journal.direct_get(ARCHIVE, request.clone())
+        })
+        .await?;
         if let Batch::Messages { messages, .. } = answer {
             let wanted = messages
                 .into_iter()
                 .filter(|it| self.wanted.remove(&it.sequence));
             self.found.extend(wanted.map(|it| (it.sequence, it.raw)));
         }
-        match self.found.remove(&span.at) {
+        match self.found.remove(&span.archive_sequence) {
             Some(part) => Ok(part),
-            None => journal.leaders_part(span.at).await,
+            None => journal.read_leader_part(span.archive_sequence).await,
         }
     }
 }
 
 /// Decodes the events of a part.
-pub(super) fn decode_part(part: &Raw) -> Result<Vec<Kept>, CallError> {
+pub(super) fn decode_part(part: &Raw) -> Result<Vec<StoredMessage>, CallError> {
     decode(&part.subject, &part.payload)
 }
 
@@ -455,28 +475,29 @@ pub(super) fn is_archived(stream: StreamId) -> bool {
 }
 
 /// Merges archived and live events into one history.
-pub(super) fn joined(
+pub(super) fn merge_history(
     archived: BTreeMap<u64, Raw>,
     live: BTreeMap<u64, Raw>,
-) -> Result<BTreeMap<u64, Raw>, Fault> {
+) -> Result<BTreeMap<u64, Raw>, HistoryError> {
     let mut all = archived;
     for (sequence, raw) in live {
         let version = version_of(&raw.subject).unwrap_or(0);
         if all.get(&sequence).is_some_and(|known| *known != raw) {
-            return Err(Fault::Forked { version });
+            return Err(HistoryError::Forked { version });
         }
         all.insert(sequence, raw);
     }
     Ok(all)
 }
 
-fn decode(subject: &str, payload: &[u8]) -> Result<Vec<Kept>, CallError> {
-    events_of(payload).map_err(|error| CallError::Answer(format!("`{subject}`: {error}")))
+fn decode(subject: &str, payload: &[u8]) -> Result<Vec<StoredMessage>, CallError> {
+    decode_events(payload)
+        .map_err(|error| CallError::UnexpectedResponse(format!("`{subject}`: {error}")))
 }
 
 fn decode_seal(payload: &[u8], stream: StreamId, window: Window) -> Result<Seal, CallError> {
     Seal::from_bytes(payload, stream, window).map_err(|error| {
         let subject = Seal::subject(stream, window);
-        CallError::Answer(format!("`{subject}`: {error}"))
+        CallError::UnexpectedResponse(format!("`{subject}`: {error}"))
     })
 }

@@ -12,23 +12,23 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    archived::{Parts, decode_part},
-    call::{CallError, READ_PATIENCE, patiently},
+    archived::{PartFetcher, decode_part},
+    call::{CallError, READ_TIMEOUT, with_retries},
     connect::ConnectError,
-    journal::{Ends, JetStreamJournal},
+    journal::{JetStreamJournal, LiveRange},
     link::Link,
     options::ConnectOptions,
-    pushed::Pushed,
+    pushed::PushConsumer,
 };
 use crate::{
     Connection as _, Streams as _, Unavailable,
     archive::{
-        ArchiveError, CROWDED, Due, LiveWindow, Purged, Window,
+        ArchiveError, EARLY_PURGE_EVENTS, LiveWindow, PurgeOutcome, SealDue, Window,
         seal::{Seal, digest},
     },
     delivery,
     layout::ARCHIVE,
-    stored::Kept,
+    stored::StoredMessage,
 };
 
 pub mod sealing;
@@ -40,13 +40,13 @@ pub struct Archiver {
     /// The durable consumers that must acknowledge an event before it is purged.
     consumers: Vec<String>,
     /// The reader from the previous window, reused for the next one.
-    reading: Mutex<Option<Reading>>,
+    reader: Mutex<Option<StreamReader>>,
     /// Windows that this archiver has sealed but not yet verified.
-    sealed: Mutex<BTreeMap<(StreamId, u64), Arc<Sealed>>>,
+    sealed: Mutex<BTreeMap<(StreamId, u64), Arc<SealedWindow>>>,
 }
 
 /// A record of the parts written for a window.
-struct Sealed {
+struct SealedWindow {
     /// The connection epoch in which the window was read. The log may have changed after a reconnection.
     epoch: u64,
     digest: Digest,
@@ -55,8 +55,8 @@ struct Sealed {
 }
 
 /// A stream being read.
-struct Reading {
-    pushed: Pushed,
+struct StreamReader {
+    consumer: PushConsumer,
     stream: StreamId,
     /// The next sequence to read.
     next: u64,
@@ -64,7 +64,7 @@ struct Reading {
 
 /// The archiving progress of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Standing {
+pub struct ArchiveProgress {
     /// The first live sequence, or the next sequence if the stream is empty.
     pub first: u64,
     pub last: u64,
@@ -74,7 +74,7 @@ pub struct Standing {
 
 /// A range of consecutive windows that are verified to be fully archived.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Verified {
+pub struct VerifiedRange {
     stream: StreamId,
     first: Window,
     last: Window,
@@ -82,8 +82,8 @@ pub struct Verified {
     epoch: u64,
 }
 
-impl Verified {
-    fn of(stream: StreamId, window: Window, epoch: u64) -> Self {
+impl VerifiedRange {
+    fn new(stream: StreamId, window: Window, epoch: u64) -> Self {
         Self {
             stream,
             first: window,
@@ -94,7 +94,7 @@ impl Verified {
 
     /// Extends the range with `next` if it follows directly. Otherwise returns the range unchanged.
     #[must_use]
-    pub fn and(self, next: &Self) -> Self {
+    pub fn extended_by(self, next: &Self) -> Self {
         if next.stream == self.stream && next.first.index == self.last.index + 1 {
             return Self {
                 last: next.last,
@@ -106,8 +106,8 @@ impl Verified {
     }
 }
 
-impl Sealed {
-    fn is_said_by(&self, seal: &Seal) -> bool {
+impl SealedWindow {
+    fn matches_seal(&self, seal: &Seal) -> bool {
         self.digest == seal.digest && self.parts.len() == seal.parts.len()
     }
 }
@@ -115,13 +115,13 @@ impl Sealed {
 impl Archiver {
     /// Connects an archiver that waits for the durable consumers of all services before purging.
     pub async fn connect(options: &ConnectOptions, live: LiveWindow) -> Result<Self, ConnectError> {
-        let consumers = delivery::on_executions()
+        let consumers = delivery::execution_consumers()
             .map(|(service, purpose, event)| delivery::name_for(service, purpose, event));
-        Self::heeding(options, live, consumers.collect()).await
+        Self::connect_with_consumers(options, live, consumers.collect()).await
     }
 
     /// Connects an archiver that waits for the given consumers instead.
-    pub async fn heeding(
+    pub async fn connect_with_consumers(
         options: &ConnectOptions,
         live: LiveWindow,
         consumers: Vec<String>,
@@ -130,14 +130,14 @@ impl Archiver {
             journal: JetStreamJournal::connect(options).await?,
             live,
             consumers,
-            reading: Mutex::default(),
+            reader: Mutex::default(),
             sealed: Mutex::default(),
         })
     }
 
     /// Stops reading ahead. Call this when no window is due.
-    pub fn rest(&self) {
-        *lock(&self.reading) = None;
+    pub fn stop_reading(&self) {
+        *lock(&self.reader) = None;
     }
 
     pub async fn close(&self) {
@@ -163,7 +163,7 @@ impl Archiver {
         let info = self
             .journal
             .link
-            .api_patiently("INFO", &nothing, READ_PATIENCE);
+            .api_with_retries("INFO", &nothing, READ_TIMEOUT);
         let info: Info = info
             .await
             .map_err(|error| Unavailable::new("query storage usage", error))?;
@@ -179,19 +179,19 @@ impl Archiver {
             .collect()
     }
 
-    pub async fn standing(&self, stream: StreamId) -> Result<Standing, ArchiveError> {
-        let Ends {
+    pub async fn progress(&self, stream: StreamId) -> Result<ArchiveProgress, ArchiveError> {
+        let LiveRange {
             first_seq,
             last_seq,
-        } = self.journal.ends_of(stream).await?;
+        } = self.journal.live_range(stream).await?;
         let filter = Seal::filter(stream);
         // Seals are written in window order, so the newest one determines the count.
-        let newest = patiently(READ_PATIENCE, || {
-            self.journal.last_message(ARCHIVE, &filter)
-        });
-        let newest = newest.await.map_err(|error| asking(stream, error))?;
+        let newest = with_retries(READ_TIMEOUT, || self.journal.last_message(ARCHIVE, &filter));
+        let newest = newest
+            .await
+            .map_err(|error| maintenance_error(stream, error))?;
         let newest = newest.and_then(|(_, raw)| Seal::index_of(&raw.subject));
-        Ok(Standing {
+        Ok(ArchiveProgress {
             first: first_seq.max(1),
             last: last_seq,
             sealed: newest.map_or(0, |index| index + 1),
@@ -199,82 +199,95 @@ impl Archiver {
     }
 
     /// Returns the index of the first window that has a live event.
-    pub fn first_live(&self, standing: &Standing) -> u64 {
+    pub fn first_live(&self, standing: &ArchiveProgress) -> u64 {
         self.journal.window.window_of(standing.first).index
     }
 
     /// Returns the number of windows that end at or before a sequence.
-    pub fn ended_by(&self, sequence: u64) -> u64 {
+    pub fn complete_windows(&self, sequence: u64) -> u64 {
         self.journal.window.window_of(sequence + 1).index
     }
 
     /// Returns the stream sequence at which a window has enough newer events to be purged early.
-    pub fn crowded_at(&self, index: u64) -> u64 {
-        self.journal.window.window(index).last + CROWDED
+    pub fn early_purge_sequence(&self, index: u64) -> u64 {
+        self.journal.window.window(index).last + EARLY_PURGE_EVENTS
     }
 
     /// Returns when a window leaves the live window. `last` is the last sequence of the stream.
-    pub async fn due(&self, stream: StreamId, index: u64, last: u64) -> Result<Due, ArchiveError> {
+    pub async fn due(
+        &self,
+        stream: StreamId,
+        index: u64,
+        last: u64,
+    ) -> Result<SealDue, ArchiveError> {
         let window = self.journal.window.window(index);
         let needed = window.last + self.live.events();
         if last < needed {
-            return Ok(Due::AfterEvents(needed - last));
+            return Ok(SealDue::AfterEvents(needed - last));
         }
-        let old = self.live.age_before(last - window.last);
+        let old = self.live.retention_age(last - window.last);
         if old.is_zero() {
-            return Ok(Due::Now);
+            return Ok(SealDue::Now);
         }
         let request = json!({ "seq": window.last });
         let name = stream.name();
-        let found = patiently(READ_PATIENCE, || {
+        let found = with_retries(READ_TIMEOUT, || {
             self.journal.leader_message(&name, &request)
         });
-        let found = found.await.map_err(|error| asking(stream, error))?;
+        let found = found
+            .await
+            .map_err(|error| maintenance_error(stream, error))?;
         let Some(stored_at) = found.and_then(|found| found.stored_at) else {
             // The event is either purged or missing. Reading the window determines which.
-            return Ok(Due::Now);
+            return Ok(SealDue::Now);
         };
         let now = self.journal.time.now(&self.journal.link).await;
-        let now = now.map_err(|error| asking(stream, error))?;
+        let now = now.map_err(|error| maintenance_error(stream, error))?;
         let age = Duration::from_millis(now.since_ms(stored_at));
         Ok(match old.checked_sub(age) {
-            Some(left) if !left.is_zero() => Due::AfterTime(left),
-            Some(_) | None => Due::Now,
+            Some(left) if !left.is_zero() => SealDue::AfterTime(left),
+            Some(_) | None => SealDue::Now,
         })
     }
 
     /// Reads live events from `first` to `last` through a push consumer that the next window can reuse. The result
     /// starts later if the first events were purged, and may end with an event after `last`.
-    async fn live(
+    async fn read_live_range(
         &self,
         stream: StreamId,
         first: u64,
         last: u64,
-    ) -> Result<Vec<Kept>, ArchiveError> {
-        let before = lock(&self.reading).take();
-        let goes_on = |it: &Reading| it.stream == stream && it.next == first;
+    ) -> Result<Vec<StoredMessage>, ArchiveError> {
+        let before = lock(&self.reader).take();
+        let goes_on = |it: &StreamReader| it.stream == stream && it.next == first;
         if let Some(before) = before.filter(goes_on)
-            && let Ok(read) = self.read_on(before, last).await
+            && let Ok(read) = self.continue_reading(before, last).await
         {
             return Ok(read);
         }
-        let begin = || Pushed::begin(&self.journal.link, stream, first - 1, &[]);
+        let begin = || PushConsumer::start(&self.journal.link, stream, first - 1, &[]);
         let reading = async {
-            let reading = Reading {
-                pushed: patiently(READ_PATIENCE, begin).await?,
+            let reading = StreamReader {
+                consumer: with_retries(READ_TIMEOUT, begin).await?,
                 stream,
                 next: first,
             };
-            self.read_on(reading, last).await
+            self.continue_reading(reading, last).await
         };
-        reading.await.map_err(|error| asking(stream, error))
+        reading
+            .await
+            .map_err(|error| maintenance_error(stream, error))
     }
 
-    async fn read_on(&self, mut reading: Reading, last: u64) -> Result<Vec<Kept>, CallError> {
-        let read = reading.pushed.up_to(last).await?;
+    async fn continue_reading(
+        &self,
+        mut reading: StreamReader,
+        last: u64,
+    ) -> Result<Vec<StoredMessage>, CallError> {
+        let read = reading.consumer.read_through(last).await?;
         if read.last().is_some_and(|kept| kept.sequence == last) {
             reading.next = last + 1;
-            *lock(&self.reading) = Some(reading);
+            *lock(&self.reader) = Some(reading);
         }
         Ok(read)
     }
@@ -282,45 +295,49 @@ impl Archiver {
     /// Checks that the archive contains all events of a sealed window and that they match the events that are still
     /// live. If this archiver sealed the window, it compares the parts with those that it wrote. Otherwise it reads
     /// the events again.
-    pub async fn verify(&self, stream: StreamId, index: u64) -> Result<Verified, ArchiveError> {
+    pub async fn verify(
+        &self,
+        stream: StreamId,
+        index: u64,
+    ) -> Result<VerifiedRange, ArchiveError> {
         let (window, epoch) = (self.journal.window.window(index), self.journal.link.epoch());
-        let differs = |reason: String| ArchiveError::Differs {
+        let differs = |reason: String| ArchiveError::Mismatch {
             stream,
             first: window.first,
             reason,
         };
-        let seal = self.journal.leaders_seal(stream, window).await;
-        let seal = seal.map_err(|error| asking(stream, error))?;
+        let seal = self.journal.read_leader_seal(stream, window).await;
+        let seal = seal.map_err(|error| maintenance_error(stream, error))?;
         let seal = seal.ok_or(ArchiveError::OutOfOrder {
             stream,
             index,
             doing: "verified",
         })?;
-        let mut parts = Parts::new(&seal.parts);
+        let mut parts = PartFetcher::new(&seal.parts);
         let sealed = lock(&self.sealed).get(&(stream, index)).cloned();
-        if let Some(sealed) = sealed.filter(|it| it.epoch == epoch && it.is_said_by(&seal)) {
+        if let Some(sealed) = sealed.filter(|it| it.epoch == epoch && it.matches_seal(&seal)) {
             for span in seal.parts {
-                let part = parts.take(&self.journal, span).await;
-                let part = part.map_err(|error| asking(stream, error))?;
-                if sealed.parts.get(&span.at) != Some(&Digest::of(&part.payload)) {
+                let part = parts.fetch(&self.journal, span).await;
+                let part = part.map_err(|error| maintenance_error(stream, error))?;
+                if sealed.parts.get(&span.archive_sequence) != Some(&Digest::of(&part.payload)) {
                     return Err(differs(format!(
                         "part {} differs from what was written",
-                        span.at
+                        span.archive_sequence
                     )));
                 }
             }
             lock(&self.sealed).remove(&(stream, index));
-            return Ok(Verified::of(stream, window, epoch));
+            return Ok(VerifiedRange::new(stream, window, epoch));
         }
         let mut hashes = BTreeMap::new();
         for span in seal.parts {
-            let part = parts.take(&self.journal, span).await;
-            let part = part.map_err(|error| asking(stream, error))?;
-            for kept in decode_part(&part).map_err(|error| asking(stream, error))? {
+            let part = parts.fetch(&self.journal, span).await;
+            let part = part.map_err(|error| maintenance_error(stream, error))?;
+            for kept in decode_part(&part).map_err(|error| maintenance_error(stream, error))? {
                 if kept.sequence < span.first || kept.sequence > span.last {
                     return Err(differs(format!(
                         "part {} contains sequence {}, outside its range ending at {}",
-                        span.at, kept.sequence, span.last
+                        span.archive_sequence, kept.sequence, span.last
                     )));
                 }
                 hashes.insert(kept.sequence, kept.raw.stored_hash());
@@ -336,10 +353,10 @@ impl Archiver {
         if seal.events != hashes.len() as u64 || seal.digest != digest(hashes.values()) {
             return Err(differs("the seal's digest does not match".to_owned()));
         }
-        let first = self.journal.ends_of(stream).await?.first_seq;
+        let first = self.journal.live_range(stream).await?.first_seq;
         let first = first.max(window.first);
         if first <= window.last {
-            for kept in self.live(stream, first, window.last).await? {
+            for kept in self.read_live_range(stream, first, window.last).await? {
                 // Another archiver may have purged the whole window in the meantime.
                 let is_beyond = kept.sequence > window.last;
                 if !is_beyond && hashes.get(&kept.sequence) != Some(&kept.raw.stored_hash()) {
@@ -350,34 +367,34 @@ impl Archiver {
                 }
             }
         }
-        Ok(Verified::of(stream, window, epoch))
+        Ok(VerifiedRange::new(stream, window, epoch))
     }
 
     /// Returns `true` if the windows were verified on the current connection and may therefore still be purged.
-    pub fn is_of_now(&self, verified: &Verified) -> bool {
+    pub fn is_current(&self, verified: &VerifiedRange) -> bool {
         verified.epoch == self.journal.link.epoch()
     }
 
     /// Drops the cached digests of purged windows.
-    fn forget(&self, stream: StreamId, through: u64) {
+    fn evict_digests(&self, stream: StreamId, through: u64) {
         lock(&self.sealed).retain(|(of, index), _| *of != stream || *index > through);
     }
 
     /// Returns what prevents a range of windows from being purged now, regardless of verification. Returns `None`
     /// if nothing does.
-    pub async fn holds_up(
+    pub async fn purge_blocker(
         &self,
         stream: StreamId,
         first: u64,
         last: u64,
-    ) -> Result<Option<Purged>, ArchiveError> {
+    ) -> Result<Option<PurgeOutcome>, ArchiveError> {
         let begin = self.journal.window.window(first).first;
         let window = self.journal.window.window(last);
         // Read this before checking the consumers. Events stored later are not part of this purge.
-        let ends = self.journal.ends_of(stream).await?;
+        let ends = self.journal.live_range(stream).await?;
         if ends.first_seq > window.last {
-            self.forget(stream, last);
-            return Ok(Some(Purged::UpTo(window.last)));
+            self.evict_digests(stream, last);
+            return Ok(Some(PurgeOutcome::UpTo(window.last)));
         }
         if ends.first_seq < begin {
             return Err(ArchiveError::OutOfOrder {
@@ -387,41 +404,41 @@ impl Archiver {
             });
         }
         let due = self.due(stream, last, ends.last_seq).await?;
-        if due != Due::Now {
-            return Ok(Some(Purged::StillLive(due)));
+        if due != SealDue::Now {
+            return Ok(Some(PurgeOutcome::StillLive(due)));
         }
         for consumer in &self.consumers {
-            let floor = self.floor(stream, consumer, ends.last_seq).await?;
+            let floor = self.ack_floor(stream, consumer, ends.last_seq).await?;
             if floor.is_none_or(|floor| floor < window.last) {
                 let consumer = consumer.clone();
-                return Ok(Some(Purged::Awaited { consumer, floor }));
+                return Ok(Some(PurgeOutcome::AwaitingConsumer { consumer, floor }));
             }
         }
         Ok(None)
     }
 
     /// Purges exactly these windows. Earlier windows must already be purged.
-    pub async fn purge(&self, verified: Verified) -> Result<Purged, ArchiveError> {
+    pub async fn purge(&self, verified: VerifiedRange) -> Result<PurgeOutcome, ArchiveError> {
         #[derive(Deserialize)]
         struct Done {
             success: bool,
         }
-        let Verified {
+        let VerifiedRange {
             stream,
             first,
             last: window,
             epoch,
         } = verified;
         if epoch != self.journal.link.epoch() {
-            return Err(asking(stream, CallError::Reconnected));
+            return Err(maintenance_error(stream, CallError::Reconnected));
         }
-        let held = self.holds_up(stream, first.index, window.index);
+        let held = self.purge_blocker(stream, first.index, window.index);
         if let Some(held) = held.await? {
             return Ok(held);
         }
         // The verification may be stale. A stream can lose only its tail, and a seal is stored after its parts, so
         // if the seal still exists, the parts do too.
-        if self.standing(stream).await?.sealed <= window.index {
+        if self.progress(stream).await?.sealed <= window.index {
             return Err(ArchiveError::OutOfOrder {
                 stream,
                 index: window.index,
@@ -434,23 +451,23 @@ impl Archiver {
         let done: Result<Done, _> = self
             .journal
             .link
-            .api_patiently(&operation, &request, READ_PATIENCE)
+            .api_with_retries(&operation, &request, READ_TIMEOUT)
             .await;
         match done {
             Ok(Done { success: true }) => {
-                self.forget(stream, window.index);
-                Ok(Purged::UpTo(window.last))
+                self.evict_digests(stream, window.index);
+                Ok(PurgeOutcome::UpTo(window.last))
             }
             Ok(Done { success: false }) => {
-                Err(purging(stream, "the broker reported that the purge failed").into())
+                Err(purge_error(stream, "the broker reported that the purge failed").into())
             }
-            Err(error) => Err(purging(stream, error).into()),
+            Err(error) => Err(purge_error(stream, error).into()),
         }
     }
 
     /// Returns the sequence up to which a consumer has acknowledged everything, or `None` if the consumer was never
     /// created.
-    async fn floor(
+    async fn ack_floor(
         &self,
         stream: StreamId,
         consumer: &str,
@@ -467,8 +484,8 @@ impl Archiver {
             stream_seq: u64,
         }
         let link = &self.journal.link;
-        let info = link.consumer(&stream.name(), consumer, READ_PATIENCE).await;
-        let info: Option<Info> = info.map_err(|error| asking(stream, error))?;
+        let info = link.consumer(&stream.name(), consumer, READ_TIMEOUT).await;
+        let info: Option<Info> = info.map_err(|error| maintenance_error(stream, error))?;
         Ok(info.map(|info| {
             if info.num_pending == 0 && info.num_ack_pending == 0 {
                 last
@@ -484,13 +501,13 @@ fn lock<T>(held: &Mutex<T>) -> MutexGuard<'_, T> {
     held.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn asking(stream: StreamId, error: CallError) -> ArchiveError {
+fn maintenance_error(stream: StreamId, error: CallError) -> ArchiveError {
     let refused = !error.is_transient();
     let doing = format!("maintain the archive of `{}`", stream.name());
-    Unavailable::new(doing, error).refused(refused).into()
+    Unavailable::new(doing, error).permanent(refused).into()
 }
 
-fn purging(
+fn purge_error(
     stream: StreamId,
     source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
 ) -> Unavailable {

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    call::{CallError, READ_PATIENCE},
+    call::{CallError, READ_TIMEOUT},
     journal::JetStreamJournal,
 };
 use crate::{Unavailable, layout::TIMERS, timer::Timer};
@@ -55,7 +55,7 @@ impl JetStreamJournal {
         let mut timers = Vec::new();
         loop {
             let page = json!({ "subjects_filter": filter, "offset": timers.len() });
-            let asked = self.link.api_patiently(&operation, &page, READ_PATIENCE);
+            let asked = self.link.api_with_retries(&operation, &page, READ_TIMEOUT);
             let Info { total, state } = asked.await?;
             let subjects = state.subjects.unwrap_or_default();
             let is_last = subjects.is_empty() || timers.len() + subjects.len() >= total;

@@ -7,16 +7,16 @@ use super::link::Link;
 /// The age after which an append is not retried, even if the process was suspended, because the state that it was
 /// decided from is stale. Longer than [`super::options::APPEND_DEADLINE`] to leave time for storing a payload
 /// first. This age plus the maximum age of a fold is less than five minutes.
-const BEGUN_AGE_MAX: Duration = Duration::from_secs(40);
+const APPEND_AGE_MAX: Duration = Duration::from_secs(40);
 
 /// When an append was requested, and the connection epoch in which the log was last confirmed.
 #[derive(Clone, Copy)]
-pub(super) struct Begun {
+pub(super) struct AppendStart {
     pub at: Instant,
     pub epoch: u64,
 }
 
-impl Begun {
+impl AppendStart {
     pub fn now(link: &Link) -> Self {
         Self {
             at: Instant::now(),
@@ -26,11 +26,11 @@ impl Begun {
 
     /// Returns `true` if the append must not be sent unchanged. The preceding event may have been lost, or the
     /// optimistic concurrency check may pass only because the version was purged.
-    pub fn is_over(self, link: &Link) -> bool {
-        self.is_old() || self.epoch != link.epoch()
+    pub fn is_stale(self, link: &Link) -> bool {
+        self.is_expired() || self.epoch != link.epoch()
     }
 
-    pub fn is_old(self) -> bool {
-        self.at.elapsed() > BEGUN_AGE_MAX
+    pub fn is_expired(self) -> bool {
+        self.at.elapsed() > APPEND_AGE_MAX
     }
 }

@@ -8,10 +8,10 @@ use tokio::time::timeout;
 
 /// The timeout for one attempt of an API request. Long enough for an fsync on a busy disk, and short enough for
 /// several attempts during a leader election.
-pub(super) const TRY_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The timeout for a read, including retries. Long enough for a leader election.
-pub(super) const READ_PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a request got no usable response.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -24,10 +24,10 @@ pub(super) enum CallError {
     Reconnected,
     /// The consumer has terminated. A new consumer can resume from the same position.
     #[error("the consumer has terminated: {0}")]
-    Ended(String),
+    ConsumerTerminated(String),
     /// The message was purged in the meantime, or the broker cannot read it.
     #[error("the broker cannot find the stored message")]
-    Lost,
+    MessageNotFound,
     #[error(
         "{0}: the broker configuration does not match this version or this user; regenerate it with \
          `controlplane broker-config` and reload the broker"
@@ -36,7 +36,7 @@ pub(super) enum CallError {
     #[error("{0}")]
     Client(String),
     #[error("unexpected response: {0}")]
-    Answer(String),
+    UnexpectedResponse(String),
     #[error("JetStream error: {0}")]
     Api(ApiError),
 }
@@ -62,12 +62,12 @@ impl CallError {
             Self::Timeout
             | Self::NoResponders
             | Self::Reconnected
-            | Self::Ended(_)
-            | Self::Lost => true,
+            | Self::ConsumerTerminated(_)
+            | Self::MessageNotFound => true,
             Self::Api(error) => {
                 matches!(error.code, 408 | 429 | 500 | 503) || error.err_code == NO_PEERS
             }
-            Self::Forbidden(_) | Self::Client(_) | Self::Answer(_) => false,
+            Self::Forbidden(_) | Self::Client(_) | Self::UnexpectedResponse(_) => false,
         }
     }
 
@@ -77,23 +77,23 @@ impl CallError {
             Self::Timeout
             | Self::NoResponders
             | Self::Reconnected
-            | Self::Ended(_)
-            | Self::Lost
+            | Self::ConsumerTerminated(_)
+            | Self::MessageNotFound
             | Self::Forbidden(_)
             | Self::Client(_)
-            | Self::Answer(_) => None,
+            | Self::UnexpectedResponse(_) => None,
         }
     }
 }
 
 /// Retries an attempt until it succeeds, fails permanently or `patience` elapses.
-pub(super) async fn patiently<T, F: Future<Output = Result<T, CallError>>>(
+pub(super) async fn with_retries<T, F: Future<Output = Result<T, CallError>>>(
     patience: Duration,
     mut attempt: impl FnMut() -> F,
 ) -> Result<T, CallError> {
     let mut last = CallError::Timeout;
     let trying = async {
-        let mut pause = Pause::default();
+        let mut pause = Backoff::default();
         loop {
             match attempt().await {
                 Err(error) if error.is_transient() => last = error,
@@ -110,9 +110,9 @@ pub(super) async fn patiently<T, F: Future<Output = Result<T, CallError>>>(
 
 /// Exponential backoff between attempts.
 #[derive(Default)]
-pub(super) struct Pause(u32);
+pub(super) struct Backoff(u32);
 
-impl Pause {
+impl Backoff {
     pub async fn wait(&mut self) {
         self.0 = (self.0 + 1).min(6);
         tokio::time::sleep(Duration::from_millis(5 << self.0)).await;
@@ -120,14 +120,15 @@ impl Pause {
 }
 
 /// Decodes a response, which may be an error.
-pub(super) fn parse_answer<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CallError> {
+pub(super) fn parse_response<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CallError> {
     #[derive(Deserialize)]
     struct Failure {
         error: Option<ApiError>,
     }
-    let understood = |error: serde_json::Error| CallError::Answer(error.to_string());
+    let understood = |error: serde_json::Error| CallError::UnexpectedResponse(error.to_string());
     // Nearly all responses are append acknowledgments. This check avoids parsing them twice.
-    let text = std::str::from_utf8(bytes).map_err(|error| CallError::Answer(error.to_string()))?;
+    let text = std::str::from_utf8(bytes)
+        .map_err(|error| CallError::UnexpectedResponse(error.to_string()))?;
     if text.contains("\"error\"") {
         let failure: Failure = serde_json::from_str(text).map_err(understood)?;
         if let Some(error) = failure.error {

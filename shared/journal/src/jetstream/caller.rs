@@ -30,11 +30,11 @@ impl Caller {
         principal: &PrincipalId,
         password: &str,
     ) -> Result<Self, ConnectError> {
-        Self::connect_over(url, BrokerTls::default(), workspace, principal, password).await
+        Self::connect_with_tls(url, BrokerTls::default(), workspace, principal, password).await
     }
 
     /// Like [`Self::connect`], with the given TLS settings.
-    pub async fn connect_over(
+    pub async fn connect_with_tls(
         url: &str,
         tls: BrokerTls,
         workspace: &WorkspaceId,
@@ -56,7 +56,7 @@ impl Caller {
     }
 
     /// Calls an operation, such as `intent.submit`.
-    pub async fn ask(
+    pub async fn call(
         &self,
         operation: &str,
         headers: Vec<(String, String)>,
@@ -68,7 +68,7 @@ impl Caller {
             headers,
             payload,
             timeout,
-            apart: false,
+            dedicated_connection: false,
         };
         serve::request(&self.link, request).await
     }

@@ -38,13 +38,13 @@ pub enum ConnectError {
         "stream settings differ from those the log requires: {}",
         .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
     )]
-    Settings(Vec<Difference>),
+    Settings(Vec<SettingMismatch>),
     #[error(
         "this broker has a single account for all users, but each caller needs its own: regenerate the \
          configuration with `controlplane broker-config`, whose output explains how to migrate existing \
          streams"
     )]
-    OneAccount,
+    SingleAccount,
     #[error(
         "{waiting} messages are pending in the legacy inbox shared by all workspaces: let the previous \
          version of intake process them, then install again"
@@ -63,7 +63,7 @@ pub enum ConnectError {
         "the broker cannot reserve enough storage for the stream `{stream}`: raise `max_file_store` in its \
          `jetstream` block, or the account's storage limit"
     )]
-    NoRoom {
+    InsufficientStorage {
         stream: String,
         #[source]
         source: Box<dyn Error + Send + Sync>,
@@ -78,7 +78,7 @@ pub enum ConnectError {
 
 impl ConnectError {
     /// Returns `true` if the broker is reachable but rejected the authentication attempt.
-    pub fn is_refused(&self) -> bool {
+    pub fn is_rejected(&self) -> bool {
         let Self::Connect { source, .. } = self else {
             return false;
         };
@@ -96,19 +96,19 @@ impl ConnectError {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Difference {
+pub struct SettingMismatch {
     pub stream: String,
     pub setting: String,
-    pub wanted: String,
+    pub expected: String,
     pub found: String,
 }
 
-impl std::fmt::Display for Difference {
+impl std::fmt::Display for SettingMismatch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self {
             stream,
             setting,
-            wanted,
+            expected: wanted,
             found,
         } = self;
         write!(f, "`{stream}` has {setting} = {found}, expected {wanted}")

@@ -17,10 +17,10 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use self::open::{Holds, Open, OpenMessage, return_all};
+use self::open::{OutstandingMessage, OutstandingMessages, SourceKind, return_all};
 use super::{
-    call::{CallError, Pause, READ_PATIENCE, nanoseconds},
-    delivered::Delivered,
+    call::{Backoff, CallError, READ_TIMEOUT, nanoseconds},
+    delivered::DeliveryMetadata,
     headers::{header_pairs, status},
     journal::JetStreamJournal,
     link::{Link, Reconnections},
@@ -28,8 +28,8 @@ use super::{
 use crate::{
     Unavailable,
     delivery::{
-        Acknowledge as _, ConsumerSpec, Deliveries, Delivery, Message, Purpose, UNACKNOWLEDGED_MAX,
-        Unanswered, name_for, on_executions,
+        Acknowledge as _, ConsumerSpec, Deliveries, Delivery, Message, OutstandingCounter, Purpose,
+        UNACKNOWLEDGED_MAX, execution_consumers, name_for,
     },
     inbox::inbox_filter,
     layout::{TIMERS, event_filter, inbox},
@@ -49,29 +49,29 @@ const HEARTBEAT: Duration = Duration::from_secs(4);
 /// makes the broker search for a message again. For a rare event type, it scans every subject in the stream, or
 /// everything stored since the last search, while blocking appends. The interval must not be longer either, because
 /// a purge triggers a scan of everything stored since the last search.
-const HEARTBEAT_ALONE: Duration = Duration::from_secs(15);
+const HEARTBEAT_SINGLE_SERVER: Duration = Duration::from_secs(15);
 
 /// The offset between the heartbeat intervals of consecutive consumers. With about 15 consumers at 5,000 events per
 /// second, simultaneous heartbeats block appends for 200 ms, whereas a single one blocks them for 15 ms.
-const HEARTBEATS_APART: Duration = Duration::from_millis(330);
+const HEARTBEAT_OFFSET: Duration = Duration::from_millis(330);
 
 /// The number of heartbeats that an executor receives within one `ack_wait`.
-const BEATS: u32 = 8;
+const HEARTBEATS_PER_ACK_WAIT: u32 = 8;
 
 /// Returns the longest gap between messages that is not treated as a pause of this process. The executor relies on
 /// this limit, because it abandons a message after three quarters of `ack_wait`.
-fn silent_max(ack_wait: Duration) -> Duration {
+fn silence_threshold(ack_wait: Duration) -> Duration {
     ack_wait / 4
 }
 
 /// The timeout for draining messages that the broker sent before a stop. They normally arrive immediately.
-const DRAIN_WITHIN: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The timeout for creating a consumer, long enough for a leader election.
-const CREATE_PATIENCE: Duration = Duration::from_secs(20);
+const CREATE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The timeout for stopping the tasks. Other processes are waiting for the messages that these tasks hold.
-const STOP_PATIENCE: Duration = Duration::from_secs(1);
+const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The redelivery delay for a message whose payload cannot be read.
 const PAYLOAD_RETRY: Duration = Duration::from_secs(1);
@@ -82,7 +82,7 @@ impl JetStreamJournal {
         spec: ConsumerSpec,
     ) -> Result<Box<dyn Deliveries>, Unavailable> {
         let (stop, stopped) = watch::channel(false);
-        let open = Open::default();
+        let open = OutstandingMessages::default();
         let mut tasks = JoinSet::new();
         let mut queues = Vec::new();
         let sources = self.sources(&spec);
@@ -97,10 +97,10 @@ impl JetStreamJournal {
         for source in try_join_all(made).await? {
             let (queue, messages) = mpsc::channel(spec.prefetch.max(1));
             let puller = Puller {
-                journal: self.parts(),
+                journal: self.clone_for_task(),
                 source,
                 queue,
-                open: open.clone(),
+                outstanding: open.clone(),
                 stopped: stopped.clone(),
                 seen_empty: Instant::now(),
             };
@@ -112,10 +112,10 @@ impl JetStreamJournal {
                 .into_iter()
                 .map(|mut queue| stream::poll_fn(move |context| queue.poll_recv(context)).boxed()),
         );
-        Ok(Box::new(Consumption {
+        Ok(Box::new(DurableDeliveries {
             link: self.link.clone(),
             merged: Box::pin(merged),
-            open,
+            outstanding: open,
             stop,
             tasks,
         }))
@@ -127,13 +127,13 @@ impl JetStreamJournal {
         struct Info {
             num_pending: u64,
         }
-        let driving = on_executions().filter(|(_, purpose, _)| *purpose == Purpose::Drive);
+        let driving = execution_consumers().filter(|(_, purpose, _)| *purpose == Purpose::Drive);
         let consumers = driving.flat_map(|(service, purpose, event)| {
             let streams = self.count.streams_of(event).into_iter();
             streams.map(move |stream| (stream.name(), name_for(service, purpose, event)))
         });
         let asked = consumers.map(async |(stream, consumer)| {
-            let info = self.link.consumer(&stream, &consumer, READ_PATIENCE).await;
+            let info = self.link.consumer(&stream, &consumer, READ_TIMEOUT).await;
             let info: Option<Info> = info.map_err(|error| {
                 Unavailable::new("count the executions waiting to start", error)
             })?;
@@ -144,7 +144,7 @@ impl JetStreamJournal {
     }
 
     /// Returns a copy of the journal for use in another task.
-    pub(super) fn parts(&self) -> Self {
+    pub(super) fn clone_for_task(&self) -> Self {
         Self {
             link: self.link.clone(),
             count: self.count,
@@ -153,10 +153,10 @@ impl JetStreamJournal {
             groups: self.groups.clone(),
             pipelines: self.pipelines,
             stores_budgets: self.stores_budgets,
-            reading: Arc::clone(&self.reading),
+            read_permits: Arc::clone(&self.read_permits),
             time: Arc::clone(&self.time),
-            outside: Arc::clone(&self.outside),
-            missing: self.missing.clone(),
+            external: Arc::clone(&self.external),
+            missing_consumers: self.missing_consumers.clone(),
         }
     }
 
@@ -164,12 +164,12 @@ impl JetStreamJournal {
         let events = spec.events.iter().flat_map(|event| {
             let streams = self.count.streams_of(*event).into_iter();
             streams.map(|id| Source {
-                holds: Holds::Events(id),
+                kind: SourceKind::Events(id),
                 stream: id.name(),
                 consumer: spec.name_for(*event),
                 filter: event_filter(*event),
                 ack_wait: spec.ack_wait,
-                pulse: None,
+                shared_heartbeat: None,
                 heartbeat: HEARTBEAT,
             })
         });
@@ -177,21 +177,22 @@ impl JetStreamJournal {
         // cheap to search.
         let dispatches = spec.service == Service::Executor;
         let timers = spec.timers.then(|| Source {
-            holds: Holds::Timers,
+            kind: SourceKind::Timers,
             stream: TIMERS.to_owned(),
             consumer: spec.name(),
             filter: format!("cp.timer.due.{}.>", spec.service),
             ack_wait: spec.ack_wait,
-            pulse: dispatches.then(|| (spec.ack_wait / BEATS).min(HEARTBEAT_ALONE)),
+            shared_heartbeat: dispatches
+                .then(|| (spec.ack_wait / HEARTBEATS_PER_ACK_WAIT).min(HEARTBEAT_SINGLE_SERVER)),
             heartbeat: HEARTBEAT,
         });
         let letters = spec.inbox.as_ref().map(|workspace| Source {
-            holds: Holds::Letters,
+            kind: SourceKind::Inbox,
             stream: inbox(workspace),
             consumer: spec.name(),
             filter: inbox_filter(workspace),
             ack_wait: spec.ack_wait,
-            pulse: None,
+            shared_heartbeat: None,
             heartbeat: HEARTBEAT,
         });
         events.chain(timers).chain(letters).collect()
@@ -200,13 +201,13 @@ impl JetStreamJournal {
 
 /// A durable consumer on one stream.
 struct Source {
-    holds: Holds,
+    kind: SourceKind,
     stream: String,
     consumer: String,
     filter: String,
     ack_wait: Duration,
     /// The heartbeat interval, if the other sources also rely on these heartbeats.
-    pulse: Option<Duration>,
+    shared_heartbeat: Option<Duration>,
     heartbeat: Duration,
 }
 
@@ -231,21 +232,21 @@ impl Source {
             },
         });
         let operation = format!("CONSUMER.CREATE.{}.{}", self.stream, self.consumer);
-        let made = link.api_patiently::<Made>(&operation, &request, CREATE_PATIENCE);
+        let made = link.api_with_retries::<Made>(&operation, &request, CREATE_TIMEOUT);
         let broker = match made.await?.cluster {
             Some(_) => HEARTBEAT,
-            None => HEARTBEAT_ALONE + HEARTBEATS_APART * self.place(),
+            None => HEARTBEAT_SINGLE_SERVER + HEARTBEAT_OFFSET * self.index(),
         };
-        self.heartbeat = self.pulse.unwrap_or(broker);
+        self.heartbeat = self.shared_heartbeat.unwrap_or(broker);
         Ok(())
     }
 
     /// Returns the index of this consumer among the consumers on the same stream.
-    fn place(&self) -> u32 {
+    fn index(&self) -> u32 {
         let is_this =
             |(service, purpose, event)| name_for(service, purpose, event) == self.consumer;
         (0..)
-            .zip(on_executions())
+            .zip(execution_consumers())
             .find(|(_, it)| is_this(*it))
             .map_or(0, |(place, _)| place)
     }
@@ -255,7 +256,7 @@ struct Puller {
     journal: JetStreamJournal,
     source: Source,
     queue: mpsc::Sender<Delivery>,
-    open: Open,
+    outstanding: OutstandingMessages,
     stopped: watch::Receiver<bool>,
     /// The last time at which no message was waiting. Any message found later arrived after this time.
     seen_empty: Instant,
@@ -266,22 +267,22 @@ struct PullRequest {
     /// The number of messages requested.
     batch: usize,
     /// The reply subject. Each request has its own, on which the broker reports its end.
-    place: String,
+    reply_subject: String,
     epoch: u64,
     reconnections: Reconnections,
 }
 
 /// Why a pull request ended.
-enum End {
-    Spent,
+enum PullEnd {
+    Exhausted,
     /// The request failed. Check the consumer, then retry on a new subscription.
-    Broken,
+    Failed,
     Stopped,
 }
 
 impl Puller {
     async fn run(mut self) {
-        let mut pause = Pause::default();
+        let mut pause = Backoff::default();
         // Held across attempts until the consumer exists again.
         let mut missing = None;
         loop {
@@ -289,14 +290,14 @@ impl Puller {
                 return;
             };
             match self.pull(&inbox, &mut subscriber, &mut pause).await {
-                End::Stopped => return self.drain(subscriber).await,
-                End::Spent | End::Broken => {}
+                PullEnd::Stopped => return self.drain(subscriber).await,
+                PullEnd::Exhausted | PullEnd::Failed => {}
             }
             tokio::select! {
                 () = pause.wait() => {}
                 _ = self.stopped.wait_for(|stopped| *stopped) => return,
             }
-            missing.get_or_insert_with(|| self.journal.missing.one());
+            missing.get_or_insert_with(|| self.journal.missing_consumers.guard());
             let created = tokio::select! {
                 created = self.source.create(&self.journal.link) => created,
                 _ = self.stopped.wait_for(|stopped| *stopped) => return,
@@ -313,7 +314,12 @@ impl Puller {
         }
     }
 
-    async fn pull(&mut self, inbox: &str, subscriber: &mut Subscriber, pause: &mut Pause) -> End {
+    async fn pull(
+        &mut self,
+        inbox: &str,
+        subscriber: &mut Subscriber,
+        pause: &mut Backoff,
+    ) -> PullEnd {
         let subject = format!(
             "$JS.API.CONSUMER.MSG.NEXT.{}.{}",
             self.source.stream, self.source.consumer
@@ -324,10 +330,10 @@ impl Puller {
             // Only this task fills the queue, so its free capacity cannot shrink.
             let room = tokio::select! {
                 slot = self.queue.reserve() => slot.is_ok(),
-                _ = self.stopped.wait_for(|stopped| *stopped) => return End::Stopped,
+                _ = self.stopped.wait_for(|stopped| *stopped) => return PullEnd::Stopped,
             };
             if !room {
-                return End::Stopped;
+                return PullEnd::Stopped;
             }
             let batch = self.queue.capacity();
             let (epoch, reconnections) =
@@ -345,18 +351,18 @@ impl Puller {
                 request.to_string().into(),
             );
             if sent.await.is_err() {
-                return End::Broken;
+                return PullEnd::Failed;
             }
-            self.journal.link.pulse.begins();
+            self.journal.link.suspend_detector.start();
             let asked = PullRequest {
                 batch,
-                place,
+                reply_subject: place,
                 epoch,
                 reconnections,
             };
             match self.receive(asked, subscriber, pause).await {
-                End::Spent => {}
-                end @ (End::Broken | End::Stopped) => return end,
+                PullEnd::Exhausted => {}
+                end @ (PullEnd::Failed | PullEnd::Stopped) => return end,
             }
         }
     }
@@ -365,11 +371,11 @@ impl Puller {
         &mut self,
         asked: PullRequest,
         from: &mut Subscriber,
-        pause: &mut Pause,
-    ) -> End {
+        pause: &mut Backoff,
+    ) -> PullEnd {
         let PullRequest {
             batch: mut left,
-            place,
+            reply_subject: place,
             epoch,
             mut reconnections,
         } = asked;
@@ -382,7 +388,7 @@ impl Puller {
                     is_back = true;
                     None
                 }
-                _ = self.stopped.wait_for(|stopped| *stopped) => return End::Stopped,
+                _ = self.stopped.wait_for(|stopped| *stopped) => return PullEnd::Stopped,
             };
             let Some((message, waited)) = message else {
                 // Still deliver the messages that have already arrived.
@@ -394,17 +400,24 @@ impl Puller {
                         self.deliver(message, epoch).await;
                     }
                 }
-                return if is_back { End::Spent } else { End::Broken };
+                return if is_back {
+                    PullEnd::Exhausted
+                } else {
+                    PullEnd::Failed
+                };
             };
-            let (pulse, silent_max) = (&self.journal.link.pulse, silent_max(self.source.ack_wait));
+            let (pulse, silent_max) = (
+                &self.journal.link.suspend_detector,
+                silence_threshold(self.source.ack_wait),
+            );
             if waited {
-                self.seen_empty = pulse.earliest(began, silent_max);
+                self.seen_empty = pulse.earliest_arrival(began, silent_max);
             } else {
-                pulse.beat(silent_max);
+                pulse.record_activity(silent_max);
             }
             match status(&message) {
                 None => {
-                    *pause = Pause::default();
+                    *pause = Backoff::default();
                     left -= 1;
                     self.deliver(message, epoch).await;
                 }
@@ -412,7 +425,7 @@ impl Puller {
                 // This status ends an earlier request that the broker kept across a reconnection.
                 Some(404 | 408) if message.subject.as_str() != place => {}
                 // This request expired, or there are no more messages for it.
-                Some(404 | 408) => return End::Spent,
+                Some(404 | 408) => return PullEnd::Exhausted,
                 // Retrying the same request would fail again.
                 Some(400) => {
                     let Source {
@@ -420,17 +433,17 @@ impl Puller {
                     } = &self.source;
                     let why = message.description.unwrap_or_default();
                     tracing::error!(stream, consumer, why, "the broker rejected a pull request");
-                    return End::Broken;
+                    return PullEnd::Failed;
                 }
                 // The consumer was deleted, its leader changed, or there are no responders.
-                Some(_) => return End::Broken,
+                Some(_) => return PullEnd::Failed,
             }
         }
-        End::Spent
+        PullEnd::Exhausted
     }
 
     async fn deliver(&self, message: BrokerMessage, epoch: u64) {
-        let Some(about) = Delivered::of(&message) else {
+        let Some(about) = DeliveryMetadata::parse(&message) else {
             return;
         };
         let handle = self.handle(&message, about.sequence);
@@ -444,13 +457,13 @@ impl Puller {
             Ok(message) => {
                 let delivery = Delivery {
                     message: Arc::new(message),
-                    delivered: about.times,
+                    delivery_count: about.delivery_count,
                     pending: Some(about.pending),
                     received,
                     epoch,
                     handle,
                 };
-                // Sending fails only if the `Consumption` was dropped.
+                // Sending fails only if the `DurableDeliveries` was dropped.
                 let _ = self.queue.send(delivery).await;
             }
             Err(error) => {
@@ -461,10 +474,10 @@ impl Puller {
     }
 
     async fn message(&self, raw: Raw, sequence: u64) -> Result<Message, Unavailable> {
-        let stream = match self.source.holds {
-            Holds::Events(stream) => stream,
-            Holds::Letters => return Ok(Message::Letter { sequence, raw }),
-            Holds::Timers => {
+        let stream = match self.source.kind {
+            SourceKind::Events(stream) => stream,
+            SourceKind::Inbox => return Ok(Message::Inbox { sequence, raw }),
+            SourceKind::Timers => {
                 return Ok(match Timer::from_bytes(&raw.payload) {
                     Ok(timer) => Message::Timer(timer),
                     Err(error) => Message::Unreadable {
@@ -476,7 +489,7 @@ impl Puller {
             }
         };
         let position = Position { stream, sequence };
-        let entry = self.journal.entry(position, raw).await?;
+        let entry = self.journal.decode_entry(position, raw).await?;
         Ok(match entry.recorded {
             Ok(recorded) => Message::Event { position, recorded },
             Err(error) => Message::Unreadable {
@@ -487,14 +500,14 @@ impl Puller {
         })
     }
 
-    fn handle(&self, message: &BrokerMessage, sequence: u64) -> Arc<OpenMessage> {
-        let key = (self.source.holds, sequence);
+    fn handle(&self, message: &BrokerMessage, sequence: u64) -> Arc<OutstandingMessage> {
+        let key = (self.source.kind, sequence);
         let reply = message.reply.as_ref().map(ToString::to_string);
         let reply = reply.unwrap_or_default();
-        self.open.lock().insert(key, reply.clone());
-        Arc::new(OpenMessage {
+        self.outstanding.lock().insert(key, reply.clone());
+        Arc::new(OutstandingMessage {
             link: self.journal.link.clone(),
-            open: self.open.clone(),
+            outstanding: self.outstanding.clone(),
             key,
             reply,
         })
@@ -502,11 +515,17 @@ impl Puller {
 
     /// Records the messages that the broker sent before it processed the unsubscribe.
     async fn drain(&self, mut subscriber: Subscriber) {
-        if self.journal.link.end(&mut subscriber).await.is_err() {
+        if self
+            .journal
+            .link
+            .end_subscription(&mut subscriber)
+            .await
+            .is_err()
+        {
             return;
         }
-        while let Ok(Some(message)) = timeout(DRAIN_WITHIN, subscriber.next()).await {
-            if let Some(about) = Delivered::of(&message) {
+        while let Ok(Some(message)) = timeout(DRAIN_TIMEOUT, subscriber.next()).await {
+            if let Some(about) = DeliveryMetadata::parse(&message) {
                 self.handle(&message, about.sequence);
             }
         }
@@ -522,17 +541,17 @@ async fn next(from: &mut Subscriber, heartbeat: Duration) -> Option<(BrokerMessa
     Some((message, true))
 }
 
-struct Consumption {
+struct DurableDeliveries {
     link: Link,
     merged: Pin<Box<dyn Stream<Item = Delivery> + Send>>,
-    open: Open,
+    outstanding: OutstandingMessages,
     stop: watch::Sender<bool>,
     /// The tasks are aborted when this is dropped.
     tasks: JoinSet<()>,
 }
 
 #[async_trait]
-impl Deliveries for Consumption {
+impl Deliveries for DurableDeliveries {
     async fn next(&mut self) -> Delivery {
         match self.merged.next().await {
             Some(delivery) => delivery,
@@ -541,8 +560,8 @@ impl Deliveries for Consumption {
         }
     }
 
-    fn unanswered(&self) -> Unanswered {
-        let open = self.open.clone();
+    fn outstanding_counter(&self) -> OutstandingCounter {
+        let open = self.outstanding.clone();
         Box::new(move || open.lock().len())
     }
 
@@ -550,8 +569,8 @@ impl Deliveries for Consumption {
         self.stop.send_replace(true);
         // End the pull requests first, or the returned messages would be redelivered to this process.
         let ended = async { while self.tasks.join_next().await.is_some() {} };
-        let _ = timeout(STOP_PATIENCE, ended).await;
-        return_all(&self.link, &self.open).await?;
+        let _ = timeout(STOP_TIMEOUT, ended).await;
+        return_all(&self.link, &self.outstanding).await?;
         let flushed = self.link.flush().await;
         flushed.map_err(|error| Unavailable::new("return messages for redelivery", error))
     }

@@ -6,20 +6,20 @@ use contracts::time::Timestamp;
 /// The metadata in the reply subject of a consumer message:
 /// `$JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<delivered>.<stream sequence>.<consumer sequence>.<nanoseconds
 /// since 1970>.<pending>…`.
-pub(super) struct Delivered {
+pub(super) struct DeliveryMetadata {
     /// The number of deliveries of this message, including this one.
-    pub times: u64,
+    pub delivery_count: u64,
     /// The sequence in the stream.
     pub sequence: u64,
     /// The sequence in the consumer.
-    pub consumed: u64,
+    pub consumer_sequence: u64,
     pub stored_at: Timestamp,
     /// The number of messages that the consumer had not yet sent at the time of delivery.
     pub pending: u64,
 }
 
-impl Delivered {
-    pub fn of(message: &Message) -> Option<Self> {
+impl DeliveryMetadata {
+    pub fn parse(message: &Message) -> Option<Self> {
         const NANOSECONDS_PER_MS: i64 = 1_000_000;
         let reply = message.reply.as_ref()?.strip_prefix("$JS.ACK.")?;
         // Split on bytes, because `str::split` is five times slower for such short tokens.
@@ -27,13 +27,13 @@ impl Delivered {
         let with_domain = tokens.clone().count() >= 9;
         let skipped = if with_domain { 4 } else { 2 };
         let mut tokens = tokens.skip(skipped);
-        let mut number = || digits(tokens.next()?);
+        let mut number = || parse_decimal(tokens.next()?);
         let (times, sequence, consumed) = (number()?, number()?, number()?);
         let nanoseconds = i64::try_from(number()?).ok()?;
         Some(Self {
-            times,
+            delivery_count: times,
             sequence,
-            consumed,
+            consumer_sequence: consumed,
             stored_at: Timestamp::from_millis(nanoseconds.div_euclid(NANOSECONDS_PER_MS)),
             pending: number()?,
         })
@@ -42,11 +42,11 @@ impl Delivered {
 
 /// Parses the version from an event subject, including for unknown event types.
 pub(super) fn version_of(subject: &str) -> Option<u64> {
-    digits(subject.as_bytes().split(|byte| *byte == b'.').nth(5)?)
+    parse_decimal(subject.as_bytes().split(|byte| *byte == b'.').nth(5)?)
 }
 
 /// Parses a subject token as a decimal number.
-pub(super) fn digits(token: &[u8]) -> Option<u64> {
+pub(super) fn parse_decimal(token: &[u8]) -> Option<u64> {
     let (first, rest) = token.split_first()?;
     let digit = |byte: &u8| byte.is_ascii_digit().then(|| u64::from(byte - b'0'));
     rest.iter().try_fold(digit(first)?, |number, byte| {

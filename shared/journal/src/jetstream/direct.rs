@@ -19,16 +19,16 @@ use tokio::{
 };
 
 use super::{
-    call::{CallError, READ_PATIENCE, patiently},
+    call::{CallError, READ_TIMEOUT, with_retries},
     headers::{header, header_pairs, status},
-    journal::{JetStreamJournal, PAGES_AT_ONCE},
-    pushed::Arrived,
+    journal::{IN_FLIGHT_PAGES_MAX, JetStreamJournal},
+    pushed::PushedMessage,
 };
 use crate::{
     Unavailable,
     history::PAGE_BYTES,
     object::ObjectError,
-    stored::{Entry, Kept, Raw, Unreadable},
+    stored::{Entry, Raw, StoredMessage, Unreadable},
 };
 
 /// The maximum gap between two messages of one response.
@@ -42,10 +42,10 @@ pub(super) const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The minimum batch size for decoding on another thread. Decoding takes about 10 µs per message, and the handoff
 /// costs as much as decoding this many.
-const DECODED_ELSEWHERE_MIN: usize = 16;
+const OFFLOAD_BATCH_MIN: usize = 16;
 
 /// A consumer with at least this many pending messages is catching up.
-const BEHIND_FROM: u64 = 1024;
+const CATCH_UP_PENDING_MIN: u64 = 1024;
 
 /// The broker's status description for a missing message.
 const NOT_FOUND: &str = "Message Not Found";
@@ -53,7 +53,10 @@ const NOT_FOUND: &str = "Message Not Found";
 /// The result of a direct get for several messages.
 pub(super) enum Batch {
     /// `complete` is `true` if the response was not truncated.
-    Messages { messages: Vec<Kept>, complete: bool },
+    Messages {
+        messages: Vec<StoredMessage>,
+        complete: bool,
+    },
     /// The filters match more subjects than one response can contain.
     TooMany,
 }
@@ -65,8 +68,8 @@ impl JetStreamJournal {
         stream: &str,
         filters: &[String],
     ) -> Result<Batch, CallError> {
-        patiently(READ_PATIENCE, || {
-            self.direct(stream, json!({ "multi_last": filters }))
+        with_retries(READ_TIMEOUT, || {
+            self.direct_get(stream, json!({ "multi_last": filters }))
         })
         .await
     }
@@ -78,8 +81,8 @@ impl JetStreamJournal {
         filters: &[String],
         bytes_max: usize,
     ) -> Result<Batch, CallError> {
-        patiently(READ_PATIENCE, || {
-            self.direct(
+        with_retries(READ_TIMEOUT, || {
+            self.direct_get(
                 stream,
                 json!({ "multi_last": filters, "max_bytes": bytes_max }),
             )
@@ -87,16 +90,22 @@ impl JetStreamJournal {
         .await
     }
 
-    pub(super) async fn direct(&self, stream: &str, request: Value) -> Result<Batch, CallError> {
+    pub(super) async fn direct_get(
+        &self,
+        stream: &str,
+        request: Value,
+    ) -> Result<Batch, CallError> {
         let is_by_sequence = request.get("seq").is_some();
         let bytes = request.get("max_bytes").and_then(Value::as_u64);
         // Requests without a limit read object chunks or archive parts, which total a few megabytes at most.
         let pages = bytes.map_or(16, |bytes| bytes.div_ceil(PAGE_BYTES as u64));
-        let pages = u32::try_from(pages).unwrap_or(u32::MAX).min(PAGES_AT_ONCE);
+        let pages = u32::try_from(pages)
+            .unwrap_or(u32::MAX)
+            .min(IN_FLIGHT_PAGES_MAX);
         // The semaphore is never closed.
-        let _room = self.reading.acquire_many(pages).await;
+        let _room = self.read_permits.acquire_many(pages).await;
         let mut reconnections = self.link.reconnections();
-        let mut answer = self.link.answer().await?;
+        let mut answer = self.link.reserve_reply().await?;
         let subject = format!("$JS.API.DIRECT.GET.{stream}");
         let inbox = Some(answer.subject.clone());
         let asked = self.link.send(subject, inbox, request.to_string().into());
@@ -132,15 +141,15 @@ impl JetStreamJournal {
                         });
                     }
                     return Err(if description == NOT_FOUND {
-                        CallError::Lost
+                        CallError::MessageNotFound
                     } else {
-                        CallError::Answer(format!("404 {description}"))
+                        CallError::UnexpectedResponse(format!("404 {description}"))
                     });
                 }
                 Some(413) => return Ok(Batch::TooMany),
                 Some(503) => return Err(CallError::NoResponders),
                 Some(code) => {
-                    return Err(CallError::Answer(format!(
+                    return Err(CallError::UnexpectedResponse(format!(
                         "{code} {}",
                         message.description.unwrap_or_default()
                     )));
@@ -155,14 +164,14 @@ impl JetStreamJournal {
         stream: StreamId,
         after: u64,
         max_events: usize,
-    ) -> Result<Vec<Kept>, Unavailable> {
+    ) -> Result<Vec<StoredMessage>, Unavailable> {
         let name = stream.name();
         let request = json!({
             "seq": after + 1,
             "batch": max_events.clamp(1, BATCH_MAX),
             "max_bytes": READ_BYTES_MAX,
         });
-        let answer = patiently(READ_PATIENCE, || self.direct(&name, request.clone())).await;
+        let answer = with_retries(READ_TIMEOUT, || self.direct_get(&name, request.clone())).await;
         let unavailable = |error| Unavailable::new(format!("read `{name}`"), error);
         if let Batch::Messages { messages, .. } = answer.map_err(unavailable)?
             && !messages.is_empty()
@@ -171,7 +180,7 @@ impl JetStreamJournal {
         }
         // The filter makes the leader skip purged sequences, as a replica does.
         let request = json!({ "seq": after + 1, "next_by_subj": ">" });
-        let next = patiently(READ_PATIENCE, || self.leader_message(&name, &request)).await;
+        let next = with_retries(READ_TIMEOUT, || self.leader_message(&name, &request)).await;
         Ok(Vec::from_iter(next.map_err(unavailable)?))
     }
 
@@ -191,7 +200,7 @@ impl JetStreamJournal {
         &self,
         stream: &str,
         request: &Value,
-    ) -> Result<Option<Kept>, CallError> {
+    ) -> Result<Option<StoredMessage>, CallError> {
         /// "no message found"
         const NONE: u16 = 10037;
         #[derive(Deserialize)]
@@ -202,14 +211,14 @@ impl JetStreamJournal {
         match self.link.api::<Got>(&operation, request).await {
             Ok(got) => {
                 let message = StreamMessage::try_from(got.message)
-                    .map_err(|error| CallError::Answer(error.to_string()))?;
+                    .map_err(|error| CallError::UnexpectedResponse(error.to_string()))?;
                 let ms = message.time.unix_timestamp_nanos().div_euclid(1_000_000);
                 let raw = Raw {
                     subject: message.subject.to_string(),
                     headers: header_pairs(Some(&message.headers)),
                     payload: message.payload,
                 };
-                Ok(Some(Kept {
+                Ok(Some(StoredMessage {
                     sequence: message.sequence,
                     stored_at: i64::try_from(ms).ok().map(Timestamp::from_millis),
                     raw,
@@ -222,51 +231,55 @@ impl JetStreamJournal {
 
     /// Decodes messages, offloading large batches to another thread. When reading a whole log, the connection's
     /// thread cannot decode everything in addition to its own work.
-    pub(super) async fn entries(
+    pub(super) async fn decode_batch(
         &self,
         stream: StreamId,
-        found: Vec<Kept>,
+        found: Vec<StoredMessage>,
     ) -> Result<Vec<Entry>, Unavailable> {
-        if found.len() >= DECODED_ELSEWHERE_MIN && !found.iter().any(Kept::is_apart) {
-            return Ok(Decoding::elsewhere(stream, found).entries().await);
+        if found.len() >= OFFLOAD_BATCH_MIN
+            && !found.iter().any(StoredMessage::has_external_payload)
+        {
+            return Ok(Decoding::offload(stream, found).entries().await);
         }
-        self.entries_here(stream, found).await
+        self.decode_inline(stream, found).await
     }
 
-    async fn entries_here(
+    async fn decode_inline(
         &self,
         stream: StreamId,
-        found: Vec<Kept>,
+        found: Vec<StoredMessage>,
     ) -> Result<Vec<Entry>, Unavailable> {
         let mut entries = Vec::with_capacity(found.len());
         for found in found {
             let sequence = found.sequence;
-            let entry = self.entry(Position { stream, sequence }, found.raw).await?;
+            let entry = self
+                .decode_entry(Position { stream, sequence }, found.raw)
+                .await?;
             entries.push(entry.stored_at(found.stored_at));
         }
         Ok(entries)
     }
 
-    /// Like [`Self::entries`], but for consumer messages. Large batches are decoded while the next messages arrive.
+    /// Like [`Self::decode_batch`], but for consumer messages. Large batches are decoded while the next messages arrive.
     /// A reader that is caught up decodes on its own thread, because freeing memory allocated by another thread
     /// costs 5% of the projector's CPU time.
-    pub(super) async fn arrived(
+    pub(super) async fn decode_pushed(
         &self,
         stream: StreamId,
-        arrived: Vec<Arrived>,
+        arrived: Vec<PushedMessage>,
     ) -> Result<Decoding, Unavailable> {
-        let pending = arrived.last().map_or(0, |last| last.delivered.pending);
-        let is_much = pending >= BEHIND_FROM && arrived.len() >= DECODED_ELSEWHERE_MIN;
-        if is_much && !arrived.iter().any(Arrived::is_apart) {
-            return Ok(Decoding::elsewhere(stream, arrived));
+        let pending = arrived.last().map_or(0, |last| last.metadata.pending);
+        let is_much = pending >= CATCH_UP_PENDING_MIN && arrived.len() >= OFFLOAD_BATCH_MIN;
+        if is_much && !arrived.iter().any(PushedMessage::has_external_payload) {
+            return Ok(Decoding::offload(stream, arrived));
         }
-        let found = arrived.into_iter().map(Kept::from).collect();
-        Ok(Decoding::Done(self.entries_here(stream, found).await?))
+        let found = arrived.into_iter().map(StoredMessage::from).collect();
+        Ok(Decoding::Done(self.decode_inline(stream, found).await?))
     }
 
     /// Decodes a message, first loading its payload if it is stored separately. The caller adds the storage
     /// timestamp.
-    pub(super) async fn entry(
+    pub(super) async fn decode_entry(
         &self,
         position: Position,
         mut raw: Raw,
@@ -303,25 +316,25 @@ impl JetStreamJournal {
 /// Messages that are decoded, or are being decoded on another thread.
 pub(super) enum Decoding {
     Done(Vec<Entry>),
-    Elsewhere(JoinHandle<Vec<Entry>>),
+    Offloaded(JoinHandle<Vec<Entry>>),
 }
 
 impl Decoding {
-    fn elsewhere<T>(stream: StreamId, found: Vec<T>) -> Self
+    fn offload<T>(stream: StreamId, found: Vec<T>) -> Self
     where
         T: Send + 'static,
-        Kept: From<T>,
+        StoredMessage: From<T>,
     {
-        let decode = move |it: T| Kept::from(it).decoded(stream);
+        let decode = move |it: T| StoredMessage::from(it).decode(stream);
         let decode = move || found.into_iter().map(decode).collect();
-        Self::Elsewhere(spawn_blocking(decode))
+        Self::Offloaded(spawn_blocking(decode))
     }
 
     /// Returns the decoded entries. Cancel-safe, but must not be called again after it completes.
     pub async fn entries(&mut self) -> Vec<Entry> {
         match self {
             Self::Done(entries) => mem::take(entries),
-            Self::Elsewhere(decoding) => match decoding.await {
+            Self::Offloaded(decoding) => match decoding.await {
                 Ok(entries) => entries,
                 Err(panicked) => resume_unwind(panicked.into_panic()),
             },
@@ -329,12 +342,12 @@ impl Decoding {
     }
 }
 
-impl From<Arrived> for Kept {
-    fn from(arrived: Arrived) -> Self {
+impl From<PushedMessage> for StoredMessage {
+    fn from(arrived: PushedMessage) -> Self {
         let message = arrived.message;
         Self {
-            sequence: arrived.delivered.sequence,
-            stored_at: Some(arrived.delivered.stored_at),
+            sequence: arrived.metadata.sequence,
+            stored_at: Some(arrived.metadata.stored_at),
             raw: Raw {
                 subject: message.subject.to_string(),
                 headers: header_pairs(message.headers.as_ref()),
@@ -346,7 +359,7 @@ impl From<Arrived> for Kept {
 
 /// Converts a direct get response. Reads each header only once, because a replay passes millions of messages
 /// through this function.
-fn direct_message(message: Message) -> Result<Kept, CallError> {
+fn direct_message(message: Message) -> Result<StoredMessage, CallError> {
     let (mut sequence, mut subject, mut stored_at) = (None, None, None);
     let mut headers = Vec::new();
     for (name, values) in message.headers.iter().flat_map(HeaderMap::iter) {
@@ -374,13 +387,13 @@ fn direct_message(message: Message) -> Result<Kept, CallError> {
                 headers,
                 payload: message.payload,
             };
-            Ok(Kept {
+            Ok(StoredMessage {
                 sequence,
                 stored_at,
                 raw,
             })
         }
-        (Some(_) | None, _) => Err(CallError::Answer(
+        (Some(_) | None, _) => Err(CallError::UnexpectedResponse(
             "a message has no sequence or subject".to_owned(),
         )),
     }

@@ -11,44 +11,46 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use super::{
-    call::{CallError, parse_answer},
+    call::{CallError, parse_response},
     journal::JetStreamJournal,
 };
 use crate::{
-    fault::Fault,
+    fault::HealthError,
     layout::{ARCHIVE, OBJECTS, TIMERS},
 };
 
 /// The timeout for the broker's responses. A Kubernetes probe waits one second.
-const ANSWERED_WITHIN: Duration = Duration::from_millis(800);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(800);
 
 impl JetStreamJournal {
-    pub(super) async fn find_fault(&self) -> Option<Fault> {
+    pub(super) async fn probe_health(&self) -> Option<HealthError> {
         if !self.link.is_connected() {
-            return Some(Fault::Unreachable);
+            return Some(HealthError::Unreachable);
         }
         let streams = self.count.streams().into_iter();
         let of_log = join_all(streams.map(async |stream| {
             let name = stream.name();
-            match join(self.is_led(&name), self.stores(stream)).await {
+            match join(self.has_quorum(&name), self.can_store(stream)).await {
                 (true, Some(true)) => None,
-                (true, Some(false)) => Some(Fault::Full(stream)),
-                (false, _) | (_, None) => Some(Fault::Down(Some(stream))),
+                (true, Some(false)) => Some(HealthError::Full(stream)),
+                (false, _) | (_, None) => Some(HealthError::Down(Some(stream))),
             }
         }));
-        let beside = join_all([ARCHIVE, OBJECTS, TIMERS].map(|name| self.is_led(name)));
+        let beside = join_all([ARCHIVE, OBJECTS, TIMERS].map(|name| self.has_quorum(name)));
         let (of_log, beside) = join(of_log, beside).await;
         if let Some(fault) = of_log.into_iter().flatten().next() {
             Some(fault)
         } else if !beside.into_iter().all(|is_led| is_led) {
-            Some(Fault::Down(None))
+            Some(HealthError::Down(None))
         } else {
-            self.missing.is_any().then_some(Fault::Unheard)
+            self.missing_consumers
+                .has_any()
+                .then_some(HealthError::ConsumerMissing)
         }
     }
 
     /// Returns `true` if a stream has a leader and enough online replicas to store a message.
-    async fn is_led(&self, stream: &str) -> bool {
+    async fn has_quorum(&self, stream: &str) -> bool {
         #[derive(Deserialize)]
         struct Info {
             cluster: Option<Cluster>,
@@ -67,7 +69,7 @@ impl JetStreamJournal {
         }
         let operation = format!("STREAM.INFO.{stream}");
         let asking = self.link.api::<Info>(&operation, &Value::Null);
-        let Ok(Ok(info)) = timeout(ANSWERED_WITHIN, asking).await else {
+        let Ok(Ok(info)) = timeout(RESPONSE_TIMEOUT, asking).await else {
             return false;
         };
         info.cluster.is_none_or(|Cluster { leader, replicas }| {
@@ -79,7 +81,7 @@ impl JetStreamJournal {
 
     /// Returns whether a stream can store an event, or `None` if it does not respond. The probe is a batch whose ID
     /// is too long: the broker checks for free space before it rejects the ID, and stores nothing.
-    async fn stores(&self, stream: StreamId) -> Option<bool> {
+    async fn can_store(&self, stream: StreamId) -> Option<bool> {
         /// A batch ID longer than the broker accepts.
         const NAME: &str = "this-name-is-too-long-for-a-batch-so-that-nothing-is-ever-stored-x";
         /// "atomic publish batch ID is invalid"
@@ -95,8 +97,8 @@ impl JetStreamJournal {
         headers.insert("Nats-Batch-Id", NAME);
         headers.insert("Nats-Batch-Sequence", "1");
         let asking = self.link.call(&subject, Some(headers), Bytes::new());
-        let answer = match timeout(ANSWERED_WITHIN, asking).await {
-            Ok(Ok(answer)) => parse_answer::<IgnoredAny>(&answer.payload),
+        let answer = match timeout(RESPONSE_TIMEOUT, asking).await {
+            Ok(Ok(answer)) => parse_response::<IgnoredAny>(&answer.payload),
             // A read-only process needs no free space.
             Ok(Err(CallError::Forbidden(_))) => return Some(true),
             Ok(Err(_)) | Err(_) => return None,

@@ -20,12 +20,12 @@ use tokio::{
 
 use super::{
     archived::is_archived,
-    call::{CallError, Pause},
+    call::{Backoff, CallError},
     delivered::version_of,
     direct::Decoding,
-    journal::{Ends, JetStreamJournal},
-    missing::One,
-    pushed::{Arrived, Control, Push, Pushed},
+    journal::{JetStreamJournal, LiveRange},
+    missing::MissingGuard,
+    pushed::{Control, PushConsumer, PushItem, PushedMessage},
 };
 use crate::{
     Streams as _, Unavailable,
@@ -36,8 +36,8 @@ use crate::{
 
 /// The maximum number of messages, and the size in bytes, of a run (a batch that is decoded and forwarded
 /// together). A message whose payload is stored separately ends its run.
-const RUN_MAX: usize = 256;
-const RUN_BYTES: usize = 1024 * 1024;
+const BATCH_MESSAGES_MAX: usize = 256;
+const BATCH_BYTES: usize = 1024 * 1024;
 
 /// The maximum number of runs queued for the reader across all streams, and their maximum total size in KiB. The
 /// size is limited because hundreds of inline events can be large, and a separately stored payload can be up to 32
@@ -79,25 +79,25 @@ impl JetStreamJournal {
         let mut tasks = JoinSet::new();
         for (stream, (live_from, first)) in begun {
             let follower = Follower {
-                journal: self.parts(),
+                journal: self.clone_for_task(),
                 stream,
                 aggregate: aggregate.clone(),
                 filters: filters.clone(),
-                reached: after.get(stream),
+                cursor: after.get(stream),
                 live_from,
-                is_first: true,
-                first,
+                is_just_checked: true,
+                initial_consumer: first,
                 missing: None,
                 version: None,
                 queue: queue.clone(),
-                room: Arc::clone(&room),
+                capacity: Arc::clone(&room),
             };
             tasks.spawn(follower.run());
         }
-        Ok(Box::new(Following {
-            runs,
-            coming: None,
-            taken: VecDeque::new(),
+        Ok(Box::new(LogTail {
+            batches: runs,
+            decoding: None,
+            buffered: VecDeque::new(),
             _tasks: tasks,
         }))
     }
@@ -109,11 +109,11 @@ impl JetStreamJournal {
         stream: StreamId,
         after: u64,
         filters: &[String],
-    ) -> Result<(u64, Option<Pushed>), TailError> {
-        let Ends {
+    ) -> Result<(u64, Option<PushConsumer>), TailError> {
+        let LiveRange {
             first_seq,
             last_seq: end,
-        } = self.ends_of(stream).await?;
+        } = self.live_range(stream).await?;
         if after > end {
             return Err(TailError::BeyondEnd {
                 stream: stream.name(),
@@ -121,11 +121,11 @@ impl JetStreamJournal {
                 end,
             });
         }
-        match Pushed::begin(&self.link, stream, after, filters).await {
+        match PushConsumer::start(&self.link, stream, after, filters).await {
             Ok(first) => Ok((first_seq, Some(first))),
             Err(error @ CallError::Forbidden(_)) => {
                 let doing = format!("follow `{}`", stream.name());
-                Err(Unavailable::new(doing, error).refused(true).into())
+                Err(Unavailable::new(doing, error).permanent(true).into())
             }
             Err(_) => Ok((first_seq, None)),
         }
@@ -139,73 +139,73 @@ struct Follower {
     /// The subject filters. Empty to follow all events.
     filters: Vec<String>,
     /// The last sequence forwarded to the reader.
-    reached: u64,
+    cursor: u64,
     /// The first live sequence when the stream was last checked.
     live_from: u64,
     /// Whether that check has only just happened.
-    is_first: bool,
+    is_just_checked: bool,
     /// The consumer created during that check, until it is used.
-    first: Option<Pushed>,
+    initial_consumer: Option<PushConsumer>,
     /// Set while the stream cannot be followed.
-    missing: Option<One>,
+    missing: Option<MissingGuard>,
     /// The version of the last forwarded event, when following a single aggregate.
     version: Option<u64>,
-    queue: mpsc::Sender<Waiting>,
+    queue: mpsc::Sender<QueuedBatch>,
     /// The remaining queue capacity, in KiB.
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
 }
 
 /// Queued entries and the capacity that they occupy until they are read.
-struct Waiting {
+struct QueuedBatch {
     entries: Decoding,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Follower {
     async fn run(mut self) {
-        let mut pause = Pause::default();
+        let mut pause = Backoff::default();
         while !self.queue.is_closed() {
-            let reached = self.reached;
+            let reached = self.cursor;
             if let Err(error) = self.follow().await {
                 tracing::debug!(stream = self.stream.name(), %error, "restarting the stream follower");
             }
-            self.is_first = false;
-            if self.reached > reached {
-                pause = Pause::default();
+            self.is_just_checked = false;
+            if self.cursor > reached {
+                pause = Backoff::default();
             }
             pause.wait().await;
         }
     }
 
     /// Reads purged events from the archive and creates a consumer for the events after them.
-    async fn begin(&mut self) -> Result<Pushed, CallError> {
-        let mut first = self.first.take();
-        if is_archived(self.stream) && !self.is_of_live() && self.reached + 1 < self.live_from {
+    async fn start_consumer(&mut self) -> Result<PushConsumer, CallError> {
+        let mut first = self.initial_consumer.take();
+        if is_archived(self.stream) && !self.is_live_only() && self.cursor + 1 < self.live_from {
             first = None;
             let read = self.read_archive().await;
             read.inspect_err(|error| {
-                let (stream, after) = (self.stream.name(), self.reached);
+                let (stream, after) = (self.stream.name(), self.cursor);
                 tracing::warn!(stream, after, %error, "cannot read purged events from the archive yet");
             })?;
         }
-        let (link, after) = (&self.journal.link, self.reached);
+        let (link, after) = (&self.journal.link, self.cursor);
         match first {
             Some(first) => Ok(first),
-            None => Pushed::begin(link, self.stream, after, &self.filters).await,
+            None => PushConsumer::start(link, self.stream, after, &self.filters).await,
         }
     }
 
     async fn follow(&mut self) -> Result<(), CallError> {
-        let mut pushed = match self.begin().await {
+        let mut pushed = match self.start_consumer().await {
             Ok(pushed) => pushed,
             Err(error) => {
-                let missing = &self.journal.missing;
-                self.missing.get_or_insert_with(|| missing.one());
+                let missing = &self.journal.missing_consumers;
+                self.missing.get_or_insert_with(|| missing.guard());
                 return Err(error);
             }
         };
         self.missing = None;
-        if self.has_lost(pushed.begins_at).await? {
+        if self.has_lost(pushed.start_sequence).await? {
             return Ok(());
         }
         // All pending events of an aggregate may be purged before the broker sends them, in which case no message
@@ -214,37 +214,37 @@ impl Follower {
         let mut held_back = false;
         loop {
             let mut came = pushed.next().await?;
-            let mut run = Run::after(self.reached, self.version);
+            let mut run = MessageBatch::after(self.cursor, self.version);
             let then = loop {
                 let arrived = match came {
-                    Push::Message(arrived) => arrived,
-                    Push::Control(control) => break Then::Control(control),
+                    PushItem::Message(arrived) => arrived,
+                    PushItem::Control(control) => break BatchEnd::Control(control),
                 };
                 if !self.is_next(&arrived, &run, was_pending) {
-                    break Then::Gap(arrived);
+                    break BatchEnd::Gap(arrived);
                 }
                 run.push(arrived);
                 if run.is_full() {
-                    break Then::Wait;
+                    break BatchEnd::Wait;
                 }
                 match pushed.try_next() {
                     Some(next) => came = next?,
-                    None => break Then::Wait,
+                    None => break BatchEnd::Wait,
                 }
             };
-            self.hand_on(run).await?;
+            self.forward(run).await?;
             match then {
-                Then::Wait => {}
-                Then::Gap(arrived) => {
-                    if self.has_lost(arrived.delivered.sequence).await? {
+                BatchEnd::Wait => {}
+                BatchEnd::Gap(arrived) => {
+                    if self.has_lost(arrived.metadata.sequence).await? {
                         return Ok(());
                     }
-                    let mut run = Run::after(self.reached, self.version);
+                    let mut run = MessageBatch::after(self.cursor, self.version);
                     run.push(arrived);
-                    self.hand_on(run).await?;
+                    self.forward(run).await?;
                 }
-                Then::Control(control) => {
-                    let is_idle = pushed.answer(control).await?;
+                BatchEnd::Control(control) => {
+                    let is_idle = pushed.respond(control).await?;
                     held_back |= !is_idle;
                     if is_idle && self.aggregate.is_some() && (held_back || pushed.pending > 0) {
                         if self.has_lost(u64::MAX).await? {
@@ -258,89 +258,89 @@ impl Follower {
     }
 
     /// Returns `true` if no event can be missing between the previous message and this one.
-    fn is_next(&self, arrived: &Arrived, run: &Run, was_pending: u64) -> bool {
+    fn is_next(&self, arrived: &PushedMessage, run: &MessageBatch, was_pending: u64) -> bool {
         match (&self.aggregate, run.version) {
-            (None, _) => arrived.delivered.sequence == run.reached + 1,
+            (None, _) => arrived.metadata.sequence == run.cursor + 1,
             (Some(_), Some(before)) => arrived.version == Some(before + 1),
             (Some(_), None) if arrived.version == Some(1) => true,
             // The aggregate's earlier events were live when the consumer was created, and far ahead of the purge.
             (Some(_), None) => {
-                let is_far = self.live_from == 1 || self.live_from + PURGE_AHEAD < run.reached;
-                was_pending == 0 || (self.is_first && is_far)
+                let is_far = self.live_from == 1 || self.live_from + PURGE_AHEAD < run.cursor;
+                was_pending == 0 || (self.is_just_checked && is_far)
             }
         }
     }
 
     /// Returns `true` if only live events were requested.
-    fn is_of_live(&self) -> bool {
+    fn is_live_only(&self) -> bool {
         self.aggregate.is_none() && !self.filters.is_empty()
     }
 
     /// Returns `true` if events between `reached` and `sequence` were purged and must be read from the archive.
     async fn has_lost(&mut self, sequence: u64) -> Result<bool, CallError> {
-        if !is_archived(self.stream) || self.is_of_live() || sequence <= self.reached + 1 {
+        if !is_archived(self.stream) || self.is_live_only() || sequence <= self.cursor + 1 {
             return Ok(false);
         }
-        let ends = self.journal.ends_of(self.stream).await;
-        self.live_from = ends.map_err(|error| client(&error))?.first_seq;
-        Ok(self.reached + 1 < self.live_from)
+        let ends = self.journal.live_range(self.stream).await;
+        self.live_from = ends.map_err(|error| client_error(&error))?.first_seq;
+        Ok(self.cursor + 1 < self.live_from)
     }
 
     /// Forwards purged events from the archive.
     async fn read_archive(&mut self) -> Result<(), CallError> {
         if let Some(aggregate) = self.aggregate.clone() {
-            let entries = self.journal.archived_after(&aggregate, self.reached).await;
-            for entry in entries.map_err(|error| client(&error))? {
+            let entries = self.journal.archived_after(&aggregate, self.cursor).await;
+            for entry in entries.map_err(|error| client_error(&error))? {
                 let version = version_of(&entry.raw.subject);
-                self.hand_on_entries(vec![entry]).await?;
+                self.forward_entries(vec![entry]).await?;
                 self.version = version;
             }
             // No other purged event belongs to this aggregate.
-            self.reached = self.reached.max(self.live_from - 1);
+            self.cursor = self.cursor.max(self.live_from - 1);
             return Ok(());
         }
-        while self.reached + 1 < self.live_from {
-            let window = self.journal.archived_window(self.stream, self.reached);
-            let mut window = window.await.map_err(|error| client(&error))?;
+        while self.cursor + 1 < self.live_from {
+            let window = self.journal.archived_window(self.stream, self.cursor);
+            let mut window = window.await.map_err(|error| client_error(&error))?;
             while !window.is_at_end() {
-                let entries = window.next(&self.journal, RUN_MAX).await;
-                self.hand_on_entries(entries.map_err(|error| client(&error))?)
+                let entries = window.next(&self.journal, BATCH_MESSAGES_MAX).await;
+                self.forward_entries(entries.map_err(|error| client_error(&error))?)
                     .await?;
             }
         }
         Ok(())
     }
 
-    async fn hand_on(&mut self, run: Run) -> Result<(), CallError> {
-        let Run {
-            arrived,
-            reached,
+    async fn forward(&mut self, run: MessageBatch) -> Result<(), CallError> {
+        let MessageBatch {
+            messages: arrived,
+            cursor: reached,
             version,
             mut bytes,
         } = run;
         if arrived.is_empty() {
             return Ok(());
         }
-        let entries = self.journal.arrived(self.stream, arrived).await;
-        let entries = entries.map_err(|error| client(&error))?;
+        let entries = self.journal.decode_pushed(self.stream, arrived).await;
+        let entries = entries.map_err(|error| client_error(&error))?;
         if let Decoding::Done(entries) = &entries {
             // The size now includes payloads that were stored separately.
             bytes = bytes_of(entries);
         }
-        self.wait(entries, reached, bytes).await?;
+        self.enqueue(entries, reached, bytes).await?;
         self.version = version;
         Ok(())
     }
 
-    async fn hand_on_entries(&mut self, entries: Vec<Entry>) -> Result<(), CallError> {
+    async fn forward_entries(&mut self, entries: Vec<Entry>) -> Result<(), CallError> {
         let Some(last) = entries.last() else {
             return Ok(());
         };
         let (reached, bytes) = (last.position.sequence, bytes_of(&entries));
-        self.wait(Decoding::Done(entries), reached, bytes).await
+        self.enqueue(Decoding::Done(entries), reached, bytes).await
     }
 
-    async fn wait(
+    async fn enqueue(
         &mut self,
         entries: Decoding,
         reached: u64,
@@ -348,17 +348,17 @@ impl Follower {
     ) -> Result<(), CallError> {
         let kib = u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX);
         // A run larger than the whole limit waits until the queue is empty.
-        let room = Arc::clone(&self.room).acquire_many_owned(kib.clamp(1, QUEUE_KIB_MAX));
+        let room = Arc::clone(&self.capacity).acquire_many_owned(kib.clamp(1, QUEUE_KIB_MAX));
         let room = tokio::select! {
             room = room => room.map_err(|error| CallError::Client(error.to_string()))?,
             () = self.queue.closed() => return Err(CallError::Client("the reader was dropped".to_owned())),
         };
-        let waiting = Waiting {
+        let waiting = QueuedBatch {
             entries,
-            _room: room,
+            _permit: room,
         };
         if self.queue.send(waiting).await.is_ok() {
-            self.reached = reached;
+            self.cursor = reached;
             Ok(())
         } else {
             Err(CallError::Client("the reader was dropped".to_owned()))
@@ -367,44 +367,47 @@ impl Follower {
 }
 
 /// A batch of consecutive messages with no gaps.
-struct Run {
-    arrived: Vec<Arrived>,
+struct MessageBatch {
+    messages: Vec<PushedMessage>,
     /// The sequence of the last message in this run, or of the last forwarded message if the run is empty.
-    reached: u64,
+    cursor: u64,
     /// The version of that event, when following a single aggregate.
     version: Option<u64>,
     bytes: usize,
 }
 
-impl Run {
+impl MessageBatch {
     fn after(reached: u64, version: Option<u64>) -> Self {
         Self {
-            arrived: Vec::new(),
-            reached,
+            messages: Vec::new(),
+            cursor: reached,
             version,
             bytes: 0,
         }
     }
 
     fn is_full(&self) -> bool {
-        self.arrived.len() >= RUN_MAX
-            || self.bytes >= RUN_BYTES
-            || self.arrived.last().is_some_and(Arrived::is_apart)
+        self.messages.len() >= BATCH_MESSAGES_MAX
+            || self.bytes >= BATCH_BYTES
+            || self
+                .messages
+                .last()
+                .is_some_and(PushedMessage::has_external_payload)
     }
 
-    fn push(&mut self, arrived: Arrived) {
-        (self.reached, self.version) = (arrived.delivered.sequence, arrived.version);
+    fn push(&mut self, arrived: PushedMessage) {
+        (self.cursor, self.version) = (arrived.metadata.sequence, arrived.version);
         self.bytes += arrived.message.length;
-        self.arrived.push(arrived);
+        self.messages.push(arrived);
     }
 }
 
 /// Why a run ended.
-enum Then {
+enum BatchEnd {
     /// No more messages have arrived.
     Wait,
     /// There is a gap before the next message.
-    Gap(Arrived),
+    Gap(PushedMessage),
     Control(Control),
 }
 
@@ -412,69 +415,69 @@ fn bytes_of(entries: &[Entry]) -> usize {
     entries.iter().map(|entry| entry.raw.bytes()).sum()
 }
 
-fn client(error: &Unavailable) -> CallError {
-    CallError::Client(crate::chain(&error))
+fn client_error(error: &Unavailable) -> CallError {
+    CallError::Client(crate::format_error_chain(&error))
 }
 
-struct Following {
-    runs: mpsc::Receiver<Waiting>,
+struct LogTail {
+    batches: mpsc::Receiver<QueuedBatch>,
     /// The most recently dequeued run, while it is being decoded.
-    coming: Option<Waiting>,
+    decoding: Option<QueuedBatch>,
     /// Unread entries from the previous run.
-    taken: VecDeque<Entry>,
+    buffered: VecDeque<Entry>,
     /// The tasks are aborted when this is dropped.
     _tasks: JoinSet<()>,
 }
 
-impl Following {
+impl LogTail {
     /// Waits until entries are available. Cancel-safe.
-    async fn take(&mut self) {
-        while self.taken.is_empty() {
-            if self.coming.is_none() {
-                self.coming = self.runs.recv().await;
+    async fn fill_buffer(&mut self) {
+        while self.buffered.is_empty() {
+            if self.decoding.is_none() {
+                self.decoding = self.batches.recv().await;
             }
-            match &mut self.coming {
-                Some(coming) => self.taken = coming.entries.entries().await.into(),
+            match &mut self.decoding {
+                Some(coming) => self.buffered = coming.entries.entries().await.into(),
                 // All tasks have exited because the connection was deliberately closed.
                 None => pending().await,
             }
-            self.coming = None;
+            self.decoding = None;
         }
     }
 
     /// Returns the next run if it has already arrived and been decoded.
-    fn take_more(&mut self) -> Option<Vec<Entry>> {
-        if self.coming.is_none() {
-            self.coming = self.runs.try_recv().ok();
+    fn try_next_batch(&mut self) -> Option<Vec<Entry>> {
+        if self.decoding.is_none() {
+            self.decoding = self.batches.try_recv().ok();
         }
-        let entries = self.coming.as_mut()?.entries.entries().now_or_never()?;
-        self.coming = None;
+        let entries = self.decoding.as_mut()?.entries.entries().now_or_never()?;
+        self.decoding = None;
         Some(entries)
     }
 }
 
 #[async_trait]
-impl Tail for Following {
+impl Tail for LogTail {
     async fn next(&mut self) -> Entry {
         loop {
-            self.take().await;
-            if let Some(entry) = self.taken.pop_front() {
+            self.fill_buffer().await;
+            if let Some(entry) = self.buffered.pop_front() {
                 return entry;
             }
         }
     }
 
     async fn next_batch(&mut self, max: usize) -> Vec<Entry> {
-        self.take().await;
+        self.fill_buffer().await;
         let max = max.max(1);
-        let mut batch = Vec::from(std::mem::take(&mut self.taken));
+        let mut batch = Vec::from(std::mem::take(&mut self.buffered));
         while batch.len() < max
-            && let Some(mut more) = self.take_more()
+            && let Some(mut more) = self.try_next_batch()
         {
             batch.append(&mut more);
         }
         if batch.len() > max {
-            self.taken = batch.split_off(max).into();
+            self.buffered = batch.split_off(max).into();
         }
         batch
     }

@@ -6,34 +6,34 @@ use bytes::Bytes;
 use contracts::subject::AggregateId;
 
 use super::{
-    begun::Begun,
+    begun::AppendStart,
     connect::{ConnectError, open},
-    group::{Groups, Guarded, Outcome, Turn},
+    group::{CommitGuard, GroupCommitter, GroupOutcome, PreparedEvent},
     link::Link,
     options::ConnectOptions,
 };
 use crate::layout::StreamCount;
 
 /// Groups the appends of concurrent callers into few commits.
-pub struct Gathering {
+pub struct GroupCommitClient {
     link: Link,
-    groups: Groups,
+    groups: GroupCommitter,
     count: StreamCount,
 }
 
 /// The result of a grouped append.
-pub enum Gathered {
+pub enum GroupAppendOutcome {
     Stored,
     /// The event must be sent individually. If there is a turn, the next commit waits until it is dropped.
-    Alone(Option<Turn>),
+    Ungrouped(Option<CommitGuard>),
 }
 
-impl Gathering {
+impl GroupCommitClient {
     /// Connects to a broker whose servers all run the same version.
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
         let link = open(options).await?;
         let count = options.streams;
-        let groups = Groups::start(&link, count.streams(), true);
+        let groups = GroupCommitter::start(&link, count.streams(), true);
         Ok(Self {
             link,
             groups,
@@ -49,8 +49,8 @@ impl Gathering {
         subject: String,
         headers: HeaderMap,
         payload: Bytes,
-    ) -> Gathered {
-        let event = Guarded {
+    ) -> GroupAppendOutcome {
+        let event = PreparedEvent {
             aggregate: aggregate.clone(),
             subject,
             headers,
@@ -58,10 +58,10 @@ impl Gathering {
             payload,
         };
         let stream = self.count.stream_of(aggregate);
-        let begun = Begun::now(&self.link);
+        let begun = AppendStart::now(&self.link);
         match self.groups.join(stream, vec![event], begun).await {
-            Outcome::Stored(_) => Gathered::Stored,
-            Outcome::Alone(turn) => Gathered::Alone(turn),
+            GroupOutcome::Stored(_) => GroupAppendOutcome::Stored,
+            GroupOutcome::Ungrouped(turn) => GroupAppendOutcome::Ungrouped(turn),
         }
     }
 }

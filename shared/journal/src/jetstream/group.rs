@@ -25,10 +25,10 @@ use tokio::{
 };
 
 use super::{
-    begun::Begun,
-    call::{CallError, TRY_TIMEOUT, parse_answer},
+    begun::AppendStart,
+    call::{ATTEMPT_TIMEOUT, CallError, parse_response},
     link::Link,
-    versions::Batches,
+    versions::BatchSupport,
 };
 
 /// The minimum number of events for which a batch is worthwhile. Fewer events are sent individually and
@@ -54,14 +54,14 @@ const GROUP_BYTES_MAX: usize = 1024 * 1024;
 
 /// The maximum number of decisions, each with at most [`crate::append::TOGETHER_MAX`] events, queued for a stream
 /// during a commit. Further callers wait for space in the queue.
-const WAITING_EVENTS_MAX: usize = 1_024;
+const QUEUED_DECISIONS_MAX: usize = 1_024;
 
 /// How long batching is disabled after a server reports that it is too old. The stream may later get a newer
 /// leader, which the broker does not announce.
-const TOO_OLD_FOR: Duration = Duration::from_mins(1);
+const OLD_SERVER_BACKOFF: Duration = Duration::from_mins(1);
 
 /// An event as it is sent to the broker.
-pub(super) struct Guarded {
+pub(super) struct PreparedEvent {
     pub aggregate: AggregateId,
     pub subject: String,
     /// The headers, including the optimistic concurrency check.
@@ -72,29 +72,29 @@ pub(super) struct Guarded {
 }
 
 /// The result for the events of one decision in a group.
-pub(super) enum Outcome {
+pub(super) enum GroupOutcome {
     /// The sequence of the first event. The others follow consecutively.
     Stored(u64),
     /// The events must be sent individually. If there is a turn, the next commit waits for their first attempt.
-    Alone(Option<Turn>),
+    Ungrouped(Option<CommitGuard>),
 }
 
 /// The result of a group commit, for metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum CommitOutcome {
     Stored,
     /// The broker rejected the batch, and each event was sent individually.
-    Refused,
+    Rejected,
     /// There was no usable response, and each event was sent individually.
     Unknown,
 }
 
 /// A callback that receives the event count and result of each group commit.
-pub(super) type Observer = Arc<OnceLock<Box<dyn Fn(u32, Fate) + Send + Sync>>>;
+pub(super) type Observer = Arc<OnceLock<Box<dyn Fn(u32, CommitOutcome) + Send + Sync>>>;
 
 /// A guard for a running commit. The stream's next commit waits until all clones are dropped.
 #[derive(Clone)]
-pub struct Turn {
+pub struct CommitGuard {
     _held: Arc<oneshot::Sender<Infallible>>,
 }
 
@@ -102,23 +102,23 @@ pub struct Turn {
 /// would only split the events into smaller groups. With 64 events in flight, two groups of 32 achieve 40% fewer
 /// appends per second than one group of 64. With 256 in flight, two groups of 128 achieve 37% fewer than one of
 /// 256.
-pub(super) struct Groups {
-    lines: BTreeMap<StreamId, mpsc::Sender<Waiting>>,
+pub(super) struct GroupCommitter {
+    queues: BTreeMap<StreamId, mpsc::Sender<QueuedDecision>>,
     /// The shutdown signal. Each queue holds a receiver until it has drained.
     closing: watch::Sender<bool>,
     pub observer: Observer,
 }
 
-struct Waiting {
+struct QueuedDecision {
     /// The consecutive events of one decision.
-    events: Vec<Guarded>,
-    begun: Begun,
+    events: Vec<PreparedEvent>,
+    started: AppendStart,
     /// Whether the previous group contains an event of the same aggregate.
-    follows: bool,
-    answer: oneshot::Sender<Outcome>,
+    follows_previous: bool,
+    reply: oneshot::Sender<GroupOutcome>,
 }
 
-impl Groups {
+impl GroupCommitter {
     /// Starts a queue for each stream. `takes_pipelines` is whether this log's streams accept pipelines.
     pub fn start(
         link: &Link,
@@ -128,39 +128,44 @@ impl Groups {
         let (closing, _) = watch::channel(false);
         let observer = Observer::default();
         let lines = streams.into_iter().map(|stream| {
-            let (join, joining) = mpsc::channel(WAITING_EVENTS_MAX);
-            let line_of_stream = Line {
+            let (join, joining) = mpsc::channel(QUEUED_DECISIONS_MAX);
+            let line_of_stream = CommitQueue {
                 link: link.clone(),
-                takes_pipelines,
+                supports_pipelines: takes_pipelines,
                 too_old: None,
                 has_warned: false,
-                names: Names::of(link),
-                joining,
-                left: VecDeque::new(),
+                batch_ids: BatchIds::new(link),
+                incoming: joining,
+                overflow: VecDeque::new(),
                 observer: Arc::clone(&observer),
             };
             tokio::spawn(line_of_stream.run(closing.subscribe()));
             (stream, join)
         });
         Self {
-            lines: lines.collect(),
+            queues: lines.collect(),
             closing,
             observer,
         }
     }
 
     /// Adds the events of one decision to the next commit and waits for the result.
-    pub async fn join(&self, stream: StreamId, events: Vec<Guarded>, begun: Begun) -> Outcome {
-        let alone = Outcome::Alone(None);
-        let Some(line) = self.lines.get(&stream) else {
+    pub async fn join(
+        &self,
+        stream: StreamId,
+        events: Vec<PreparedEvent>,
+        begun: AppendStart,
+    ) -> GroupOutcome {
+        let alone = GroupOutcome::Ungrouped(None);
+        let Some(line) = self.queues.get(&stream) else {
             return alone;
         };
         let (answer, answered) = oneshot::channel();
-        let waiting = Waiting {
+        let waiting = QueuedDecision {
             events,
-            begun,
-            follows: false,
-            answer,
+            started: begun,
+            follows_previous: false,
+            reply: answer,
         };
         match line.send(waiting).await {
             Ok(()) => answered.await.unwrap_or(alone),
@@ -171,40 +176,40 @@ impl Groups {
     /// Commits the queued events, up to a timeout. Later events must be sent individually.
     pub async fn close(&self) {
         self.closing.send_replace(true);
-        let _ = timeout(TRY_TIMEOUT, self.closing.closed()).await;
+        let _ = timeout(ATTEMPT_TIMEOUT, self.closing.closed()).await;
     }
 }
 
 /// The queue of one stream.
-struct Line {
+struct CommitQueue {
     link: Link,
-    takes_pipelines: bool,
+    supports_pipelines: bool,
     /// When a server reported that it is too old, and the connection epoch at that time.
     too_old: Option<(Instant, u64)>,
     has_warned: bool,
-    names: Names,
-    joining: mpsc::Receiver<Waiting>,
+    batch_ids: BatchIds,
+    incoming: mpsc::Receiver<QueuedDecision>,
     /// Decisions that did not fit in the previous group. They go first in the next one.
-    left: VecDeque<Waiting>,
+    overflow: VecDeque<QueuedDecision>,
     observer: Observer,
 }
 
-impl Line {
+impl CommitQueue {
     async fn run(mut self, mut closing: watch::Receiver<bool>) {
         loop {
-            if self.left.is_empty() {
+            if self.overflow.is_empty() {
                 let next = tokio::select! {
-                    next = self.joining.recv() => next,
+                    next = self.incoming.recv() => next,
                     // Closing rejects new events, but queued ones can still be received.
-                    _ = closing.wait_for(|closing| *closing), if !self.joining.is_closed() => {
-                        self.joining.close();
+                    _ = closing.wait_for(|closing| *closing), if !self.incoming.is_closed() => {
+                        self.incoming.close();
                         continue;
                     }
                 };
                 let Some(next) = next else { return };
-                self.left.push_back(next);
+                self.overflow.push_back(next);
             }
-            let round = self.take();
+            let round = self.next_round();
             self.commit(round).await;
             // Let the callers that just got a result queue their next events. Otherwise the next commit would
             // contain only the first of them.
@@ -217,33 +222,33 @@ impl Line {
     /// INVARIANT: all events of an aggregate in a group come from one decision. Otherwise the server could store
     /// the same version twice. In addition, a version that did not wait for its predecessor most likely comes from
     /// another writer, and would cause the whole group to be rejected.
-    fn take(&mut self) -> Round {
-        let mut round = Round::default();
+    fn next_round(&mut self) -> CommitRound {
+        let mut round = CommitRound::default();
         let (mut aggregates, mut bytes) = (BTreeSet::new(), 0);
         let mut left = VecDeque::new();
         while round.events() < GROUP_EVENTS_MAX && left.len() < GROUP_EVENTS_MAX {
-            let next = self.left.pop_front();
-            let Some(next) = next.or_else(|| self.joining.try_recv().ok()) else {
+            let next = self.overflow.pop_front();
+            let Some(next) = next.or_else(|| self.incoming.try_recv().ok()) else {
                 break;
             };
             // The caller has given up. Skip the event so that its outcome does not stay unknown for longer.
-            if next.answer.is_closed() {
+            if next.reply.is_closed() {
                 continue;
             }
             // An individual append checks the log first or rejects the event.
-            if next.begun.is_over(&self.link) {
-                round.alone.push(next);
+            if next.started.is_stale(&self.link) {
+                round.ungrouped.push(next);
                 continue;
             }
             let of = next.events.first().map(|event| event.aggregate.clone());
             let is_first = aggregates.insert(of);
-            if next.follows {
-                round.alone.push(next);
+            if next.follows_previous {
+                round.ungrouped.push(next);
                 continue;
             }
             if !is_first {
-                left.push_back(Waiting {
-                    follows: true,
+                left.push_back(QueuedDecision {
+                    follows_previous: true,
                     ..next
                 });
                 continue;
@@ -255,48 +260,50 @@ impl Line {
             }
             round.group.push(next);
         }
-        left.append(&mut self.left);
-        self.left = left;
+        left.append(&mut self.overflow);
+        self.overflow = left;
         round
     }
 
-    async fn commit(&mut self, round: Round) {
+    async fn commit(&mut self, round: CommitRound) {
         let is_small = round.events() < GROUP_EVENTS_MIN;
-        let Round {
+        let CommitRound {
             mut group,
-            mut alone,
+            ungrouped: mut alone,
         } = round;
         let batches = if is_small {
-            Batches::None
+            BatchSupport::None
         } else {
-            self.batches()
+            self.batch_support()
         };
-        if batches == Batches::None {
+        if batches == BatchSupport::None {
             alone.append(&mut group);
         }
         let (held, ended) = oneshot::channel();
-        let turn = Turn {
+        let turn = CommitGuard {
             _held: Arc::new(held),
         };
-        dismiss(alone.into_iter().map(|it| it.answer), Some(&turn));
+        notify_ungrouped(alone.into_iter().map(|it| it.reply), Some(&turn));
         if !group.is_empty() {
-            self.commit_together(group, batches, &turn).await;
+            self.commit_batch(group, batches, &turn).await;
         }
         drop(turn);
         // The timeout covers a caller that holds its turn but is not being polled. Such a caller delays the others
         // by at most one attempt.
-        let _ = timeout(TRY_TIMEOUT, ended).await;
+        let _ = timeout(ATTEMPT_TIMEOUT, ended).await;
     }
 
     /// Returns the kind of batch that may currently be sent.
-    fn batches(&mut self) -> Batches {
-        let is_too_old =
-            |(at, epoch): (Instant, u64)| at.elapsed() < TOO_OLD_FOR && epoch == self.link.epoch();
+    fn batch_support(&mut self) -> BatchSupport {
+        let is_too_old = |(at, epoch): (Instant, u64)| {
+            at.elapsed() < OLD_SERVER_BACKOFF && epoch == self.link.epoch()
+        };
         if self.too_old.is_some_and(is_too_old) {
-            return Batches::None;
+            return BatchSupport::None;
         }
-        let batches = Batches::of(&self.link.client.server_info(), self.takes_pipelines);
-        if batches == Batches::None {
+        let batches =
+            BatchSupport::detect(&self.link.client.server_info(), self.supports_pipelines);
+        if batches == BatchSupport::None {
             self.warn();
         }
         batches
@@ -313,23 +320,28 @@ impl Line {
         }
     }
 
-    async fn commit_together(&mut self, group: Vec<Waiting>, batches: Batches, turn: &Turn) {
+    async fn commit_batch(
+        &mut self,
+        group: Vec<QueuedDecision>,
+        batches: BatchSupport,
+        turn: &CommitGuard,
+    ) {
         /// "JetStream minimum api level required"
         const TOO_OLD: u16 = 10185;
         let (mut events, mut answers) = (Vec::new(), Vec::new());
         for waiting in group {
-            answers.push((events.len() as u64, waiting.answer));
+            answers.push((events.len() as u64, waiting.reply));
             events.extend(waiting.events);
         }
         let count = events.len();
-        let batch = self.names.next_name();
+        let batch = self.batch_ids.next_id();
         let sending = send(&self.link, &batch, batches, events);
-        let sent = timeout(TRY_TIMEOUT, sending).await;
+        let sent = timeout(ATTEMPT_TIMEOUT, sending).await;
         let sent = sent.unwrap_or(Err(CallError::Timeout));
         let fate = match &sent {
-            Ok(_) => Fate::Stored,
-            Err(CallError::Api(_)) => Fate::Refused,
-            Err(_) => Fate::Unknown,
+            Ok(_) => CommitOutcome::Stored,
+            Err(CallError::Api(_)) => CommitOutcome::Rejected,
+            Err(_) => CommitOutcome::Unknown,
         };
         if let Some(tell) = self.observer.get() {
             tell(u32::try_from(count).unwrap_or(u32::MAX), fate);
@@ -337,7 +349,7 @@ impl Line {
         match sent {
             Ok(first) => {
                 for (before, answer) in answers {
-                    let _ = answer.send(Outcome::Stored(first + before));
+                    let _ = answer.send(GroupOutcome::Stored(first + before));
                 }
             }
             Err(error) => {
@@ -348,31 +360,34 @@ impl Line {
                 }
                 // If the outcome is unknown, checking each event may be slow, so the next commit does not wait for
                 // them.
-                let turn = (fate == Fate::Refused).then_some(turn);
-                dismiss(answers.into_iter().map(|(_, answer)| answer), turn);
+                let turn = (fate == CommitOutcome::Rejected).then_some(turn);
+                notify_ungrouped(answers.into_iter().map(|(_, answer)| answer), turn);
             }
         }
     }
 }
 
 #[derive(Default)]
-struct Round {
-    group: Vec<Waiting>,
+struct CommitRound {
+    group: Vec<QueuedDecision>,
     /// Decisions to send individually, outside the group.
-    alone: Vec<Waiting>,
+    ungrouped: Vec<QueuedDecision>,
 }
 
-impl Round {
+impl CommitRound {
     fn events(&self) -> usize {
         self.group.iter().map(|waiting| waiting.events.len()).sum()
     }
 }
 
 /// Notifies each caller that it must send its events individually.
-fn dismiss(answers: impl IntoIterator<Item = oneshot::Sender<Outcome>>, turn: Option<&Turn>) {
+fn notify_ungrouped(
+    answers: impl IntoIterator<Item = oneshot::Sender<GroupOutcome>>,
+    turn: Option<&CommitGuard>,
+) {
     for answer in answers {
         // A caller that has given up needs no turn.
-        let _ = answer.send(Outcome::Alone(turn.cloned()));
+        let _ = answer.send(GroupOutcome::Ungrouped(turn.cloned()));
     }
 }
 
@@ -380,8 +395,8 @@ fn dismiss(answers: impl IntoIterator<Item = oneshot::Sender<Outcome>>, turn: Op
 async fn send(
     link: &Link,
     batch: &str,
-    batches: Batches,
-    events: Vec<Guarded>,
+    batches: BatchSupport,
+    events: Vec<PreparedEvent>,
 ) -> Result<u64, CallError> {
     #[derive(Deserialize)]
     struct Committed {
@@ -391,7 +406,7 @@ async fn send(
     let count = events.len();
     let mut answer = None;
     for (number, event) in (1..).zip(events) {
-        let Guarded {
+        let PreparedEvent {
             subject,
             mut headers,
             payload,
@@ -403,17 +418,17 @@ async fn send(
             link.publish(subject, None, headers, payload).await?;
         } else {
             headers.insert("Nats-Batch-Commit", "1");
-            if let Batches::FromLevel(level) = batches {
+            if let BatchSupport::FromLevel(level) = batches {
                 headers.insert("Nats-Required-Api-Level", level);
             }
             answer = Some(link.call(&subject, Some(headers), payload).await?);
         }
     }
     let answer = answer.map(|answer| answer.payload).unwrap_or_default();
-    let committed: Committed = parse_answer(&answer)?;
+    let committed: Committed = parse_response(&answer)?;
     if usize::try_from(committed.count) != Ok(count) {
         let text = format!("{} of {count} events were committed", committed.count);
-        return Err(CallError::Answer(text));
+        return Err(CallError::UnexpectedResponse(text));
     }
     Ok(committed.seq.saturating_sub(committed.count) + 1)
 }
@@ -422,24 +437,24 @@ async fn send(
 ///
 /// INVARIANT: an ID is never reused. Messages from an abandoned batch may still be on the server or in transit, and
 /// would become part of a new batch with the same ID.
-struct Names {
+struct BatchIds {
     /// A random prefix for each queue.
     prefix: String,
-    made: u64,
+    generated: u64,
 }
 
-impl Names {
-    fn of(link: &Link) -> Self {
+impl BatchIds {
+    fn new(link: &Link) -> Self {
         let inbox = link.client.new_inbox();
         let drawn = inbox.rsplit_once('.').map_or(&*inbox, |(_, drawn)| drawn);
         Self {
             prefix: drawn.to_owned(),
-            made: 0,
+            generated: 0,
         }
     }
 
-    fn next_name(&mut self) -> String {
-        self.made += 1;
-        format!("{}-{}", self.prefix, self.made)
+    fn next_id(&mut self) -> String {
+        self.generated += 1;
+        format!("{}-{}", self.prefix, self.generated)
     }
 }

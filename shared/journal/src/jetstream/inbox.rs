@@ -13,7 +13,7 @@ use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, json};
 
 use super::{
-    call::{CallError, READ_PATIENCE, parse_answer},
+    call::{CallError, READ_TIMEOUT, parse_response},
     connect::{ConnectError, open},
     journal::JetStreamJournal,
     link::{Link, Reconnections},
@@ -23,8 +23,8 @@ use super::{
 use crate::{
     Connection as _, Streams as _, Unavailable,
     delivery::{ConsumerSpec, Deliveries, Purpose, name},
-    inbox::{Refusal, inbox_filter, is_valid_header, refused_filter},
-    layout::{self, REFUSED},
+    inbox::{InboxRejection, inbox_filter, is_valid_header, rejected_filter},
+    layout::{self, REJECTED},
     stored::Raw,
 };
 
@@ -34,7 +34,7 @@ const NO_SEQUENCE: u16 = 10043;
 
 /// The maximum number of messages to scan after a lost connection. Equal to one consumer's limit of unacknowledged
 /// messages.
-const LOOKED_AT_MAX: u64 = 10_000;
+const SCAN_MESSAGES_MAX: u64 = 10_000;
 
 /// The inbox of one workspace.
 pub struct Inbox {
@@ -45,23 +45,23 @@ pub struct Inbox {
 
 /// A message with headers that clients cannot parse.
 #[derive(Debug)]
-pub struct Unread {
+pub struct UnparsableMessage {
     pub sequence: u64,
     /// The message, with its whole header block as a single string under the name `headers`.
     pub raw: Raw,
 }
 
-pub struct Losses {
+pub struct ConnectionLosses {
     link: Link,
     reconnections: Reconnections,
 }
 
-impl Losses {
+impl ConnectionLosses {
     /// Waits until the connection is lost and restored. Returns `true` if it is closed permanently. Cancel-safe.
     pub async fn next(&mut self) -> bool {
         tokio::select! {
             () = self.reconnections.next() => false,
-            () = self.link.gone() => true,
+            () = self.link.closed() => true,
         }
     }
 }
@@ -81,13 +81,13 @@ impl Inbox {
     }
 
     /// Returns `true` if the broker requires authentication. Only then does a subject identify the sender.
-    pub fn has_users(&self) -> bool {
-        self.journal.has_users()
+    pub fn requires_auth(&self) -> bool {
+        self.journal.requires_auth()
     }
 
     /// Consumes the pending messages. Each is redelivered until it is acknowledged. `prefetch` is the number
     /// buffered in this process.
-    pub async fn letters(
+    pub async fn consume(
         &self,
         ack_wait: Duration,
         prefetch: usize,
@@ -98,9 +98,9 @@ impl Inbox {
     }
 
     /// Subscribes to future connection losses.
-    pub fn losses(&self) -> Losses {
+    pub fn connection_losses(&self) -> ConnectionLosses {
         let link = self.journal.link.clone();
-        Losses {
+        ConnectionLosses {
             reconnections: link.reconnections(),
             link,
         }
@@ -108,12 +108,12 @@ impl Inbox {
 
     /// Finds delivered, unacknowledged messages that clients cannot parse. The broker's API returns them in base64,
     /// so they are safe to read.
-    pub async fn unread(&self) -> Result<Vec<Unread>, Unavailable> {
-        let looked = self.look().await;
+    pub async fn find_unparsable(&self) -> Result<Vec<UnparsableMessage>, Unavailable> {
+        let looked = self.scan().await;
         looked.map_err(|error| Unavailable::new("scan the inbox", error))
     }
 
-    async fn look(&self) -> Result<Vec<Unread>, CallError> {
+    async fn scan(&self) -> Result<Vec<UnparsableMessage>, CallError> {
         #[derive(Deserialize)]
         struct Info {
             delivered: Place,
@@ -126,9 +126,7 @@ impl Inbox {
         }
         let link = &self.journal.link;
         let consumer = name(Service::Intake, Purpose::Inbox);
-        let info = link
-            .consumer(&self.stream, &consumer, READ_PATIENCE)
-            .await?;
+        let info = link.consumer(&self.stream, &consumer, READ_TIMEOUT).await?;
         let Some(info): Option<Info> = info else {
             // The consumer does not exist, so nothing has been delivered yet.
             return Ok(Vec::new());
@@ -142,9 +140,9 @@ impl Inbox {
         let mut unread = Vec::new();
         let mut next = from;
         let mut looked_at = 0;
-        while next <= to && looked_at < LOOKED_AT_MAX {
+        while next <= to && looked_at < SCAN_MESSAGES_MAX {
             looked_at += 1;
-            let Some(stored) = stored(
+            let Some(stored) = fetch_message(
                 link,
                 &self.stream,
                 json!({ "seq": next, "next_by_subj": filter }),
@@ -158,7 +156,7 @@ impl Inbox {
                 break;
             }
             if !is_readable(&stored.headers()) {
-                unread.push(Unread {
+                unread.push(UnparsableMessage {
                     sequence: stored.seq,
                     raw: stored.raw(),
                 });
@@ -168,7 +166,7 @@ impl Inbox {
     }
 
     /// Stores a rejection with its reason. Idempotent.
-    pub async fn keep(&self, refusal: &Refusal) -> Result<(), Unavailable> {
+    pub async fn store_rejection(&self, refusal: &InboxRejection) -> Result<(), Unavailable> {
         let doing = "store a rejected message";
         let payload =
             serde_json::to_vec(refusal).map_err(|error| Unavailable::new(doing, error))?;
@@ -176,14 +174,14 @@ impl Inbox {
         let answer = link
             .call(&refusal.subject(), None, Bytes::from(payload))
             .await
-            .and_then(|answer| parse_answer::<IgnoredAny>(&answer.payload));
+            .and_then(|answer| parse_response::<IgnoredAny>(&answer.payload));
         answer
             .map(|_| ())
             .map_err(|error| Unavailable::new(doing, error))
     }
 
     /// Deletes a message that cannot be acknowledged because no client can receive it.
-    pub async fn take_out(&self, sequence: u64) -> Result<(), Unavailable> {
+    pub async fn delete(&self, sequence: u64) -> Result<(), Unavailable> {
         let request = json!({ "seq": sequence, "no_erase": true });
         let operation = format!("STREAM.MSG.DELETE.{}", self.stream);
         let link = &self.journal.link;
@@ -201,11 +199,11 @@ impl Inbox {
 }
 
 /// Operator access to rejected messages.
-pub struct Refusals {
+pub struct RejectionReader {
     link: Link,
 }
 
-impl Refusals {
+impl RejectionReader {
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
         Ok(Self {
             link: open(options).await?,
@@ -214,19 +212,19 @@ impl Refusals {
 
     /// Lists a workspace's rejections after a sequence in the rejection stream, oldest first, each with its
     /// sequence.
-    pub async fn of(
+    pub async fn list(
         &self,
         workspace: &WorkspaceId,
         after: u64,
         max: usize,
-    ) -> Result<Vec<(u64, Refusal)>, Unavailable> {
+    ) -> Result<Vec<(u64, InboxRejection)>, Unavailable> {
         let doing = "read rejected messages";
-        let filter = refused_filter(workspace);
+        let filter = rejected_filter(workspace);
         let mut found = Vec::new();
         let mut next = after + 1;
         while found.len() < max {
             let request = json!({ "seq": next, "next_by_subj": filter });
-            let stored = stored(&self.link, REFUSED, request).await;
+            let stored = fetch_message(&self.link, REJECTED, request).await;
             let stored = stored.map_err(|error| Unavailable::new(doing, error))?;
             let Some(stored) = stored else { break };
             next = stored.seq + 1;
@@ -245,7 +243,7 @@ impl Refusals {
 
 /// A stored message, with its headers and payload in base64.
 #[derive(Deserialize)]
-struct Stored {
+struct Base64Message {
     seq: u64,
     subject: String,
     #[serde(default)]
@@ -254,7 +252,7 @@ struct Stored {
     data: String,
 }
 
-impl Stored {
+impl Base64Message {
     fn headers(&self) -> Vec<u8> {
         STANDARD.decode(&self.hdrs).unwrap_or_default()
     }
@@ -273,14 +271,18 @@ impl Stored {
     }
 }
 
-async fn stored(link: &Link, stream: &str, request: Value) -> Result<Option<Stored>, CallError> {
+async fn fetch_message(
+    link: &Link,
+    stream: &str,
+    request: Value,
+) -> Result<Option<Base64Message>, CallError> {
     #[derive(Deserialize)]
     struct Found {
-        message: Stored,
+        message: Base64Message,
     }
     let operation = format!("STREAM.MSG.GET.{stream}");
     match link
-        .api_patiently::<Found>(&operation, &request, READ_PATIENCE)
+        .api_with_retries::<Found>(&operation, &request, READ_TIMEOUT)
         .await
     {
         Ok(found) => Ok(Some(found.message)),

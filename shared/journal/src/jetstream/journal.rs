@@ -8,21 +8,21 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 
 use super::{
-    call::READ_PATIENCE,
+    call::READ_TIMEOUT,
     connect::{ConnectError, open},
-    group::{Fate, Groups},
+    group::{CommitOutcome, GroupCommitter},
     link::Link,
-    missing::Missing,
+    missing::MissingConsumers,
     options::ConnectOptions,
-    outside::Outside,
-    settings::{self, Log},
+    outside::ExternalConnection,
+    settings::{self, LogProperties},
     time::BrokerTime,
 };
 use crate::{Unavailable, archive::WindowSize, broker::Durability, layout::StreamCount};
 
 /// The limit on in-flight read responses for this process, in pages. The broker closes a connection with 64 MiB of
 /// pending data, and each process reads many histories concurrently.
-pub(super) const PAGES_AT_ONCE: u32 = 64;
+pub(super) const IN_FLIGHT_PAGES_MAX: u32 = 64;
 
 /// One process's handle to the log. It reconnects automatically until dropped.
 pub struct JetStreamJournal {
@@ -31,15 +31,15 @@ pub struct JetStreamJournal {
     pub(super) window: WindowSize,
     pub(super) append_deadline: Duration,
     /// The group commit queues, if group commit is enabled.
-    pub(super) groups: Option<Arc<Groups>>,
+    pub(super) groups: Option<Arc<GroupCommitter>>,
     /// Whether the events of one decision may be sent as a pipeline.
     pub(super) pipelines: bool,
     pub(super) stores_budgets: bool,
     /// Permits for in-flight read responses.
-    pub(super) reading: Arc<Semaphore>,
+    pub(super) read_permits: Arc<Semaphore>,
     pub(super) time: Arc<BrokerTime>,
-    pub(super) outside: Arc<Outside>,
-    pub(super) missing: Missing,
+    pub(super) external: Arc<ExternalConnection>,
+    pub(super) missing_consumers: MissingConsumers,
 }
 
 impl JetStreamJournal {
@@ -47,11 +47,11 @@ impl JetStreamJournal {
     /// [`install`] creates.
     pub async fn connect(options: &ConnectOptions) -> Result<Self, ConnectError> {
         let link = open(options).await?;
-        let Log {
+        let LogProperties {
             window,
             pipelines,
             stores_budgets,
-            forgetful,
+            non_durable_version: forgetful,
         } = settings::verify(&link, options.streams).await?;
         let groups = match options.durability {
             Durability::Process => None,
@@ -64,7 +64,7 @@ impl JetStreamJournal {
                     );
                 }
                 let streams = options.streams.streams();
-                Some(Arc::new(Groups::start(&link, streams, pipelines)))
+                Some(Arc::new(GroupCommitter::start(&link, streams, pipelines)))
             }
         };
         Ok(Self {
@@ -72,20 +72,20 @@ impl JetStreamJournal {
             groups,
             pipelines,
             stores_budgets,
-            reading: Arc::new(Semaphore::new(PAGES_AT_ONCE as usize)),
+            read_permits: Arc::new(Semaphore::new(IN_FLIGHT_PAGES_MAX as usize)),
             count: options.streams,
             window,
             append_deadline: options.append_deadline,
             time: Arc::default(),
-            outside: Arc::new(Outside::of(options)),
-            missing: Missing::default(),
+            external: Arc::new(ExternalConnection::new(options)),
+            missing_consumers: MissingConsumers::default(),
         })
     }
 }
 
 /// The live range of a stream.
 #[derive(Debug, Clone, Copy, Deserialize)]
-pub(super) struct Ends {
+pub(super) struct LiveRange {
     /// The first live sequence, or one more than the last sequence if the stream is empty.
     pub first_seq: u64,
     pub last_seq: u64,
@@ -93,7 +93,7 @@ pub(super) struct Ends {
 
 /// The size of a stream.
 #[derive(Debug, Clone, Copy, Deserialize)]
-pub struct Size {
+pub struct StreamSize {
     /// The last sequence, which equals the number of events ever stored.
     pub last_seq: u64,
     /// The number of live events.
@@ -103,31 +103,31 @@ pub struct Size {
 
 impl JetStreamJournal {
     /// Reads the first and last sequence of a stream from its leader.
-    pub(super) async fn ends_of(&self, stream: StreamId) -> Result<Ends, Unavailable> {
+    pub(super) async fn live_range(&self, stream: StreamId) -> Result<LiveRange, Unavailable> {
         #[derive(Deserialize)]
         struct Info {
-            state: Ends,
+            state: LiveRange,
         }
         let name = stream.name();
         let operation = format!("STREAM.INFO.{name}");
         let info: Result<Info, _> = self
             .link
-            .api_patiently(&operation, &Value::Null, READ_PATIENCE)
+            .api_with_retries(&operation, &Value::Null, READ_TIMEOUT)
             .await;
         info.map(|info| info.state).map_err(|error| {
             Unavailable::new(format!("query the last sequence of `{name}`"), error)
         })
     }
 
-    pub async fn size(&self, stream: StreamId) -> Result<Size, Unavailable> {
+    pub async fn size(&self, stream: StreamId) -> Result<StreamSize, Unavailable> {
         #[derive(Deserialize)]
         struct Info {
-            state: Size,
+            state: StreamSize,
         }
         let operation = format!("STREAM.INFO.{}", stream.name());
         let info: Result<Info, _> = self
             .link
-            .api_patiently(&operation, &Value::Null, READ_PATIENCE)
+            .api_with_retries(&operation, &Value::Null, READ_TIMEOUT)
             .await;
         match info {
             Ok(Info { state }) => Ok(state),
@@ -137,14 +137,14 @@ impl JetStreamJournal {
 
     /// Registers `tell` to receive the event count and outcome of each group commit, for metrics. Only the first
     /// registration takes effect.
-    pub fn tell_of_groups(&self, tell: impl Fn(u32, Fate) + Send + Sync + 'static) {
+    pub fn observe_group_commits(&self, tell: impl Fn(u32, CommitOutcome) + Send + Sync + 'static) {
         if let Some(groups) = &self.groups {
             let _ = groups.observer.set(Box::new(tell));
         }
     }
 
     /// Returns `true` if the broker requires authentication and can therefore distinguish its users.
-    pub fn has_users(&self) -> bool {
+    pub fn requires_auth(&self) -> bool {
         self.link.client.server_info().auth_required
     }
 }

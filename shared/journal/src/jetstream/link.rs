@@ -20,10 +20,10 @@ use serde_json::Value;
 use tokio::{sync::watch, time::timeout};
 
 use super::{
-    call::{CallError, TRY_TIMEOUT, parse_answer, patiently},
+    call::{ATTEMPT_TIMEOUT, CallError, parse_response, with_retries},
     options::{ConnectOptions, is_jwt_credentials},
-    pulse::Pulse,
-    replies::{LAST_ANSWERED, PendingReply, Replies},
+    pulse::SuspendDetector,
+    replies::{FINAL_REPLY_SUFFIX, PendingReply, Replies},
 };
 
 /// The idle time after which the client pings the broker. After two missed pings, 9 s after the last data from the
@@ -41,7 +41,7 @@ const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(500);
 /// The message limit used to end a subscription immediately. The client keeps receiving up to this limit, but the
 /// broker cannot parse numbers longer than nine digits, so it ignores the limit and unsubscribes at once. A broker
 /// that could parse it would keep sending until the client drops the subscription.
-const AT_ONCE: u64 = u64::MAX;
+const UNSUBSCRIBE_NOW: u64 = u64::MAX;
 
 /// The number of messages that a subscription buffers. This exceeds what the broker sends without a flow control
 /// response (at most 32 MiB).
@@ -51,9 +51,9 @@ pub(super) const SUBSCRIPTION_MESSAGES: usize = 65_536;
 pub(super) struct Link {
     pub client: Client,
     epoch: watch::Receiver<u64>,
-    refusal: watch::Receiver<String>,
+    rejection: watch::Receiver<String>,
     connected: Arc<AtomicBool>,
-    pub pulse: Pulse,
+    pub suspend_detector: SuspendDetector,
     replies: Replies,
     pub pipelines: Replies,
 }
@@ -110,15 +110,15 @@ impl Link {
         // The client reports the initial connection slightly later. Wait for it, or the first request would
         // mistake it for a reconnection.
         let mut epoch_receiver = epoch_receiver;
-        let _ = timeout(TRY_TIMEOUT, epoch_receiver.changed()).await;
+        let _ = timeout(ATTEMPT_TIMEOUT, epoch_receiver.changed()).await;
         Ok(Self {
             client,
             epoch: epoch_receiver,
-            refusal: refusal_receiver,
+            rejection: refusal_receiver,
             connected,
-            pulse: Pulse::default(),
+            suspend_detector: SuspendDetector::default(),
             replies: Replies::new(""),
-            pipelines: Replies::new(LAST_ANSWERED),
+            pipelines: Replies::new(FINAL_REPLY_SUFFIX),
         })
     }
 
@@ -137,12 +137,12 @@ impl Link {
 
     /// Returns `true` if the client has shut down and will not reconnect. The epoch sender is dropped with the
     /// client.
-    pub fn is_gone(&self) -> bool {
+    pub fn is_closed(&self) -> bool {
         self.epoch.has_changed().is_err()
     }
 
     /// Waits until the client has shut down.
-    pub async fn gone(&self) {
+    pub async fn closed(&self) {
         let mut epoch = self.epoch.clone();
         while epoch.changed().await.is_ok() {}
     }
@@ -173,7 +173,8 @@ impl Link {
         headers: Option<HeaderMap>,
         payload: Bytes,
     ) -> Result<Message, CallError> {
-        self.request(subject, headers, payload, TRY_TIMEOUT).await
+        self.request(subject, headers, payload, ATTEMPT_TIMEOUT)
+            .await
     }
 
     /// Like [`Self::call`], but with a custom timeout for slow requests.
@@ -198,10 +199,10 @@ impl Link {
             // The client would buffer the request and send it after reconnecting, possibly long after the caller
             // gave up and other decisions were made. This can still happen in the short interval before the client
             // detects a lost connection.
-            self.is_connected_within(TRY_TIMEOUT).await;
+            self.is_connected_within(ATTEMPT_TIMEOUT).await;
             return Err(CallError::Reconnected);
         }
-        let refusal = self.refusal.clone();
+        let refusal = self.rejection.clone();
         // The `timeout` call below enforces the deadline.
         let mut request = Request::new().payload(payload).timeout(None);
         if let Some(headers) = headers {
@@ -222,7 +223,7 @@ impl Link {
                 }
             }
             () = reconnections.next() => Err(CallError::Reconnected),
-            text = refused(refusal, subject) => Err(CallError::Forbidden(text)),
+            text = wait_for_rejection(refusal, subject) => Err(CallError::Forbidden(text)),
         }
     }
 
@@ -240,17 +241,17 @@ impl Link {
         let answer = self
             .call(&format!("$JS.API.{operation}"), None, payload)
             .await?;
-        parse_answer(&answer.payload)
+        parse_response(&answer.payload)
     }
 
     /// Like [`Self::api`], but retries transient failures until `patience` elapses.
-    pub async fn api_patiently<T: DeserializeOwned>(
+    pub async fn api_with_retries<T: DeserializeOwned>(
         &self,
         operation: &str,
         request: &Value,
         patience: Duration,
     ) -> Result<T, CallError> {
-        patiently(patience, || self.api(operation, request)).await
+        with_retries(patience, || self.api(operation, request)).await
     }
 
     /// Returns the state of a durable consumer, or `None` if it was never created.
@@ -263,7 +264,10 @@ impl Link {
         /// "consumer not found"
         const NOT_FOUND: u16 = 10014;
         let operation = format!("CONSUMER.INFO.{stream}.{consumer}");
-        match self.api_patiently(&operation, &Value::Null, patience).await {
+        match self
+            .api_with_retries(&operation, &Value::Null, patience)
+            .await
+        {
             Ok(info) => Ok(Some(info)),
             Err(error) if error.api_code() == Some(NOT_FOUND) => Ok(None),
             Err(error) => Err(error),
@@ -271,8 +275,8 @@ impl Link {
     }
 
     /// Waits until the broker rejects a publish to this subject.
-    pub async fn refused(&self, subject: &str) -> String {
-        refused(self.refusal.clone(), subject).await
+    pub async fn publish_rejected(&self, subject: &str) -> String {
+        wait_for_rejection(self.rejection.clone(), subject).await
     }
 
     /// Waits, with a timeout, until the broker has processed everything sent so far.
@@ -293,10 +297,10 @@ impl Link {
     ///
     /// The client's own `drain` drops the subscription as soon as the request is written, and so loses messages in
     /// transit.
-    pub async fn end(&self, subscriber: &mut Subscriber) -> Result<(), CallError> {
+    pub async fn end_subscription(&self, subscriber: &mut Subscriber) -> Result<(), CallError> {
         let failed = |error: UnsubscribeError| CallError::Client(error.to_string());
         subscriber
-            .unsubscribe_after(AT_ONCE)
+            .unsubscribe_after(UNSUBSCRIBE_NOW)
             .await
             .map_err(failed)?;
         let flushed = self.flush().await;
@@ -308,19 +312,19 @@ impl Link {
         if let Err(error) = self.flush().await {
             tracing::debug!(%error, "the broker may not have received the last messages");
         }
-        self.leave().await;
+        self.disconnect().await;
     }
 
     /// Closes the connection without waiting for the last messages to be processed.
-    pub async fn leave(&self) {
+    pub async fn disconnect(&self) {
         if let Err(error) = self.client.drain().await {
             tracing::debug!(%error, "the connection was closed before it was drained");
         }
     }
 
     /// Reserves a reply subject for a multi-message response.
-    pub async fn answer(&self) -> Result<PendingReply, CallError> {
-        self.replies.expect(&self.client).await
+    pub async fn reserve_reply(&self) -> Result<PendingReply, CallError> {
+        self.replies.reserve(&self.client).await
     }
 
     /// Subscribes to a new inbox and returns its subject. `below` is the pattern appended to that subject in the
@@ -380,7 +384,7 @@ impl Reconnections {
 }
 
 /// Waits until the broker rejects a publish to this subject.
-async fn refused(mut refusal: watch::Receiver<String>, subject: &str) -> String {
+async fn wait_for_rejection(mut refusal: watch::Receiver<String>, subject: &str) -> String {
     refusal.mark_unchanged();
     while refusal.changed().await.is_ok() {
         let text = refusal.borrow_and_update().clone();

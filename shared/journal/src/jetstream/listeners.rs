@@ -19,45 +19,45 @@ use tokio::{
 };
 
 use super::link::Link;
-use crate::permissions::LISTENERS_QUESTION;
+use crate::permissions::CONNECTIONS_QUERY;
 
 /// How long a call waits before the broker is polled, and the polling interval. Most calls finish sooner and cause
 /// no polling.
-const ASKED_EVERY: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// How long to wait for the servers of a cluster to respond. Each reports its own connections.
-const TOLD_WITHIN: Duration = Duration::from_millis(500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The backoff after the broker does not respond, and after it rejects the query. A broker with an older
 /// configuration rejects it.
-const SILENT_FOR: Duration = Duration::from_mins(1);
-const REFUSED_FOR: Duration = Duration::from_hours(1);
+const NO_RESPONSE_BACKOFF: Duration = Duration::from_mins(1);
+const REJECTION_BACKOFF: Duration = Duration::from_hours(1);
 
 /// The time allowed for the clients of a lost server to reconnect elsewhere.
-const BACK_WITHIN: Duration = Duration::from_mins(1);
+const RECONNECT_GRACE: Duration = Duration::from_mins(1);
 
 /// The maximum number of connections in one server's response: open connections that serve skills, and recently
 /// closed connections.
 const OPEN_MAX: u16 = 1024;
-const ENDED_MAX: u16 = 256;
+const CLOSED_MAX: u16 = 256;
 
 /// The last known connections of all workers.
 #[derive(Default)]
-pub(super) struct Listeners(Mutex<KnownConnections>);
+pub(super) struct WorkerConnections(Mutex<KnownConnections>);
 
 #[derive(Default)]
 struct KnownConnections {
     /// When the broker may next be polled. `None` before the first poll.
-    again: Option<Instant>,
+    next_poll: Option<Instant>,
     /// All known servers, each with the time since which it has not responded.
     servers: BTreeMap<String, Option<Instant>>,
-    connections: Vec<Change>,
+    connections: Vec<ConnectionChange>,
 }
 
 /// The most recent state change of a connection: opened or closed.
-struct Change {
+struct ConnectionChange {
     at: Instant,
-    is_end: bool,
+    is_closed: bool,
     /// The subjects that this connection serves, or served until it closed.
     subjects: Vec<String>,
 }
@@ -89,13 +89,13 @@ struct Connection {
     subjects: Vec<String>,
 }
 
-impl Listeners {
+impl WorkerConnections {
     /// Waits until a connection that served `subject` is lost. Never returns if the broker does not report
     /// connections.
-    pub async fn loss(&self, link: &Link, subject: &str) {
+    pub async fn wait_for_loss(&self, link: &Link, subject: &str) {
         let since = Instant::now();
         loop {
-            sleep(ASKED_EVERY).await;
+            sleep(POLL_INTERVAL).await;
             if self.has_lost(link, subject, since).await {
                 return;
             }
@@ -104,13 +104,13 @@ impl Listeners {
 
     async fn has_lost(&self, link: &Link, subject: &str, since: Instant) -> bool {
         let mut known = self.0.lock().await;
-        if known.again.is_none_or(|again| again <= Instant::now()) && link.is_connected() {
+        if known.next_poll.is_none_or(|again| again <= Instant::now()) && link.is_connected() {
             // If this future is dropped during the request, the state is unchanged and the next waiting caller
             // polls again.
-            let (pause, heard) = ask(link).await;
-            known.again = Some(Instant::now() + pause);
+            let (pause, heard) = poll_servers(link).await;
+            known.next_poll = Some(Instant::now() + pause);
             if !heard.is_empty() {
-                known.learn(heard);
+                known.update(heard);
             }
         }
         known.has_lost(subject, since)
@@ -122,12 +122,12 @@ impl KnownConnections {
         let misses_server = self.servers.values().any(Option::is_some);
         let mut lost = self.connections.iter();
         lost.any(|it| {
-            let counts = it.is_end || misses_server;
+            let counts = it.is_closed || misses_server;
             counts && it.at >= since && it.subjects.iter().any(|served| served == subject)
         })
     }
 
-    fn learn(&mut self, heard: Vec<(ConnectionReport, Instant)>) {
+    fn update(&mut self, heard: Vec<(ConnectionReport, Instant)>) {
         let now = Instant::now();
         for silent in self.servers.values_mut() {
             silent.get_or_insert(now);
@@ -140,45 +140,45 @@ impl KnownConnections {
                     // Compute the age of the change on the broker's clock, then convert it to a local instant.
                     let ago = data.now.since_ms(it.stop.unwrap_or(it.start));
                     let at = came.checked_sub(Duration::from_millis(ago));
-                    Change {
+                    ConnectionChange {
                         at: at.unwrap_or(came),
-                        is_end: it.stop.is_some(),
+                        is_closed: it.stop.is_some(),
                         subjects: it.subjects,
                     }
                 }));
         }
-        let is_awaited = |since: &Instant| since.elapsed() < BACK_WITHIN;
+        let is_awaited = |since: &Instant| since.elapsed() < RECONNECT_GRACE;
         self.servers
             .retain(|_, silent| silent.as_ref().is_none_or(is_awaited));
     }
 }
 
 /// Polls the servers. Returns the delay before the next poll, and each response with its arrival time.
-async fn ask(link: &Link) -> (Duration, Vec<(ConnectionReport, Instant)>) {
+async fn poll_servers(link: &Link) -> (Duration, Vec<(ConnectionReport, Instant)>) {
     let mut heard = Vec::new();
-    let Ok(mut answers) = link.answer().await else {
-        return (ASKED_EVERY, heard);
+    let Ok(mut answers) = link.reserve_reply().await else {
+        return (POLL_INTERVAL, heard);
     };
     let served = format!("{SKILL_ROOT}.>");
     let questions = [
         json!({ "filter_subject": served, "subscriptions": true, "limit": OPEN_MAX }),
         // The second query lists closed connections.
-        json!({ "state": 1, "sort": "stop", "subscriptions": true, "limit": ENDED_MAX }),
+        json!({ "state": 1, "sort": "stop", "subscriptions": true, "limit": CLOSED_MAX }),
     ];
     for question in questions.iter().map(Value::to_string) {
         let place = Some(answers.subject.clone());
-        let asked = link.send(LISTENERS_QUESTION.to_owned(), place, question.into());
+        let asked = link.send(CONNECTIONS_QUERY.to_owned(), place, question.into());
         if asked.await.is_err() {
-            return (ASKED_EVERY, heard);
+            return (POLL_INTERVAL, heard);
         }
     }
-    let due = Instant::now() + TOLD_WITHIN;
-    let mut refused = pin!(link.refused(LISTENERS_QUESTION));
+    let due = Instant::now() + RESPONSE_TIMEOUT;
+    let mut refused = pin!(link.publish_rejected(CONNECTIONS_QUERY));
     loop {
         let answer = tokio::select! {
             biased;
             answer = timeout_at(due, answers.next()) => answer,
-            _ = &mut refused => return (REFUSED_FOR, heard),
+            _ = &mut refused => return (REJECTION_BACKOFF, heard),
         };
         let Ok(Some(message)) = answer else { break };
         if let Ok(answer) = serde_json::from_slice::<ConnectionReport>(&message.payload) {
@@ -186,9 +186,9 @@ async fn ask(link: &Link) -> (Duration, Vec<(ConnectionReport, Instant)>) {
         }
     }
     let pause = if heard.is_empty() {
-        SILENT_FOR
+        NO_RESPONSE_BACKOFF
     } else {
-        ASKED_EVERY / 2
+        POLL_INTERVAL / 2
     };
     (pause, heard)
 }

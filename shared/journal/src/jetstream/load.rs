@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use contracts::{
     position::{Position, StreamId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
 };
 
@@ -12,8 +12,8 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::{
-    archived::{ArchivedPage, is_archived, joined},
-    call::{CallError, Pause, READ_PATIENCE, patiently},
+    archived::{ArchivedPage, is_archived, merge_history},
+    call::{Backoff, CallError, READ_TIMEOUT, with_retries},
     delivered::version_of,
     direct::Batch,
     journal::JetStreamJournal,
@@ -21,10 +21,10 @@ use super::{
 use crate::{
     Unavailable,
     history::{
-        Fault, LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Page, Read, check, check_after, check_head,
-        decoded,
+        HistoryError, LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Page, ReadConsistency, check,
+        check_after, check_head, decode_entries,
     },
-    stored::{Entry, Kept, Raw},
+    stored::{Entry, Raw, StoredMessage},
 };
 
 /// The number of versions per request for an aggregate that exceeds the limit of one response (1,024 subjects).
@@ -32,17 +32,17 @@ const PAGE: u64 = 500;
 
 /// The highest version for which all earlier versions are requested individually by subject. Most aggregates are
 /// shorter than this when another process picks them up.
-const ASKED_BY_VERSION_MAX: u64 = 16;
+const PER_SUBJECT_VERSION_MAX: u64 = 16;
 
 impl JetStreamJournal {
     pub(super) async fn load_events(
         &self,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
         let stream = self.count.stream_of(aggregate);
-        let stored = self.stored_of(aggregate, stream, read).await?;
-        self.checked(aggregate, stream, stored).await
+        let stored = self.read_stored(aggregate, stream, read).await?;
+        self.decode_and_check(aggregate, stream, stored).await
     }
 
     /// Loads the events before `version`. They are requested by version so that the broker does not resend the
@@ -51,8 +51,8 @@ impl JetStreamJournal {
         &self,
         aggregate: &AggregateId,
         version: u64,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
-        if !(2..=ASKED_BY_VERSION_MAX).contains(&version) {
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
+        if !(2..=PER_SUBJECT_VERSION_MAX).contains(&version) {
             return Ok(Vec::new());
         }
         let stream = self.count.stream_of(aggregate);
@@ -71,20 +71,23 @@ impl JetStreamJournal {
             return Ok(Vec::new());
         }
         let stored: BTreeMap<u64, Raw> = by_sequence(messages).collect();
-        self.checked(aggregate, stream, stored).await
+        self.decode_and_check(aggregate, stream, stored).await
     }
 
-    async fn checked(
+    async fn decode_and_check(
         &self,
         aggregate: &AggregateId,
         stream: StreamId,
         stored: BTreeMap<u64, Raw>,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
         let mut entries = Vec::with_capacity(stored.len());
         for (sequence, raw) in stored {
-            entries.push(self.entry(Position { stream, sequence }, raw).await?);
+            entries.push(
+                self.decode_entry(Position { stream, sequence }, raw)
+                    .await?,
+            );
         }
-        let events = decoded(entries)?;
+        let events = decode_entries(entries)?;
         check(events.iter().map(|(_, event)| event)).map_err(|fault| LoadError::Corrupt {
             aggregate: aggregate.clone(),
             fault,
@@ -94,40 +97,43 @@ impl JetStreamJournal {
 
     /// Reads from the live stream and the archive, in that order, because events are archived before they are
     /// purged.
-    async fn stored_of(
+    async fn read_stored(
         &self,
         aggregate: &AggregateId,
         stream: StreamId,
-        read: Read,
+        read: ReadConsistency,
     ) -> Result<BTreeMap<u64, Raw>, LoadError> {
         let unavailable = |error| Unavailable::new(format!("load `{aggregate}`"), error);
         let begun = Instant::now();
-        let mut pause = Pause::default();
+        let mut pause = Backoff::default();
         loop {
-            let mut live = self.nearest(aggregate, stream).await.map_err(unavailable)?;
+            let mut live = self
+                .read_nearest(aggregate, stream)
+                .await
+                .map_err(unavailable)?;
             let mut is_gone = false;
-            if read == Read::Confirmed {
+            if read == ReadConsistency::Confirmed {
                 is_gone = self.confirm(aggregate, stream, &mut live).await? && !live.is_empty();
             }
             let archived = if !is_gone && (gap(&live) == Gap::None || !is_archived(stream)) {
                 return Ok(live);
             } else if is_archived(stream) {
-                self.archived(aggregate).await.map_err(unavailable)?
+                self.archived_events(aggregate).await.map_err(unavailable)?
             } else {
                 BTreeMap::new()
             };
             if archived.is_empty() && is_gone {
-                return Err(behind(aggregate).into());
+                return Err(leader_behind_error(aggregate).into());
             } else if archived.is_empty() {
                 return Ok(live);
             }
             let is_whole = gap(&archived) == Gap::None;
-            let all = joined(archived, live).map_err(|fault| LoadError::Corrupt {
+            let all = merge_history(archived, live).map_err(|fault| LoadError::Corrupt {
                 aggregate: aggregate.clone(),
                 fault,
             })?;
             // Events may have been purged during the read, so retry. A gap caused by real corruption will persist.
-            if is_whole && gap(&all) == Gap::Hole && begun.elapsed() < READ_PATIENCE {
+            if is_whole && gap(&all) == Gap::MissingVersion && begun.elapsed() < READ_TIMEOUT {
                 pause.wait().await;
                 continue;
             }
@@ -136,7 +142,7 @@ impl JetStreamJournal {
     }
 
     /// Reads up to one page of events that follow `after`.
-    pub(super) async fn page_of(
+    pub(super) async fn load_page(
         &self,
         aggregate: &AggregateId,
         after: Option<&Head>,
@@ -151,7 +157,8 @@ impl JetStreamJournal {
         let (messages, complete) = match answer.await.map_err(unavailable)? {
             Batch::Messages { messages, complete } => (messages, complete),
             Batch::TooMany => {
-                let error = CallError::Answer("a page exceeds the response limit".to_owned());
+                let error =
+                    CallError::UnexpectedResponse("a page exceeds the response limit".to_owned());
                 return Err(unavailable(error).into());
             }
         };
@@ -161,49 +168,53 @@ impl JetStreamJournal {
             .values()
             .next()
             .and_then(|raw| version_of(&raw.subject));
-        let mut reached = Reached::Some;
+        let mut reached = PageExtent::Partial;
         if begins.is_some_and(|begins| begins != due) {
-            reached = Reached::Elsewhere { last: begins };
+            reached = PageExtent::NotLive { last: begins };
         } else if stored.is_empty() || (complete && stored.len() < PAGE_EVENTS_MAX) {
             // In all other cases more events may follow, and the next page will return them.
-            reached = self.complete(aggregate, after, &mut stored).await?;
+            reached = self.complete_page(aggregate, after, &mut stored).await?;
         }
-        if let Reached::Elsewhere { last } = reached {
+        if let PageExtent::NotLive { last } = reached {
             let archived = if is_archived(stream) {
                 self.archived_page(aggregate, after).await?
             } else {
-                ArchivedPage::Nothing
+                ArchivedPage::NotArchived
             };
             match (archived, last) {
                 (ArchivedPage::Page(page), _) => return Ok(page),
-                (ArchivedPage::AtEnd, None) => reached = Reached::All,
-                (ArchivedPage::Nothing, None) if stored.is_empty() && due == 1 => {
-                    reached = Reached::All;
+                (ArchivedPage::AtEnd, None) => reached = PageExtent::Complete,
+                (ArchivedPage::NotArchived, None) if stored.is_empty() && due == 1 => {
+                    reached = PageExtent::Complete;
                 }
-                (ArchivedPage::Nothing, None) => return Err(behind(aggregate).into()),
+                (ArchivedPage::NotArchived, None) => {
+                    return Err(leader_behind_error(aggregate).into());
+                }
                 // The check below finds the same gap in these events.
-                (_, Some(_)) if !stored.is_empty() => reached = Reached::Some,
+                (_, Some(_)) if !stored.is_empty() => reached = PageExtent::Partial,
                 (_, Some(found)) => {
                     let expected = due;
                     return Err(LoadError::Corrupt {
                         aggregate: aggregate.clone(),
-                        fault: Fault::Hole { expected, found },
+                        fault: HistoryError::VersionGap { expected, found },
                     });
                 }
             }
         }
-        let mut is_last = reached == Reached::All;
+        let mut is_last = reached == PageExtent::Complete;
         let (mut entries, mut bytes) = (Vec::with_capacity(stored.len()), 0);
         for (sequence, raw) in stored {
             if bytes >= PAGE_BYTES {
                 is_last = false;
                 break;
             }
-            let entry = self.entry(Position { stream, sequence }, raw).await?;
+            let entry = self
+                .decode_entry(Position { stream, sequence }, raw)
+                .await?;
             bytes += entry.raw.payload.len();
             entries.push(entry);
         }
-        let events = decoded(entries)?;
+        let events = decode_entries(entries)?;
         let checked = check_after(after, events.iter().map(|(_, event)| event));
         checked.map_err(|fault| LoadError::Corrupt {
             aggregate: aggregate.clone(),
@@ -214,61 +225,63 @@ impl JetStreamJournal {
 
     /// Adds the page's events that the leader has but the replica is missing. Returns how far the page then
     /// extends.
-    async fn complete(
+    async fn complete_page(
         &self,
         aggregate: &AggregateId,
         after: Option<&Head>,
         stored: &mut BTreeMap<u64, Raw>,
-    ) -> Result<Reached, LoadError> {
+    ) -> Result<PageExtent, LoadError> {
         let stream = self.count.stream_of(aggregate);
         let versions = versions_after(after);
         let Some((sequence, head)) = self.leader_head(aggregate, stream).await? else {
-            return Ok(Reached::Elsewhere { last: None });
+            return Ok(PageExtent::NotLive { last: None });
         };
         let version = |raw: &Raw| version_of(&raw.subject);
         let Some(last) = version(&head) else {
             // This version does not recognize the subject. Decoding will report the error.
             stored.insert(sequence, head);
-            return Ok(Reached::All);
+            return Ok(PageExtent::Complete);
         };
         let reached = stored.values().filter_map(version).max();
         let reached = reached.unwrap_or(versions.start - 1);
         if last < reached {
-            return Err(behind(aggregate).into());
+            return Err(leader_behind_error(aggregate).into());
         }
         let known = stored.values().find(|raw| version(raw) == Some(last));
         if known.is_some_and(|known| *known != head) {
             return Err(LoadError::Corrupt {
                 aggregate: aggregate.clone(),
-                fault: Fault::Forked { version: last },
+                fault: HistoryError::Forked { version: last },
             });
         }
         if stored.is_empty()
             && let Some(after) = after.filter(|after| after.version == last)
         {
             // There is no later event whose chained hash would reveal a fork.
-            let head = self.entry(Position { stream, sequence }, head).await?;
-            let events = decoded(vec![head])?;
+            let head = self
+                .decode_entry(Position { stream, sequence }, head)
+                .await?;
+            let events = decode_entries(vec![head])?;
             let checked = check_head(after, events.last().map(|(_, event)| event));
             checked.map_err(|fault| LoadError::Corrupt {
                 aggregate: aggregate.clone(),
                 fault,
             })?;
-            return Ok(Reached::All);
+            return Ok(PageExtent::Complete);
         }
         let (name, mut bytes) = (stream.name(), 0);
         for missing in reached + 1..(last + 1).min(versions.end) {
             if bytes >= PAGE_BYTES {
-                return Ok(Reached::Some);
+                return Ok(PageExtent::Partial);
             }
             let filter = aggregate.version_filter(missing);
-            let found = patiently(READ_PATIENCE, || self.last_message(&name, &filter)).await;
+            let found = with_retries(READ_TIMEOUT, || self.last_message(&name, &filter)).await;
             let found = found.map_err(|error| {
                 Unavailable::new(format!("confirm `{aggregate}` with the leader"), error)
             })?;
             let Some((sequence, raw)) = found else {
                 if missing == versions.start {
-                    return Ok(Reached::Elsewhere { last: Some(last) });
+                    return Ok(PageExtent::NotLive { last: Some(last) });
                 }
                 continue;
             };
@@ -276,14 +289,14 @@ impl JetStreamJournal {
             stored.insert(sequence, raw);
         }
         Ok(if last < versions.end {
-            Reached::All
+            PageExtent::Complete
         } else {
-            Reached::Some
+            PageExtent::Partial
         })
     }
 
     /// Reads the live events of an aggregate from any replica, keyed by sequence.
-    async fn nearest(
+    async fn read_nearest(
         &self,
         aggregate: &AggregateId,
         stream: StreamId,
@@ -296,15 +309,15 @@ impl JetStreamJournal {
                 if complete {
                     return Ok(first);
                 }
-                self.by_pages(aggregate, &name, first).await
+                self.read_in_pages(aggregate, &name, first).await
             }
-            Batch::TooMany => self.by_pages(aggregate, &name, BTreeMap::new()).await,
+            Batch::TooMany => self.read_in_pages(aggregate, &name, BTreeMap::new()).await,
         }
     }
 
     /// Reads the events after those in `all`, in size-limited responses. The broker closes a connection that has
     /// too much pending data.
-    async fn by_pages(
+    async fn read_in_pages(
         &self,
         aggregate: &AggregateId,
         stream: &str,
@@ -321,7 +334,7 @@ impl JetStreamJournal {
                 .collect();
             let answer = self.newest_within(stream, &filters, PAGE_BYTES).await?;
             let Batch::Messages { messages, complete } = answer else {
-                return Err(CallError::Answer(
+                return Err(CallError::UnexpectedResponse(
                     "a page exceeds the response limit".to_owned(),
                 ));
             };
@@ -351,7 +364,7 @@ impl JetStreamJournal {
         stream: &str,
     ) -> Result<Option<u64>, CallError> {
         let request = json!({ "seq": 1, "next_by_subj": aggregate.filter() });
-        let found = patiently(READ_PATIENCE, || self.leader_message(stream, &request)).await?;
+        let found = with_retries(READ_TIMEOUT, || self.leader_message(stream, &request)).await?;
         Ok(found.and_then(|found| version_of(&found.raw.subject)))
     }
 
@@ -378,7 +391,7 @@ impl JetStreamJournal {
         {
             return Err(LoadError::Corrupt {
                 aggregate: aggregate.clone(),
-                fault: Fault::Forked { version: last },
+                fault: HistoryError::Forked { version: last },
             });
         }
         let name = stream.name();
@@ -392,7 +405,7 @@ impl JetStreamJournal {
         }
         for missing in (reached + 1)..last {
             let filter = aggregate.version_filter(missing);
-            let found = patiently(READ_PATIENCE, || self.last_message(&name, &filter)).await;
+            let found = with_retries(READ_TIMEOUT, || self.last_message(&name, &filter)).await;
             stored.extend(found.map_err(unavailable)?);
         }
         stored.insert(sequence, head);
@@ -405,43 +418,49 @@ impl JetStreamJournal {
         stream: StreamId,
     ) -> Result<Option<(u64, Raw)>, Unavailable> {
         let (name, filter) = (stream.name(), aggregate.filter());
-        patiently(READ_PATIENCE, || self.last_message(&name, &filter))
+        with_retries(READ_TIMEOUT, || self.last_message(&name, &filter))
             .await
             .map_err(|error| Unavailable::new(format!("read the head of `{aggregate}`"), error))
     }
 
-    pub(super) async fn head_of(
+    pub(super) async fn load_head(
         &self,
         aggregate: &AggregateId,
     ) -> Result<Option<(Position, Head)>, LoadError> {
-        let last = self.last_of(aggregate).await?;
+        let last = self.load_last(aggregate).await?;
         Ok(last.map(|(position, event)| (position, event.head())))
     }
 
-    pub(super) async fn latest_of(
+    pub(super) async fn load_latest(
         &self,
         aggregate: &AggregateId,
         count: usize,
-    ) -> Result<Vec<Recorded>, LoadError> {
-        let Some((Position { stream, .. }, last)) = self.last_of(aggregate).await? else {
+    ) -> Result<Vec<RecordedEvent>, LoadError> {
+        let Some((Position { stream, .. }, last)) = self.load_last(aggregate).await? else {
             return Ok(Vec::new());
         };
         let name = stream.name();
         let earlier = (1..last.version()).rev().take(count.saturating_sub(1));
         let earlier = earlier.map(async |version| {
             let filter = aggregate.version_filter(version);
-            patiently(READ_PATIENCE, || self.last_message(&name, &filter)).await
+            with_retries(READ_TIMEOUT, || self.last_message(&name, &filter)).await
         });
         let earlier = futures::future::try_join_all(earlier).await;
         let earlier =
             earlier.map_err(|error| Unavailable::new(format!("load `{aggregate}`"), error))?;
         let mut entries = Vec::new();
         for (sequence, raw) in earlier.into_iter().map_while(|live| live) {
-            entries.push(self.entry(Position { stream, sequence }, raw).await?);
+            entries.push(
+                self.decode_entry(Position { stream, sequence }, raw)
+                    .await?,
+            );
         }
-        let earlier = decoded(entries)?.into_iter().rev().map(|(_, event)| event);
-        let events: Vec<Recorded> = earlier.chain([last]).collect();
-        let first = events.first().map(Recorded::head);
+        let earlier = decode_entries(entries)?
+            .into_iter()
+            .rev()
+            .map(|(_, event)| event);
+        let events: Vec<RecordedEvent> = earlier.chain([last]).collect();
+        let first = events.first().map(RecordedEvent::head);
         crate::history::check_after(first.as_ref(), events.iter().skip(1)).map_err(|fault| {
             LoadError::Corrupt {
                 aggregate: aggregate.clone(),
@@ -451,10 +470,10 @@ impl JetStreamJournal {
         Ok(events)
     }
 
-    async fn last_of(
+    async fn load_last(
         &self,
         aggregate: &AggregateId,
-    ) -> Result<Option<(Position, Recorded)>, LoadError> {
+    ) -> Result<Option<(Position, RecordedEvent)>, LoadError> {
         let stream = self.count.stream_of(aggregate);
         let mut head = self.leader_head(aggregate, stream).await?;
         if head.is_none() && is_archived(stream) {
@@ -467,20 +486,20 @@ impl JetStreamJournal {
             return Ok(None);
         };
         let position = Position { stream, sequence };
-        let entry: Entry = self.entry(position, raw).await?;
-        Ok(decoded(vec![entry])?.pop())
+        let entry: Entry = self.decode_entry(position, raw).await?;
+        Ok(decode_entries(vec![entry])?.pop())
     }
 }
 
 /// How far a page extends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Reached {
+enum PageExtent {
     /// More events may follow.
-    Some,
+    Partial,
     /// The leader has no later events.
-    All,
+    Complete,
     /// The next expected event is not live. `last` is a later version that is live, if there is one.
-    Elsewhere { last: Option<u64> },
+    NotLive { last: Option<u64> },
 }
 
 /// The first anomaly in a history, whose versions should be consecutive from 1 in sequence order.
@@ -488,26 +507,26 @@ enum Reached {
 enum Gap {
     None,
     /// The history is empty, or a version is missing.
-    Hole,
+    MissingVersion,
     /// A version is repeated, or a message has no version.
     Other,
 }
 
 fn gap(stored: &BTreeMap<u64, Raw>) -> Gap {
     if stored.is_empty() {
-        return Gap::Hole;
+        return Gap::MissingVersion;
     }
     for (expected, raw) in (1..).zip(stored.values()) {
         match version_of(&raw.subject) {
             Some(version) if version == expected => {}
-            Some(version) if version > expected => return Gap::Hole,
+            Some(version) if version > expected => return Gap::MissingVersion,
             Some(_) | None => return Gap::Other,
         }
     }
     Gap::None
 }
 
-fn behind(aggregate: &AggregateId) -> Unavailable {
+fn leader_behind_error(aggregate: &AggregateId) -> Unavailable {
     let detail = "a replica has events that the leader does not have";
     Unavailable::new(format!("confirm `{aggregate}` with the leader"), detail)
 }
@@ -518,7 +537,7 @@ fn versions_after(head: Option<&Head>) -> Range<u64> {
     first..first + PAGE_EVENTS_MAX as u64
 }
 
-fn by_sequence(messages: Vec<Kept>) -> impl Iterator<Item = (u64, Raw)> {
+fn by_sequence(messages: Vec<StoredMessage>) -> impl Iterator<Item = (u64, Raw)> {
     let messages = messages.into_iter();
     messages.map(|found| (found.sequence, found.raw))
 }

@@ -7,23 +7,23 @@ use std::sync::{
 
 /// The number of this journal's consumers that are missing and must be recreated.
 #[derive(Clone, Default)]
-pub(super) struct Missing(Arc<AtomicUsize>);
+pub(super) struct MissingConsumers(Arc<AtomicUsize>);
 
 /// A guard that counts one missing consumer. Drop it once the consumer exists again or is not needed.
-pub(super) struct One(Missing);
+pub(super) struct MissingGuard(MissingConsumers);
 
-impl Missing {
-    pub fn one(&self) -> One {
+impl MissingConsumers {
+    pub fn guard(&self) -> MissingGuard {
         self.0.fetch_add(1, Ordering::Relaxed);
-        One(self.clone())
+        MissingGuard(self.clone())
     }
 
-    pub fn is_any(&self) -> bool {
+    pub fn has_any(&self) -> bool {
         self.0.load(Ordering::Relaxed) > 0
     }
 }
 
-impl Drop for One {
+impl Drop for MissingGuard {
     fn drop(&mut self) {
         self.0.0.fetch_sub(1, Ordering::Relaxed);
     }

@@ -5,15 +5,15 @@ use bytes::{Bytes, BytesMut};
 use contracts::canonical::Digest;
 
 use super::{
-    call::{READ_PATIENCE, patiently},
+    call::{READ_TIMEOUT, with_retries},
     direct::Batch,
     journal::JetStreamJournal,
-    publish::{SUBJECT_TAKEN, publish},
+    publish::{SUBJECT_FULL, publish},
 };
 use crate::{
     layout::OBJECTS,
     object::{OBJECT_BYTES_MAX, ObjectError, PIECE_BYTES},
-    stored::Kept,
+    stored::StoredMessage,
 };
 
 impl JetStreamJournal {
@@ -26,9 +26,9 @@ impl JetStreamJournal {
         for (index, start) in (0..bytes.len().max(1)).step_by(PIECE_BYTES).enumerate() {
             let piece = bytes.slice(start..bytes.len().min(start + PIECE_BYTES));
             let subject = piece_subject(&digest, index);
-            let stored = patiently(self.append_deadline, || async {
+            let stored = with_retries(self.append_deadline, || async {
                 match publish(&self.link, &subject, &[], piece.clone()).await {
-                    Err(error) if error.api_code() == Some(SUBJECT_TAKEN) => Ok(None),
+                    Err(error) if error.api_code() == Some(SUBJECT_FULL) => Ok(None),
                     stored => stored.map(Some),
                 }
             });
@@ -43,19 +43,19 @@ impl JetStreamJournal {
     }
 
     pub(super) async fn get(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
-        let nearest = self.pieces_nearby(digest).await?;
+        let nearest = self.read_replica_pieces(digest).await?;
         if Digest::of(&nearest) == *digest {
             return Ok(nearest);
         }
         // The replica may lag behind the leader.
-        match self.pieces_of_leader(digest).await? {
+        match self.read_leader_pieces(digest).await? {
             None => Err(ObjectError::Missing(*digest)),
             Some(bytes) if Digest::of(&bytes) == *digest => Ok(bytes),
             Some(_) => Err(ObjectError::Corrupt(*digest)),
         }
     }
 
-    async fn pieces_nearby(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
+    async fn read_replica_pieces(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
         /// The number of pieces per request, totaling 8 MiB.
         const PAGE: usize = 16;
         let mut bytes = BytesMut::new();
@@ -70,7 +70,7 @@ impl JetStreamJournal {
             let received = messages.len();
             // Sort by subject, because pieces that were filled in later have higher sequences.
             messages.sort_by_cached_key(|found| found.raw.subject.clone());
-            for Kept { raw, .. } in messages {
+            for StoredMessage { raw, .. } in messages {
                 bytes.extend_from_slice(&raw.payload);
             }
             next += received;
@@ -80,11 +80,11 @@ impl JetStreamJournal {
         }
     }
 
-    async fn pieces_of_leader(&self, digest: &Digest) -> Result<Option<Bytes>, ObjectError> {
+    async fn read_leader_pieces(&self, digest: &Digest) -> Result<Option<Bytes>, ObjectError> {
         let mut bytes = BytesMut::new();
         for index in 0.. {
             let subject = piece_subject(digest, index);
-            let piece = patiently(READ_PATIENCE, || self.last_message(OBJECTS, &subject)).await?;
+            let piece = with_retries(READ_TIMEOUT, || self.last_message(OBJECTS, &subject)).await?;
             match piece {
                 Some((_, raw)) if bytes.len() <= OBJECT_BYTES_MAX => {
                     bytes.extend_from_slice(&raw.payload);

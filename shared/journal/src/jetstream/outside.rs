@@ -7,35 +7,35 @@
 
 use tokio::sync::Mutex;
 
-use super::{link::Link, listeners::Listeners, options::ConnectOptions, serve};
+use super::{link::Link, listeners::WorkerConnections, options::ConnectOptions, serve};
 use crate::{
     Unavailable,
     request::{Reply, Request, RequestError},
 };
 
-pub(super) struct Outside {
+pub(super) struct ExternalConnection {
     options: ConnectOptions,
     link: Mutex<Option<Link>>,
-    listeners: Listeners,
+    workers: WorkerConnections,
 }
 
-impl Outside {
-    pub fn of(options: &ConnectOptions) -> Self {
+impl ExternalConnection {
+    pub fn new(options: &ConnectOptions) -> Self {
         Self {
             options: ConnectOptions {
                 name: format!("{}-requests", options.name),
                 ..options.clone()
             },
             link: Mutex::default(),
-            listeners: Listeners::default(),
+            workers: WorkerConnections::default(),
         }
     }
 
     pub async fn request(&self, request: Request) -> Result<Reply, RequestError> {
-        if request.apart {
+        if request.dedicated_connection {
             let link = self.open().await?;
             let answer = serve::request(&link, request).await;
-            link.leave().await;
+            link.disconnect().await;
             return answer;
         }
         let link = self.link().await?;
@@ -43,7 +43,7 @@ impl Outside {
     }
 
     /// Waits until a response may have been lost because either side lost its connection.
-    pub async fn answer_lost(&self, subject: &str) {
+    pub async fn response_lost(&self, subject: &str) {
         // If a response closed the connection, this opens a new one.
         while let Ok(link) = self.link().await {
             let mut reconnections = link.reconnections();
@@ -54,8 +54,8 @@ impl Outside {
             tokio::select! {
                 biased;
                 () = reconnections.next() => return,
-                () = self.listeners.loss(&link, subject) => return,
-                () = link.gone() => {}
+                () = self.workers.wait_for_loss(&link, subject) => return,
+                () = link.closed() => {}
             }
         }
         // No connection can be opened, so a request made now fails for the same reason.
@@ -70,7 +70,7 @@ impl Outside {
 
     async fn link(&self) -> Result<Link, Unavailable> {
         let mut current = self.link.lock().await;
-        if let Some(link) = current.as_ref().filter(|link| !link.is_gone()) {
+        if let Some(link) = current.as_ref().filter(|link| !link.is_closed()) {
             return Ok(link.clone());
         }
         if current.is_some() {

@@ -11,19 +11,19 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::{
-    call::{CallError, TRY_TIMEOUT, parse_answer},
-    group::Guarded,
+    call::{ATTEMPT_TIMEOUT, CallError, parse_response},
+    group::PreparedEvent,
     link::Link,
 };
 
 /// Sends two or more events and waits until all are stored.
-pub(super) async fn send(link: &Link, events: Vec<Guarded>) -> Result<(), CallError> {
+pub(super) async fn send(link: &Link, events: Vec<PreparedEvent>) -> Result<(), CallError> {
     #[derive(Deserialize)]
     struct Ended {
         count: usize,
     }
     let mut reconnections = link.reconnections();
-    let mut answer = link.pipelines.expect(&link.client).await?;
+    let mut answer = link.pipelines.reserve(&link.client).await?;
     let place = answer.subject.clone();
     let count = events.len();
     let sending = async {
@@ -39,15 +39,15 @@ pub(super) async fn send(link: &Link, events: Vec<Guarded>) -> Result<(), CallEr
             sent.await?;
         }
         let message = answer.next().await.ok_or(CallError::Reconnected)?;
-        let ended: Ended = parse_answer(&message.payload)?;
+        let ended: Ended = parse_response(&message.payload)?;
         if ended.count != count {
             let text = format!("{} of {count} events were stored", ended.count);
-            return Err(CallError::Answer(text));
+            return Err(CallError::UnexpectedResponse(text));
         }
         Ok(())
     };
     tokio::select! {
-        sent = timeout(TRY_TIMEOUT, sending) => sent.unwrap_or(Err(CallError::Timeout)),
+        sent = timeout(ATTEMPT_TIMEOUT, sending) => sent.unwrap_or(Err(CallError::Timeout)),
         () = reconnections.next() => Err(CallError::Reconnected),
     }
 }

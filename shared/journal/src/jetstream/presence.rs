@@ -11,19 +11,19 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{JetStreamJournal, call::CallError, link::Link};
 use crate::{
-    delivery::{name_for, on_log},
-    permissions::{LISTENERS_QUESTION, inbox_prefix},
+    delivery::{log_consumers, name_for},
+    permissions::{CONNECTIONS_QUERY, inbox_prefix},
     presence::Presence,
 };
 
 /// How long to wait for the servers of a cluster to respond. A single server responds immediately.
-const TOLD_WITHIN: Duration = Duration::from_millis(500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The timeout for collecting all counts for one service.
-const COUNTED_WITHIN: Duration = Duration::from_secs(2);
+const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The number of consumers queried concurrently.
-const AT_ONCE: usize = 16;
+const CONCURRENT_QUERIES: usize = 16;
 
 /// The maximum number of connections counted per server.
 const CONNECTIONS_MAX: u16 = 1024;
@@ -52,15 +52,15 @@ struct ConsumerReport {
 }
 
 impl JetStreamJournal {
-    pub(super) async fn presences(&self) -> BTreeMap<Service, Presence> {
+    pub(super) async fn service_statuses(&self) -> BTreeMap<Service, Presence> {
         let asked = Service::ALL.into_iter().map(async |service| {
-            let counted = timeout(COUNTED_WITHIN, self.work_of(service));
+            let counted = timeout(COUNT_TIMEOUT, self.count_backlog(service));
             let (connections, counted) = futures::join!(connections(&self.link, service), counted);
             let work = counted.ok().and_then(Result::ok).flatten();
             let presence = Presence {
                 connections,
-                waiting: work.map(|(waiting, _)| waiting),
-                under_way: work.map(|(_, under_way)| under_way),
+                pending: work.map(|(waiting, _)| waiting),
+                in_flight: work.map(|(_, under_way)| under_way),
             };
             (service, presence)
         });
@@ -68,8 +68,8 @@ impl JetStreamJournal {
     }
 
     /// Counts a service's pending and in-progress messages. Returns `None` if it has no consumers.
-    async fn work_of(&self, service: Service) -> Result<Option<(u64, u64)>, CallError> {
-        let consumers = on_log().filter(|(of, _, _)| *of == service);
+    async fn count_backlog(&self, service: Service) -> Result<Option<(u64, u64)>, CallError> {
+        let consumers = log_consumers().filter(|(of, _, _)| *of == service);
         let consumers: Vec<_> = consumers
             .flat_map(|(_, purpose, event)| {
                 let streams = self.count.streams_of(event).into_iter();
@@ -80,14 +80,14 @@ impl JetStreamJournal {
             return Ok(None);
         }
         let asked = consumers.into_iter().map(async |(stream, consumer)| {
-            let info = self.link.consumer(&stream, &consumer, COUNTED_WITHIN).await;
+            let info = self.link.consumer(&stream, &consumer, COUNT_TIMEOUT).await;
             info.map(|info: Option<ConsumerReport>| {
                 info.map_or((0, 0), |info| (info.num_pending, info.num_ack_pending))
             })
         });
         let asked: Vec<_> = asked.collect();
         let counts: Vec<(u64, u64)> = stream::iter(asked)
-            .buffer_unordered(AT_ONCE)
+            .buffer_unordered(CONCURRENT_QUERIES)
             .try_collect()
             .await?;
         let (waiting, under_way): (Vec<u64>, Vec<u64>) = counts.into_iter().unzip();
@@ -99,13 +99,13 @@ impl JetStreamJournal {
 async fn connections(link: &Link, service: Service) -> Option<u64> {
     let answered_at = format!("{}.>", inbox_prefix(service.as_str()));
     let question: Value = json!({ "filter_subject": answered_at, "limit": CONNECTIONS_MAX });
-    let mut answers = link.answer().await.ok()?;
+    let mut answers = link.reserve_reply().await.ok()?;
     let place = Some(answers.subject.clone());
     let question = question.to_string().into();
-    let asked = link.send(LISTENERS_QUESTION.to_owned(), place, question);
+    let asked = link.send(CONNECTIONS_QUERY.to_owned(), place, question);
     asked.await.ok()?;
-    let due = Instant::now() + TOLD_WITHIN;
-    let mut refused = pin!(link.refused(LISTENERS_QUESTION));
+    let due = Instant::now() + RESPONSE_TIMEOUT;
+    let mut refused = pin!(link.publish_rejected(CONNECTIONS_QUERY));
     let mut connections = None;
     loop {
         let answer = tokio::select! {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::Deserialize;
 
 use super::{
-    call::{CallError, parse_answer},
+    call::{CallError, parse_response},
     headers::header_map,
     link::Link,
 };
@@ -12,13 +12,13 @@ use super::{
 /// The error codes that indicate a conflict. In order: the optimistic concurrency check found a different sequence,
 /// a competing append is in flight, or the subject is taken. The broker also uses the last code for any other
 /// storage failure.
-pub(super) const CONFLICTS: [u16; 3] = [OTHER_SEQUENCE, IN_PROCESS, SUBJECT_TAKEN];
-const OTHER_SEQUENCE: u16 = 10071;
+pub(super) const CONFLICTS: [u16; 3] = [WRONG_LAST_SEQUENCE, IN_PROCESS, SUBJECT_FULL];
+const WRONG_LAST_SEQUENCE: u16 = 10071;
 const IN_PROCESS: u16 = 10164;
-pub(super) const SUBJECT_TAKEN: u16 = 10077;
+pub(super) const SUBJECT_FULL: u16 = 10077;
 
 #[derive(Deserialize)]
-struct Stored {
+struct PublishAck {
     seq: u64,
 }
 
@@ -32,7 +32,7 @@ pub(super) async fn publish(
     let headers = header_map(headers.iter().copied())
         .ok_or_else(|| CallError::Client("invalid message header".to_owned()))?;
     let answer = link.call(subject, Some(headers), payload).await?;
-    let stored: Stored = parse_answer(&answer.payload)?;
+    let stored: PublishAck = parse_response(&answer.payload)?;
     Ok(stored.seq)
 }
 
@@ -47,7 +47,7 @@ pub(super) async fn arm(
     match publish(link, subject, headers, payload).await {
         Ok(_) => Ok(()),
         Err(error) => match error.api_code() {
-            Some(OTHER_SEQUENCE) => Ok(()),
+            Some(WRONG_LAST_SEQUENCE) => Ok(()),
             // It is unknown whether another timer is scheduled, so retry.
             Some(IN_PROCESS) => Err(CallError::Timeout),
             Some(_) | None => Err(error),

@@ -9,32 +9,32 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::{Duration, Instant};
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Pulse(Arc<Mutex<Beats>>);
+pub(super) struct SuspendDetector(Arc<Mutex<Activity>>);
 
 #[derive(Debug, Default)]
-struct Beats {
+struct Activity {
     /// When data last arrived. `None` until messages are first requested.
     last: Option<Instant>,
     /// The start and end of the most recent excessive gap.
     silence: Option<(Instant, Instant)>,
 }
 
-impl Pulse {
+impl SuspendDetector {
     /// Starts measuring. Call this when messages are requested, because the broker sends no data before then.
-    pub fn begins(&self) {
+    pub fn start(&self) {
         self.lock().last.get_or_insert_with(Instant::now);
     }
 
     /// Records that data arrived. A preceding gap longer than `silent_max` counts as a pause.
-    pub fn beat(&self, silent_max: Duration) {
-        self.lock().beat(silent_max);
+    pub fn record_activity(&self, silent_max: Duration) {
+        self.lock().record(silent_max);
     }
 
     /// Returns the earliest time at which a message found just now can have arrived, given that none was waiting at
     /// `empty_at`.
-    pub fn earliest(&self, empty_at: Instant, silent_max: Duration) -> Instant {
+    pub fn earliest_arrival(&self, empty_at: Instant, silent_max: Duration) -> Instant {
         let mut beats = self.lock();
-        let now = beats.beat(silent_max);
+        let now = beats.record(silent_max);
         match beats.silence {
             // Messages that arrived before the pause were read before it. Those that arrived during the pause are
             // read when it ends.
@@ -45,13 +45,13 @@ impl Pulse {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Beats> {
+    fn lock(&self) -> MutexGuard<'_, Activity> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Beats {
-    fn beat(&mut self, silent_max: Duration) -> Instant {
+impl Activity {
+    fn record(&mut self, silent_max: Duration) -> Instant {
         let now = Instant::now();
         if let Some(last) = self.last.replace(now)
             && now - last > silent_max
@@ -70,9 +70,9 @@ mod tests {
 
     const SILENT_MAX: Duration = Duration::from_secs(5);
 
-    fn begun() -> Pulse {
-        let pulse = Pulse::default();
-        pulse.begins();
+    fn begun() -> SuspendDetector {
+        let pulse = SuspendDetector::default();
+        pulse.start();
         pulse
     }
 
@@ -81,59 +81,59 @@ mod tests {
         let (pulse, empty_at) = (begun(), Instant::now());
         for _ in 0..10 {
             advance(Duration::from_secs(4)).await;
-            pulse.beat(SILENT_MAX);
+            pulse.record_activity(SILENT_MAX);
         }
-        assert_eq!(pulse.earliest(empty_at, SILENT_MAX), Instant::now());
+        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), Instant::now());
     }
 
     #[tokio::test(start_paused = true)]
     async fn who_stood_still_takes_it_for_as_old_as_the_pause() {
         let (pulse, empty_at) = (begun(), Instant::now());
         advance(Duration::from_secs(4)).await;
-        pulse.beat(SILENT_MAX);
+        pulse.record_activity(SILENT_MAX);
         let paused_at = Instant::now();
         advance(Duration::from_secs(6)).await;
-        assert_eq!(pulse.earliest(empty_at, SILENT_MAX), paused_at);
+        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), paused_at);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_pause_that_another_task_noticed_first_counts_too() {
         let (pulse, empty_at) = (begun(), Instant::now());
         advance(Duration::from_secs(20)).await;
-        pulse.beat(SILENT_MAX);
-        assert_eq!(pulse.earliest(empty_at, SILENT_MAX), empty_at);
+        pulse.record_activity(SILENT_MAX);
+        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), empty_at);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_pause_before_it_was_empty_does_not() {
         let pulse = begun();
         advance(Duration::from_secs(20)).await;
-        pulse.beat(SILENT_MAX);
+        pulse.record_activity(SILENT_MAX);
         advance(Duration::from_secs(1)).await;
         let empty_at = Instant::now();
         advance(Duration::from_secs(1)).await;
-        assert_eq!(pulse.earliest(empty_at, SILENT_MAX), Instant::now());
+        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), Instant::now());
     }
 
     #[tokio::test(start_paused = true)]
     async fn long_after_a_pause_what_comes_is_new_for_who_waited_through_it() {
         let (pulse, empty_at) = (begun(), Instant::now());
         advance(Duration::from_secs(20)).await;
-        pulse.beat(SILENT_MAX);
+        pulse.record_activity(SILENT_MAX);
         for _ in 0..2 {
             advance(Duration::from_secs(3)).await;
-            pulse.beat(SILENT_MAX);
+            pulse.record_activity(SILENT_MAX);
         }
-        assert_eq!(pulse.earliest(empty_at, SILENT_MAX), Instant::now());
+        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), Instant::now());
     }
 
     #[tokio::test(start_paused = true)]
     async fn nothing_is_heard_before_messages_are_asked_for() {
-        let pulse = Pulse::default();
+        let pulse = SuspendDetector::default();
         advance(Duration::from_secs(20)).await;
-        pulse.begins();
+        pulse.start();
         let empty_at = Instant::now();
         advance(Duration::from_secs(1)).await;
-        assert_eq!(pulse.earliest(empty_at, SILENT_MAX), Instant::now());
+        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), Instant::now());
     }
 }

@@ -19,13 +19,13 @@ use super::call::CallError;
 /// The pattern that follows the reply subject in the final response to a pipeline. Its tokens are: the number of
 /// events between progress reports, the action on a missing event, the event number, the last-event marker, and the
 /// marker that makes the broker parse these tokens. Responses to other events do not match and are not received.
-pub(super) const LAST_ANSWERED: &str = ".*.*.*.2.$FI";
+pub(super) const FINAL_REPLY_SUFFIX: &str = ".*.*.*.2.$FI";
 
 /// A shared reply subscription, opened on the first request.
 #[derive(Clone)]
 pub(super) struct Replies {
     /// The pattern that follows the reserved reply subject in incoming subjects.
-    tail: &'static str,
+    suffix: &'static str,
     inbox: Arc<OnceCell<Inbox>>,
 }
 
@@ -33,15 +33,15 @@ struct Inbox {
     /// The common prefix of all reply subjects. Its last token is unique across clients.
     prefix: String,
     receivers: Receivers,
-    reading: AbortHandle,
+    reader: AbortHandle,
 }
 
 /// The waiting receivers, keyed by the number at the end of their reply subject.
 #[derive(Clone, Default)]
-struct Receivers(Arc<Mutex<Waiting>>);
+struct Receivers(Arc<Mutex<ReplyRegistry>>);
 
 #[derive(Default)]
-struct Waiting {
+struct ReplyRegistry {
     last: u64,
     /// The channels are unbounded because a response never contains more than was requested.
     senders: HashMap<u64, mpsc::UnboundedSender<Message>>,
@@ -50,14 +50,14 @@ struct Waiting {
 impl Replies {
     pub fn new(tail: &'static str) -> Self {
         Self {
-            tail,
+            suffix: tail,
             inbox: Arc::default(),
         }
     }
 
     /// Reserves a reply subject for one response.
-    pub async fn expect(&self, client: &Client) -> Result<PendingReply, CallError> {
-        let opening = async || Inbox::open(client, self.tail).await;
+    pub async fn reserve(&self, client: &Client) -> Result<PendingReply, CallError> {
+        let opening = async || Inbox::open(client, self.suffix).await;
         let inbox = self.inbox.get_or_try_init(opening);
         let Inbox {
             prefix, receivers, ..
@@ -98,14 +98,14 @@ impl Inbox {
         Ok(Self {
             prefix,
             receivers,
-            reading: reading.abort_handle(),
+            reader: reading.abort_handle(),
         })
     }
 }
 
 impl Drop for Inbox {
     fn drop(&mut self) {
-        self.reading.abort();
+        self.reader.abort();
     }
 }
 
@@ -120,7 +120,7 @@ impl Receivers {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+    fn lock(&self) -> MutexGuard<'_, ReplyRegistry> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

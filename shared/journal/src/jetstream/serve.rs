@@ -6,23 +6,23 @@ use futures::StreamExt as _;
 use tokio::time::Duration;
 
 use super::{
-    call::{READ_PATIENCE, patiently},
+    call::{READ_TIMEOUT, with_retries},
     headers::{header_map, header_pairs},
     link::Link,
 };
 use crate::{
     Unavailable,
-    permissions::ACROSS_ACCOUNTS,
+    permissions::CROSS_ACCOUNT_PREFIX,
     request::{HEADERS_MAX, Incoming, Reply, Request, RequestError, Requests, Respond},
 };
 
 /// How long a request waits for a lost connection to be restored. Other processes take over this process's work a
 /// few seconds later.
-const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long to wait for the client to report that it has shut down. It drops its pending requests slightly before
 /// reporting.
-const TOLD_WITHIN: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends a request without retrying, because a request that got no response may still have been executed.
 pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, RequestError> {
@@ -31,15 +31,16 @@ pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, Requ
         headers,
         payload,
         timeout,
-        apart: _,
+        dedicated_connection: _,
     } = request;
     let unavailable =
         |error: String| Unavailable::new(format!("send a request to `{subject}`"), error);
-    let headers = wire(&headers).ok_or_else(|| unavailable("invalid message header".into()))?;
+    let headers =
+        encode_headers(&headers).ok_or_else(|| unavailable("invalid message header".into()))?;
     // While disconnected, the client would buffer the request and send it long after other processes have moved
     // on.
     if !link
-        .is_connected_within(timeout.min(CONNECTED_WITHIN))
+        .is_connected_within(timeout.min(RECONNECT_TIMEOUT))
         .await
     {
         return Err(RequestError::NotConnected { subject });
@@ -52,7 +53,7 @@ pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, Requ
     let answer = tokio::select! {
         biased;
         answer = tokio::time::timeout(timeout, answer) => answer,
-        () = link.gone() => return Err(RequestError::Ended { subject }),
+        () = link.closed() => return Err(RequestError::ConnectionClosed { subject }),
     };
     match answer {
         Ok(Ok(message)) => Ok(Reply {
@@ -64,9 +65,11 @@ pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, Requ
             RequestErrorKind::TimedOut => Err(RequestError::Timeout { subject, timeout }),
             RequestErrorKind::NoResponders => Err(RequestError::NoResponders { subject }),
             RequestErrorKind::Other
-                if tokio::time::timeout(TOLD_WITHIN, link.gone()).await.is_ok() =>
+                if tokio::time::timeout(SHUTDOWN_TIMEOUT, link.closed())
+                    .await
+                    .is_ok() =>
             {
-                Err(RequestError::Ended { subject })
+                Err(RequestError::ConnectionClosed { subject })
             }
             RequestErrorKind::InvalidSubject
             | RequestErrorKind::MaxPayloadExceeded
@@ -86,26 +89,26 @@ pub(super) async fn serve(
         .await
         .map_err(|error| Unavailable::new(format!("serve `{subject}`"), error))?;
     // Flush so that requests sent after this function returns reach the subscription.
-    let flushed = patiently(READ_PATIENCE, || link.flush()).await;
+    let flushed = with_retries(READ_TIMEOUT, || link.flush()).await;
     flushed.map_err(|error| Unavailable::new(format!("serve `{subject}`"), error))?;
-    Ok(Box::new(Served {
+    Ok(Box::new(RequestSubscription {
         link: link.clone(),
         subscriber,
     }))
 }
 
 /// The allowed reply subject prefixes: cross-account replies, or an inbox in this account.
-const INBOXES: [&str; 2] = [ACROSS_ACCOUNTS, "_INBOX"];
+const INBOXES: [&str; 2] = [CROSS_ACCOUNT_PREFIX, "_INBOX"];
 
-struct Served {
+struct RequestSubscription {
     link: Link,
     subscriber: Subscriber,
 }
 
 #[async_trait]
-impl Requests for Served {
+impl Requests for RequestSubscription {
     async fn drain(&mut self) {
-        if let Err(error) = self.link.end(&mut self.subscriber).await {
+        if let Err(error) = self.link.end_subscription(&mut self.subscriber).await {
             tracing::debug!(%error, "the connection was lost, along with any messages in transit");
         }
     }
@@ -149,8 +152,8 @@ impl Respond for Responder {
         if !INBOXES.iter().any(|inbox| to.starts_with(inbox)) {
             return Err(failed(format!("the reply subject `{to}` is not an inbox")));
         }
-        let headers =
-            wire(&reply.headers).ok_or_else(|| failed("invalid message header".into()))?;
+        let headers = encode_headers(&reply.headers)
+            .ok_or_else(|| failed("invalid message header".into()))?;
         self.client
             .publish_with_headers(to, headers, reply.payload)
             .await
@@ -158,7 +161,7 @@ impl Respond for Responder {
     }
 }
 
-fn wire(headers: &[(String, String)]) -> Option<async_nats::HeaderMap> {
+fn encode_headers(headers: &[(String, String)]) -> Option<async_nats::HeaderMap> {
     header_map(
         headers
             .iter()

@@ -8,53 +8,53 @@ use futures::StreamExt as _;
 use serde::Deserialize;
 use tokio::time::timeout;
 
-use super::{archiver::Archiver, call::CallError, link::Link, versions::keeps_all};
-use crate::{Unavailable, permissions::SERVERS_QUESTION};
+use super::{archiver::Archiver, call::CallError, link::Link, versions::is_durable_version};
+use crate::{Unavailable, permissions::SERVERS_QUERY};
 
 /// The timeout for responses. Each server responds separately and the cluster reports its size, so the full timeout
 /// elapses only if a server is missing.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The self-reported state of a server. A server that the cluster leader reports as offline has default values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Server {
     /// `false` if the disk is full, `JetStream` is disabled, or the other servers cannot reach this one.
-    pub stores: bool,
+    pub can_store: bool,
     pub bytes: u64,
     pub bytes_max: u64,
 }
 
 /// Server details for operators. They are empty for a missing server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Described {
+pub struct ServerDetails {
     pub server: Server,
     pub version: String,
     /// Whether each message is fsynced before it is acknowledged.
     pub fsyncs: bool,
 }
 
-impl Described {
+impl ServerDetails {
     /// Returns `true` if acknowledged events on this server survive a power loss.
-    pub fn keeps_all(&self) -> bool {
-        self.fsyncs && keeps_all(&self.version)
+    pub fn is_durable(&self) -> bool {
+        self.fsyncs && is_durable_version(&self.version)
     }
 }
 
 #[derive(Deserialize)]
 struct ServerReport {
-    server: Named,
-    data: Data,
+    server: ServerIdentity,
+    data: JetStreamInfo,
 }
 
 #[derive(Deserialize)]
-struct Named {
+struct ServerIdentity {
     name: String,
     #[serde(default)]
     ver: String,
 }
 
 #[derive(Deserialize)]
-struct Data {
+struct JetStreamInfo {
     #[serde(default)]
     disabled: bool,
     #[serde(default)]
@@ -92,16 +92,18 @@ struct Peer {
 impl Archiver {
     /// Returns all servers by name. Empty if an older broker configuration does not allow the query.
     pub async fn servers(&self) -> Result<BTreeMap<String, Server>, Unavailable> {
-        let described = described(self.link()).await?.into_iter();
+        let described = query_servers(self.link()).await?.into_iter();
         Ok(described.map(|(name, it)| (name, it.server)).collect())
     }
 }
 
 /// Queries all servers. The user must have permission to do so.
-pub(super) async fn described(link: &Link) -> Result<BTreeMap<String, Described>, Unavailable> {
+pub(super) async fn query_servers(
+    link: &Link,
+) -> Result<BTreeMap<String, ServerDetails>, Unavailable> {
     let failed = |error: CallError| Unavailable::new("query the broker's servers", error);
     let (inbox, mut answers) = link.inbox("").await.map_err(failed)?;
-    let subject = SERVERS_QUESTION.to_owned();
+    let subject = SERVERS_QUERY.to_owned();
     let sent = link.publish(subject, Some(inbox), HeaderMap::new(), Bytes::new());
     sent.await.map_err(failed)?;
     let mut servers = BTreeMap::new();
@@ -111,9 +113,9 @@ pub(super) async fn described(link: &Link) -> Result<BTreeMap<String, Described>
             let Ok(ServerReport { server, data }) = serde_json::from_slice(&message.payload) else {
                 continue;
             };
-            let known = Described {
+            let known = ServerDetails {
                 server: Server {
-                    stores: !data.disabled,
+                    can_store: !data.disabled,
                     bytes: data.storage,
                     bytes_max: u64::try_from(data.config.max_storage).unwrap_or(0),
                 },
@@ -132,7 +134,7 @@ pub(super) async fn described(link: &Link) -> Result<BTreeMap<String, Described>
         }
     };
     // Servers that have not responded by then are in the leader's list of offline servers.
-    let _ = timeout(ANSWERED_WITHIN, gathering).await;
+    let _ = timeout(RESPONSE_TIMEOUT, gathering).await;
     for name in missing {
         servers.entry(name).or_default();
     }

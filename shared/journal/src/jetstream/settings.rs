@@ -14,22 +14,22 @@ use contracts::{ids::WorkspaceId, position::StreamId, subject::INBOX_ROOT};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Map, Value, json};
 
-use self::streams::{Stream, all_streams, inbox_stream, is_republished, republishing};
+use self::streams::{StreamDefinition, all_streams, inbox_stream, is_republished, with_republish};
 use super::{
-    call::{CallError, patiently},
-    connect::{ConnectError, Difference, open},
+    call::{CallError, with_retries},
+    connect::{ConnectError, SettingMismatch, open},
     link::Link,
     options::ConnectOptions,
-    versions::{is_new_enough, keeps_all},
+    versions::{is_durable_version, is_new_enough},
 };
 use crate::{
     archive::WindowSize,
     layout::{ARCHIVE, INBOX, StreamCount},
-    permissions::ACCOUNT_QUESTION,
+    permissions::ACCOUNT_QUERY,
 };
 
 /// The timeout for streams to become ready. A cluster must first elect their leaders.
-const PATIENCE: Duration = Duration::from_secs(20);
+const READY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The stream setting that allows pipelining the events of one decision, and the oldest broker version that
 /// supports it.
@@ -62,15 +62,15 @@ impl InstallOptions {
             replicas: None,
             republish: None,
             inboxes: BTreeSet::new(),
-            archive_window: WindowSize::USUAL,
+            archive_window: WindowSize::DEFAULT,
         }
     }
 }
 
 /// The changes made by [`install`]. All other streams already had the correct settings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Installed {
-    pub made: Vec<String>,
+pub struct InstallReport {
+    pub created: Vec<String>,
     pub changed: Vec<String>,
     pub removed: Vec<String>,
     /// The number of replicas per stream.
@@ -81,15 +81,15 @@ pub struct Installed {
 pub async fn install(
     options: &ConnectOptions,
     install: InstallOptions,
-) -> Result<Installed, ConnectError> {
+) -> Result<InstallReport, ConnectError> {
     let link = open(options).await?;
-    if link.client.server_info().auth_required && is_everybodys(&link).await {
-        return Err(ConnectError::OneAccount);
+    if link.client.server_info().auth_required && is_default_account(&link).await {
+        return Err(ConnectError::SingleAccount);
     }
     let version = link.client.server_info().version;
     let pipelines = is_new_enough(&version, OLDEST_WITH_PIPELINES);
     let mut replicas = install.replicas.map(u64::from);
-    let mut installed = Installed::default();
+    let mut installed = InstallReport::default();
     let mut differences = Vec::new();
     let mut to_change = Vec::new();
     if remove_shared_inbox(&link).await? {
@@ -100,7 +100,7 @@ pub async fn install(
     for mut wanted in all_streams(install.streams).into_iter().chain(inboxes) {
         if wanted.name == ARCHIVE {
             let window = install.archive_window.get().to_string();
-            wanted.describe(ARCHIVE_WINDOW, json!(window));
+            wanted.set_metadata(ARCHIVE_WINDOW, json!(window));
         }
         let found = find(&link, &wanted.name).await?;
         let as_found = found
@@ -112,15 +112,15 @@ pub async fn install(
         let mut settings = match &found {
             Some(found) => {
                 differences.extend(wanted.differences(found, install.streams)?);
-                wanted.renewed(found)
+                wanted.upgraded_settings(found)
             }
             None => wanted.settings,
         };
-        if wanted.is_of_log {
+        if wanted.has_events {
             if let Some(on) = install.republish
                 && on != is_republished(&settings)
             {
-                settings = republishing(settings, on);
+                settings = with_republish(settings, on);
             }
             if pipelines {
                 settings.insert(PIPELINES.to_owned(), json!(true));
@@ -129,7 +129,7 @@ pub async fn install(
         match found {
             None => {
                 send(&link, "CREATE", &wanted.name, settings).await?;
-                installed.made.push(wanted.name);
+                installed.created.push(wanted.name);
             }
             Some(found) if found != settings => to_change.push((wanted.name, settings)),
             Some(_) => {}
@@ -152,7 +152,7 @@ pub async fn install(
 
 /// Returns `true` if this connection uses the broker's default account. A user that is not allowed to query its
 /// account is assumed to be in it, because such permissions predate separate accounts.
-async fn is_everybodys(link: &Link) -> bool {
+async fn is_default_account(link: &Link) -> bool {
     #[derive(Deserialize)]
     struct AccountReport {
         data: As,
@@ -163,7 +163,7 @@ async fn is_everybodys(link: &Link) -> bool {
     }
     /// The broker's name for the default account.
     const EVERYBODYS: &str = "$G";
-    let report = link.call(ACCOUNT_QUESTION, None, Bytes::new()).await;
+    let report = link.call(ACCOUNT_QUERY, None, Bytes::new()).await;
     let report = report
         .ok()
         .and_then(|report| serde_json::from_slice::<AccountReport>(&report.payload).ok());
@@ -190,25 +190,25 @@ async fn remove_shared_inbox(link: &Link) -> Result<bool, ConnectError> {
 }
 
 /// The properties of an existing log.
-pub(super) struct Log {
+pub(super) struct LogProperties {
     pub window: WindowSize,
     /// Whether the events of one decision may be sent as a pipeline.
     pub pipelines: bool,
     /// `false` for a log from an earlier release until [`install`] has upgraded it.
     pub stores_budgets: bool,
     /// The version of a server that may lose fsynced data on power loss, if there is one.
-    pub forgetful: Option<String>,
+    pub non_durable_version: Option<String>,
 }
 
 /// The metadata key for the server version of a stream's leader.
 const VERSION: &str = "_nats.ver";
 
-pub(super) async fn verify(link: &Link, count: StreamCount) -> Result<Log, ConnectError> {
-    let found = verify_these(link, count, all_streams(count)).await?;
+pub(super) async fn verify(link: &Link, count: StreamCount) -> Result<LogProperties, ConnectError> {
+    let found = verify_streams(link, count, all_streams(count)).await?;
     let pipelines = |id: StreamId| found.get(&id.name())?.get(PIPELINES)?.as_bool();
     let mut of_log = count.streams().into_iter();
     let pipelines = of_log.all(|id| pipelines(id) == Some(true));
-    let is_older = |it: &Stream| {
+    let is_older = |it: &StreamDefinition| {
         found
             .get(&it.name)
             .is_some_and(|found| it.lacks_budgets(found))
@@ -223,17 +223,17 @@ pub(super) async fn verify(link: &Link, count: StreamCount) -> Result<Log, Conne
         version.as_str().map(str::to_owned)
     });
     let mut versions = leaders.chain([link.client.server_info().version]);
-    let known = known.map(|window| Log {
+    let known = known.map(|window| LogProperties {
         window,
         pipelines,
         stores_budgets,
-        forgetful: versions.find(|version| !keeps_all(version)),
+        non_durable_version: versions.find(|version| !is_durable_version(version)),
     });
     known.ok_or_else(|| {
-        ConnectError::Settings(vec![Difference {
+        ConnectError::Settings(vec![SettingMismatch {
             stream: ARCHIVE.to_owned(),
             setting: ARCHIVE_WINDOW.to_owned(),
-            wanted: format!("a number up to {}", WindowSize::USUAL.get()),
+            expected: format!("a number up to {}", WindowSize::DEFAULT.get()),
             found: window.unwrap_or("(not set)").to_owned(),
         }])
     })
@@ -245,13 +245,13 @@ pub(super) async fn verify_inbox(
     workspace: &WorkspaceId,
 ) -> Result<(), ConnectError> {
     let inbox = vec![inbox_stream(count, workspace)];
-    verify_these(link, count, inbox).await.map(|_| ())
+    verify_streams(link, count, inbox).await.map(|_| ())
 }
 
-async fn verify_these(
+async fn verify_streams(
     link: &Link,
     count: StreamCount,
-    streams: Vec<Stream>,
+    streams: Vec<StreamDefinition>,
 ) -> Result<BTreeMap<String, Map<String, Value>>, ConnectError> {
     let (mut all, mut differences) = (BTreeMap::new(), Vec::new());
     for wanted in streams {
@@ -291,12 +291,12 @@ async fn info(link: &Link, name: &str) -> Result<Option<Info>, ConnectError> {
     const NOT_FOUND: u16 = 10059;
     let operation = format!("STREAM.INFO.{name}");
     match link
-        .api_patiently::<Info>(&operation, &Value::Null, PATIENCE)
+        .api_with_retries::<Info>(&operation, &Value::Null, READY_TIMEOUT)
         .await
     {
         Ok(info) => Ok(Some(info)),
         Err(error) if error.api_code() == Some(NOT_FOUND) => Ok(None),
-        Err(error) => Err(failed(name, error)),
+        Err(error) => Err(stream_error(name, error)),
     }
 }
 
@@ -308,29 +308,31 @@ async fn send(
 ) -> Result<(), ConnectError> {
     settings.retain(|_, value| !value.is_null());
     let (operation, settings) = (format!("STREAM.{verb}.{name}"), Value::Object(settings));
-    let sent = patiently(PATIENCE, async || {
+    let sent = with_retries(READY_TIMEOUT, async || {
         let sent = link.api::<IgnoredAny>(&operation, &settings).await;
         match sent {
             // The broker reports this as an internal error, but retrying does not help.
-            Err(error) if error.api_code() == Some(NO_ROOM) => Ok(Err(error)),
+            Err(error) if error.api_code() == Some(INSUFFICIENT_STORAGE) => Ok(Err(error)),
             Ok(_) => Ok(Ok(())),
             Err(error) => Err(error),
         }
     });
-    sent.await.flatten().map_err(|error| failed(name, error))
+    sent.await
+        .flatten()
+        .map_err(|error| stream_error(name, error))
 }
 
 /// "insufficient storage resources available"
-pub(super) const NO_ROOM: u16 = 10047;
+pub(super) const INSUFFICIENT_STORAGE: u16 = 10047;
 
-fn failed(stream: &str, source: CallError) -> ConnectError {
+fn stream_error(stream: &str, source: CallError) -> ConnectError {
     /// "stream is offline": the stream has settings that this broker does not support.
     const OFFLINE: u16 = 10194;
     let (stream, code) = (stream.to_owned(), source.api_code());
     let source = source.into();
     match code {
         Some(OFFLINE) => ConnectError::NewerBroker { stream, source },
-        Some(NO_ROOM) => ConnectError::NoRoom { stream, source },
+        Some(INSUFFICIENT_STORAGE) => ConnectError::InsufficientStorage { stream, source },
         Some(_) | None => ConnectError::Stream { stream, source },
     }
 }

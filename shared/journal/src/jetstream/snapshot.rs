@@ -20,28 +20,28 @@ use tokio::{
 };
 
 use super::{
-    call::{CallError, READ_PATIENCE, parse_answer, patiently},
+    call::{CallError, READ_TIMEOUT, parse_response, with_retries},
     connect::{ConnectError, open},
     link::Link,
     options::ConnectOptions,
-    settings::NO_ROOM,
+    settings::INSUFFICIENT_STORAGE,
     versions::is_new_enough,
 };
-use crate::layout::{ARCHIVE, INBOX, OBJECTS, REFUSED, SPENT, TIMERS};
+use crate::layout::{ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, TIMERS};
 
 /// The oldest broker version whose snapshots have a fixed end. Older versions copy their files while the files are
 /// changing.
-const OLDEST: (u32, u32) = (2, 15);
+const OLDEST_WITH_SNAPSHOTS: (u32, u32) = (2, 15);
 
 /// The timeout for each response and each chunk of a snapshot. The broker itself gives up after 5 s without a
 /// response.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The maximum number of unacknowledged bytes that the broker sends. Up to 64 streams are exported concurrently.
-const SENT_AHEAD: usize = 1024 * 1024;
+const UNACKNOWLEDGED_BYTES_MAX: usize = 1024 * 1024;
 
 /// The common prefix of all stream names.
-const OURS: &str = "CONTROL_PLANE";
+const STREAM_PREFIX: &str = "CONTROL_PLANE";
 
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
@@ -53,7 +53,7 @@ pub enum SnapshotError {
         "the broker does not have enough storage to {doing}: use a larger disk, or raise `max_file_store` \
          in the broker's `jetstream` block"
     )]
-    NoRoom { doing: String },
+    InsufficientStorage { doing: String },
     #[error("the broker failed to {doing}")]
     Broker {
         doing: String,
@@ -74,7 +74,7 @@ pub enum SnapshotError {
 pub enum Stage {
     Inboxes,
     /// Rejected messages and timers.
-    Waiting,
+    RejectionsAndTimers,
     Log,
     Archive,
     Catalogue,
@@ -84,9 +84,9 @@ pub enum Stage {
 impl Stage {
     pub fn of(stream: &str) -> Self {
         match stream {
-            TIMERS | REFUSED => Self::Waiting,
+            TIMERS | REJECTED => Self::RejectionsAndTimers,
             inbox if inbox.starts_with(INBOX) => Self::Inboxes,
-            ARCHIVE | SPENT => Self::Archive,
+            ARCHIVE | LEGACY_BUDGETS => Self::Archive,
             OBJECTS => Self::Objects,
             catalogue if catalogue == StreamId::Catalogue.name() => Self::Catalogue,
             _ => Self::Log,
@@ -138,18 +138,18 @@ impl Snapshot {
     }
 
     /// Returns `true` if the stream name is valid for a control plane stream.
-    pub fn is_ours(&self) -> bool {
+    pub fn has_valid_name(&self) -> bool {
         let is_usual = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
-        self.stream.starts_with(OURS) && self.stream.chars().all(is_usual)
+        self.stream.starts_with(STREAM_PREFIX) && self.stream.chars().all(is_usual)
     }
 }
 
 /// Exports and restores streams.
-pub struct Keeper {
+pub struct SnapshotClient {
     link: Link,
 }
 
-impl Keeper {
+impl SnapshotClient {
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
         let link = open(options).await?;
         Ok(Self { link })
@@ -158,7 +158,7 @@ impl Keeper {
     /// Returns the broker version, or an error if it is too old.
     pub fn version(&self) -> Result<String, SnapshotError> {
         let found = self.link.client.server_info().version;
-        if is_new_enough(&found, OLDEST) {
+        if is_new_enough(&found, OLDEST_WITH_SNAPSHOTS) {
             Ok(found)
         } else {
             Err(SnapshotError::TooOld { found })
@@ -175,7 +175,7 @@ impl Keeper {
         let mut names = Vec::new();
         loop {
             let request = json!({ "offset": names.len() });
-            let page: Page = self.ask("STREAM.NAMES", &request).await?;
+            let page: Page = self.call_api("STREAM.NAMES", &request).await?;
             let found = page.streams.unwrap_or_default();
             let is_last = found.is_empty() || names.len() + found.len() >= page.total;
             names.extend(found);
@@ -183,7 +183,7 @@ impl Keeper {
                 break;
             }
         }
-        names.retain(|name| name.starts_with(OURS));
+        names.retain(|name| name.starts_with(STREAM_PREFIX));
         names.sort_by_key(|name| (Stage::of(name), name.clone()));
         Ok(names)
     }
@@ -212,7 +212,7 @@ impl Keeper {
         let (mut consumers, mut seen) = (Vec::new(), 0);
         loop {
             let request = json!({ "offset": seen });
-            let asked = patiently(READ_PATIENCE, async || {
+            let asked = with_retries(READ_TIMEOUT, async || {
                 let page: Page = self.link.api(&operation, &request).await?;
                 match page.missing.as_deref() {
                     None | Some([]) => Ok(page),
@@ -221,7 +221,8 @@ impl Keeper {
                 }
             });
             let page = asked.await;
-            let page = page.map_err(|error| failed(&format!("handle `{operation}`"), error))?;
+            let page =
+                page.map_err(|error| broker_error(&format!("handle `{operation}`"), error))?;
             let found = page.consumers.unwrap_or_default();
             seen += found.len();
             let is_last = found.is_empty() || seen >= page.total;
@@ -240,7 +241,7 @@ impl Keeper {
     }
 
     /// Exports a stream without its consumers.
-    pub async fn take(
+    pub async fn export(
         &self,
         stream: &str,
         consumers: Vec<Consumer>,
@@ -251,23 +252,23 @@ impl Keeper {
             config: Value,
             state: Value,
         }
-        let failed = |error: CallError| failed(&format!("back up `{stream}`"), error);
+        let failed = |error: CallError| broker_error(&format!("back up `{stream}`"), error);
         let mut reconnections = self.link.reconnections();
         let (inbox, mut pieces) = self.link.inbox("").await.map_err(failed)?;
         let request = json!({
             "deliver_subject": inbox,
             "no_consumers": true,
-            "window_size": SENT_AHEAD,
+            "window_size": UNACKNOWLEDGED_BYTES_MAX,
         });
         let subject = format!("$JS.API.STREAM.SNAPSHOT.{stream}");
         let request = request.to_string().into();
         // Do not retry, because a second request would send a second snapshot to the same subject.
-        let begun = self.link.call_within(ANSWERED_WITHIN, &subject, request);
-        let begun = parse_answer(&begun.await.map_err(failed)?.payload);
+        let begun = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
+        let begun = parse_response(&begun.await.map_err(failed)?.payload);
         let Begun { config, state } = begun.map_err(failed)?;
         loop {
             let piece = tokio::select! {
-                piece = timeout(ANSWERED_WITHIN, pieces.next()) => piece.ok().flatten(),
+                piece = timeout(RESPONSE_TIMEOUT, pieces.next()) => piece.ok().flatten(),
                 () = reconnections.next() => return Err(failed(CallError::Reconnected)),
             };
             let piece = piece.ok_or_else(|| failed(CallError::Timeout))?;
@@ -276,7 +277,7 @@ impl Keeper {
                     break;
                 }
                 let why = piece.description.unwrap_or_default();
-                return Err(failed(CallError::Answer(why)));
+                return Err(failed(CallError::UnexpectedResponse(why)));
             }
             into.write_all(&piece.payload).await?;
             if let Some(reply) = piece.reply {
@@ -300,7 +301,7 @@ impl Keeper {
             state: State,
         }
         let info: Info = self
-            .ask(&format!("STREAM.INFO.{stream}"), &Value::Null)
+            .call_api(&format!("STREAM.INFO.{stream}"), &Value::Null)
             .await?;
         Ok(info.state)
     }
@@ -310,21 +311,21 @@ impl Keeper {
     }
 
     /// Sends a read-only or idempotent API request, with retries.
-    async fn ask<T: DeserializeOwned>(
+    async fn call_api<T: DeserializeOwned>(
         &self,
         operation: &str,
         request: &Value,
     ) -> Result<T, SnapshotError> {
-        let answer = self.link.api_patiently(operation, request, READ_PATIENCE);
+        let answer = self.link.api_with_retries(operation, request, READ_TIMEOUT);
         let answer = answer.await;
-        answer.map_err(|error| failed(&format!("handle `{operation}`"), error))
+        answer.map_err(|error| broker_error(&format!("handle `{operation}`"), error))
     }
 }
 
-fn failed(doing: &str, error: CallError) -> SnapshotError {
+fn broker_error(doing: &str, error: CallError) -> SnapshotError {
     let doing = doing.to_owned();
-    if error.api_code() == Some(NO_ROOM) {
-        return SnapshotError::NoRoom { doing };
+    if error.api_code() == Some(INSUFFICIENT_STORAGE) {
+        return SnapshotError::InsufficientStorage { doing };
     }
     SnapshotError::Broker {
         doing,

@@ -4,31 +4,36 @@ use contracts::{canonical::Digest, ids::WorkspaceId};
 
 use super::{call::CallError, direct::Batch, journal::JetStreamJournal};
 use crate::{
-    layout::SPENT,
-    spent::{self, SpentTotals},
-    stored::Kept,
+    layout::LEGACY_BUDGETS,
+    spent::{self, LegacyBudgetTotals},
+    stored::StoredMessage,
 };
 
 /// The number of totals per request. The broker limits the number of subjects in one response.
-const TOTALS_AT_ONCE: usize = 512;
+const TOTALS_PER_REQUEST: usize = 512;
 
 impl JetStreamJournal {
     pub(super) async fn read_totals(
         &self,
         workspace: &WorkspaceId,
         ids: &[Digest],
-    ) -> Result<SpentTotals, CallError> {
-        let mut totals = SpentTotals::new();
-        for ids in ids.chunks(TOTALS_AT_ONCE) {
+    ) -> Result<LegacyBudgetTotals, CallError> {
+        let mut totals = LegacyBudgetTotals::new();
+        for ids in ids.chunks(TOTALS_PER_REQUEST) {
             let subjects: Vec<_> = ids.iter().map(|id| spent::subject(workspace, id)).collect();
-            let Batch::Messages { messages, .. } = self.newest(SPENT, &subjects).await? else {
-                return Err(CallError::Answer(
+            let Batch::Messages { messages, .. } = self.newest(LEGACY_BUDGETS, &subjects).await?
+            else {
+                return Err(CallError::UnexpectedResponse(
                     "too many budget totals for one response".to_owned(),
                 ));
             };
-            totals.extend(messages.into_iter().filter_map(|Kept { raw, .. }| {
-                Some((raw.subject.rsplit('.').next()?.parse().ok()?, raw.payload))
-            }));
+            totals.extend(
+                messages
+                    .into_iter()
+                    .filter_map(|StoredMessage { raw, .. }| {
+                        Some((raw.subject.rsplit('.').next()?.parse().ok()?, raw.payload))
+                    }),
+            );
         }
         Ok(totals)
     }

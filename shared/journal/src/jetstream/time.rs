@@ -15,14 +15,14 @@ use crate::layout::TIMERS;
 
 /// How long a clock reading is cached. Short enough that the local monotonic clock barely drifts from the broker's,
 /// and that a new leader's clock is picked up quickly.
-const BELIEVED_FOR: Duration = Duration::from_mins(1);
+const CACHE_TTL: Duration = Duration::from_mins(1);
 
 /// The maximum divergence between the local monotonic and system clocks. The monotonic clock stops while the
 /// machine is suspended, but the system clock does not. If they diverge by more, the broker is queried again.
-const APART_MAX: Duration = Duration::from_secs(1);
+const DRIFT_MAX: Duration = Duration::from_secs(1);
 
 /// The request timeout.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The most recent time reported by the broker.
 #[derive(Default)]
@@ -32,17 +32,17 @@ pub(super) struct BrokerTime(Mutex<Option<ClockReading>>);
 struct ClockReading {
     time: Timestamp,
     /// The time of the request on both local clocks.
-    asked: (Instant, SystemTime),
+    requested_at: (Instant, SystemTime),
 }
 
 impl ClockReading {
     /// Extrapolates the current time from this reading. Returns `None` if the reading is no longer reliable.
     fn now(self) -> Option<Timestamp> {
-        let (steady, clock) = self.asked;
+        let (steady, clock) = self.requested_at;
         let passed = steady.elapsed();
         // This fails if the system clock was set back.
         let by_clock = clock.elapsed().ok()?;
-        let is_believed = passed < BELIEVED_FOR && by_clock.abs_diff(passed) < APART_MAX;
+        let is_believed = passed < CACHE_TTL && by_clock.abs_diff(passed) < DRIFT_MAX;
         let passed = u64::try_from(passed.as_millis()).unwrap_or(u64::MAX);
         is_believed.then(|| self.time.plus_ms(passed))
     }
@@ -66,9 +66,12 @@ impl BrokerTime {
         let asked = (Instant::now(), SystemTime::now());
         let operation = format!("STREAM.INFO.{TIMERS}");
         let Info { ts: time } = link
-            .api_patiently::<Info>(&operation, &Value::Null, PATIENCE)
+            .api_with_retries::<Info>(&operation, &Value::Null, REQUEST_TIMEOUT)
             .await?;
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(ClockReading { time, asked });
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(ClockReading {
+            time,
+            requested_at: asked,
+        });
         Ok(time)
     }
 }

@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use futures::StreamExt as _;
 
 use super::{
-    call::{READ_PATIENCE, patiently},
+    call::{READ_TIMEOUT, with_retries},
     link::Link,
 };
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
     turn::{TURNS_ROOT, Turn, Turns},
 };
 
-pub(super) async fn tell(link: &Link, turn: &Turn) -> Result<(), Unavailable> {
+pub(super) async fn announce(link: &Link, turn: &Turn) -> Result<(), Unavailable> {
     let told = link.send(turn.subject(), None, turn.payload()).await;
     told.map_err(|error| Unavailable::new("announce a turn", error))
 }
@@ -24,7 +24,7 @@ pub(super) async fn listen(link: &Link) -> Result<Box<dyn Turns>, Unavailable> {
     let subscriber =
         subscriber.map_err(|error| Unavailable::new("subscribe to turn announcements", error))?;
     // The subscription is only queued at this point, and would miss a turn announced right after this call.
-    let flushed = patiently(READ_PATIENCE, || link.flush()).await;
+    let flushed = with_retries(READ_TIMEOUT, || link.flush()).await;
     flushed.map_err(|error| Unavailable::new("subscribe to turn announcements", error))?;
     Ok(Box::new(TurnListener(subscriber)))
 }
@@ -35,7 +35,7 @@ struct TurnListener(Subscriber);
 impl Turns for TurnListener {
     async fn next(&mut self) -> Turn {
         while let Some(message) = self.0.next().await {
-            if let Some(turn) = Turn::read(&message.subject, &message.payload) {
+            if let Some(turn) = Turn::decode(&message.subject, &message.payload) {
                 return turn;
             }
         }

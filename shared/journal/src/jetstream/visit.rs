@@ -9,30 +9,30 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    call::{CallError, READ_PATIENCE, parse_answer},
+    call::{CallError, READ_TIMEOUT, parse_response},
     connect::{ConnectError, open},
     link::Link,
     options::ConnectOptions,
-    servers::{Described, described},
+    servers::{ServerDetails, query_servers},
 };
 use crate::{
     Unavailable,
-    permissions::{ACCOUNT_QUESTION, Permissions},
+    permissions::{ACCOUNT_QUERY, Permissions},
 };
 
 /// A connection for read-only inspection.
-pub struct Visit {
+pub struct BrokerInspector {
     link: Link,
 }
 
 /// A user's account and permissions, as reported by the broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rights {
+pub struct UserAccess {
     pub account: String,
     pub permissions: Permissions,
 }
 
-impl Visit {
+impl BrokerInspector {
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
         Ok(Self {
             link: open(options).await?,
@@ -45,7 +45,7 @@ impl Visit {
     }
 
     /// Returns `true` if the broker requires authentication.
-    pub fn has_users(&self) -> bool {
+    pub fn requires_auth(&self) -> bool {
         self.link.client.server_info().auth_required
     }
 
@@ -58,7 +58,7 @@ impl Visit {
         let operation = format!("STREAM.INFO.{}", StreamId::Catalogue.name());
         let info = self
             .link
-            .api_patiently::<Info>(&operation, &Value::Null, READ_PATIENCE);
+            .api_with_retries::<Info>(&operation, &Value::Null, READ_TIMEOUT);
         match info.await {
             Ok(Info { ts }) => Ok(ts),
             Err(error) => Err(Unavailable::new("query the broker's time", error)),
@@ -67,10 +67,10 @@ impl Visit {
 
     /// Returns this user's account and permissions, or `None` if an older broker configuration does not allow the
     /// query.
-    pub async fn rights(&self) -> Result<Option<Rights>, Unavailable> {
-        let report = self.link.call(ACCOUNT_QUESTION, None, Bytes::new()).await;
+    pub async fn user_access(&self) -> Result<Option<UserAccess>, Unavailable> {
+        let report = self.link.call(ACCOUNT_QUERY, None, Bytes::new()).await;
         let report = match report {
-            Ok(message) => parse_answer::<AccountReport>(&message.payload),
+            Ok(message) => parse_response::<AccountReport>(&message.payload),
             Err(CallError::Forbidden(_)) => return Ok(None),
             Err(error) => Err(error),
         };
@@ -84,17 +84,17 @@ impl Visit {
             allow: vec![">".to_owned()],
             deny: Vec::new(),
         };
-        let Allowed {
+        let ReportedPermissions {
             publish,
             subscribe,
             responses,
         } = permissions.unwrap_or_default();
         let publish = publish.unwrap_or_else(everything);
-        Ok(Some(Rights {
+        Ok(Some(UserAccess {
             account,
             permissions: Permissions {
                 publish: publish.allow,
-                never_publish: publish.deny,
+                deny_publish: publish.deny,
                 subscribe: subscribe.unwrap_or_else(everything).allow,
                 allow_responses: responses.is_some(),
             },
@@ -102,12 +102,12 @@ impl Visit {
     }
 
     /// Returns all servers by name. Empty if this user may not query them.
-    pub async fn servers(&self) -> Result<BTreeMap<String, Described>, Unavailable> {
-        described(&self.link).await
+    pub async fn servers(&self) -> Result<BTreeMap<String, ServerDetails>, Unavailable> {
+        query_servers(&self.link).await
     }
 
     pub async fn close(&self) {
-        self.link.leave().await;
+        self.link.disconnect().await;
     }
 }
 
@@ -120,11 +120,11 @@ struct AccountReport {
 struct User {
     account: String,
     /// Absent if everything is allowed.
-    permissions: Option<Allowed>,
+    permissions: Option<ReportedPermissions>,
 }
 
 #[derive(Default, Deserialize)]
-struct Allowed {
+struct ReportedPermissions {
     publish: Option<Subjects>,
     subscribe: Option<Subjects>,
     responses: Option<serde::de::IgnoredAny>,

@@ -9,7 +9,7 @@ use tokio::{
 use super::{MemoryJournal, state::Server};
 use crate::{
     Unavailable,
-    permissions::ACROSS_ACCOUNTS,
+    permissions::CROSS_ACCOUNT_PREFIX,
     request::{HEADERS_MAX, Incoming, Reply, Request, RequestError, Requests, Respond},
 };
 
@@ -17,23 +17,23 @@ use crate::{
 const QUEUE: usize = 1024;
 
 impl MemoryJournal {
-    pub(super) fn answer(&self, subject: &str, _queue: &str) -> Box<dyn Requests> {
+    pub(super) fn serve_subject(&self, subject: &str, _queue: &str) -> Box<dyn Requests> {
         let (requests, incoming) = mpsc::channel(QUEUE);
         self.shared.lock().servers.push(Server {
             subject: subject.to_owned(),
             requests,
         });
-        Box::new(Served(incoming))
+        Box::new(RequestQueue(incoming))
     }
 
-    pub(super) async fn ask(&self, request: Request) -> Result<Reply, RequestError> {
+    pub(super) async fn send_request(&self, request: Request) -> Result<Reply, RequestError> {
         let Request {
             subject,
             headers,
             payload,
             timeout: patience,
             // An in-memory response cannot break a connection.
-            apart: _,
+            dedicated_connection: _,
         } = request;
         let (responder, answer) = oneshot::channel();
         let incoming = Incoming {
@@ -42,7 +42,7 @@ impl MemoryJournal {
             headers,
             payload,
             // There are no accounts in memory, so treat every request as cross-account.
-            reply: Some(format!("{ACROSS_ACCOUNTS}memory")),
+            reply: Some(format!("{CROSS_ACCOUNT_PREFIX}memory")),
             responder: Box::new(Responder(responder)),
         };
         let sent = {
@@ -84,10 +84,10 @@ fn matches(pattern: &str, subject: &str) -> bool {
     tokens.next().is_none()
 }
 
-struct Served(mpsc::Receiver<Incoming>);
+struct RequestQueue(mpsc::Receiver<Incoming>);
 
 #[async_trait]
-impl Requests for Served {
+impl Requests for RequestQueue {
     async fn next(&mut self) -> Option<Incoming> {
         self.0.recv().await
     }

@@ -15,17 +15,17 @@ use super::{
 };
 use crate::{
     Streams as _, Unavailable,
-    delivery::{Acknowledge, ConsumerSpec, Deliveries, Delivery, Unanswered},
+    delivery::{Acknowledge, ConsumerSpec, Deliveries, Delivery, OutstandingCounter},
     layout::StreamCount,
     stored::{Entry, Raw},
     tail::{Scope, Tail, TailError},
 };
 
 impl MemoryJournal {
-    pub(super) fn take_part(&self, spec: ConsumerSpec) -> Box<dyn Deliveries> {
+    pub(super) fn join_consumer(&self, spec: ConsumerSpec) -> Box<dyn Deliveries> {
         let consumer = spec.name();
         let id = self.shared.lock().join(spec);
-        Box::new(Member {
+        Box::new(ConsumerMember {
             shared: Arc::clone(&self.shared),
             count: self.count,
             consumer,
@@ -60,12 +60,12 @@ impl MemoryJournal {
         Ok(Box::new(Follower {
             shared: Arc::clone(&self.shared),
             scope,
-            reached,
+            cursors: reached,
         }))
     }
 }
 
-struct Member {
+struct ConsumerMember {
     shared: Arc<Shared>,
     count: StreamCount,
     consumer: String,
@@ -73,18 +73,18 @@ struct Member {
 }
 
 #[async_trait]
-impl Deliveries for Member {
+impl Deliveries for ConsumerMember {
     async fn next(&mut self) -> Delivery {
         let (consumer, member, count) = (&self.consumer, self.id, self.count);
         let (key, delivered, message) = self
             .shared
-            .until(|state| state.next_delivery(consumer, member, count))
+            .wait_until(|state| state.next_delivery(consumer, member, count))
             .await;
         // The message now has a new redelivery deadline.
         self.shared.deadlines.notify_one();
         Delivery {
             message: Arc::new(message),
-            delivered,
+            delivery_count: delivered,
             pending: None,
             received: Instant::now(),
             epoch: self.shared.lock().epoch,
@@ -96,7 +96,7 @@ impl Deliveries for Member {
         }
     }
 
-    fn unanswered(&self) -> Unanswered {
+    fn outstanding_counter(&self) -> OutstandingCounter {
         let (shared, consumer, member) = (Arc::clone(&self.shared), self.consumer.clone(), self.id);
         Box::new(move || shared.lock().held_by(&consumer, member))
     }
@@ -144,15 +144,19 @@ impl Acknowledge for Handle {
 struct Follower {
     shared: Arc<Shared>,
     scope: Scope,
-    reached: BTreeMap<StreamId, u64>,
+    cursors: BTreeMap<StreamId, u64>,
 }
 
 impl Follower {
-    fn take(state: &State, scope: &Scope, reached: &mut BTreeMap<StreamId, u64>) -> Option<Entry> {
+    fn next_entry(
+        state: &State,
+        scope: &Scope,
+        reached: &mut BTreeMap<StreamId, u64>,
+    ) -> Option<Entry> {
         for (&stream, reached) in reached {
             for (sequence, stored) in state.after(stream, *reached) {
                 *reached = sequence;
-                if is_in(scope, &stored.raw) {
+                if is_in_scope(scope, &stored.raw) {
                     return Some(stored.entry(Position { stream, sequence }));
                 }
             }
@@ -161,7 +165,7 @@ impl Follower {
     }
 }
 
-fn is_in(scope: &Scope, raw: &Raw) -> bool {
+fn is_in_scope(scope: &Scope, raw: &Raw) -> bool {
     match scope {
         Scope::Everything | Scope::Stream(_) => true,
         Scope::Aggregate(aggregate) => belongs_to(raw, aggregate),
@@ -175,9 +179,9 @@ fn is_in(scope: &Scope, raw: &Raw) -> bool {
 #[async_trait]
 impl Tail for Follower {
     async fn next(&mut self) -> Entry {
-        let (scope, reached) = (&self.scope, &mut self.reached);
+        let (scope, reached) = (&self.scope, &mut self.cursors);
         self.shared
-            .until(|state| Self::take(state, scope, reached))
+            .wait_until(|state| Self::next_entry(state, scope, reached))
             .await
     }
 
@@ -185,7 +189,7 @@ impl Tail for Follower {
         let mut batch = vec![self.next().await];
         let state = self.shared.lock();
         while batch.len() < max {
-            match Self::take(&state, &self.scope, &mut self.reached) {
+            match Self::next_entry(&state, &self.scope, &mut self.cursors) {
                 Some(entry) => batch.push(entry),
                 None => break,
             }

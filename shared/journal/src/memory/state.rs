@@ -13,7 +13,7 @@ use contracts::{
     event::Service,
     ids::WorkspaceId,
     position::{Position, StreamId},
-    record::Recorded,
+    record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     delivery::{ConsumerSpec, Message, Purpose},
-    history::Read,
+    history::ReadConsistency,
     layout::StreamCount,
     request::Incoming,
     stored::{Entry, Raw},
@@ -31,7 +31,7 @@ use crate::{
 
 /// The messages or timers that will trigger processing of an aggregate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Waking {
+pub enum PendingTriggers {
     /// An unacknowledged message, or a timer that replaces one.
     Message,
     /// Only timers, listed by their keys.
@@ -40,7 +40,7 @@ pub enum Waking {
 
 pub(super) struct State {
     now: Timestamp,
-    streams: BTreeMap<StreamId, Vec<Stored>>,
+    streams: BTreeMap<StreamId, Vec<StreamMessage>>,
     /// The live messages by subject.
     subjects: BTreeMap<String, (StreamId, u64)>,
     /// Archived and purged messages, by subject and sequence. Concurrency checks do not see them, so a subject may
@@ -51,7 +51,7 @@ pub(super) struct State {
     pub objects: BTreeMap<Digest, Bytes>,
 
     /// Scheduled timers by slot. Scheduling in an occupied slot replaces its timer.
-    armed: BTreeMap<String, Armed>,
+    armed: BTreeMap<String, ScheduledTimer>,
     /// Fired but unacknowledged timers, numbered in firing order.
     fired: BTreeMap<u64, Timer>,
     timers_fired: u64,
@@ -62,8 +62,8 @@ pub(super) struct State {
     pub epoch: u64,
     pub lag: usize,
     /// Whether reads and concurrency checks on executions find nothing.
-    pub is_unread: bool,
-    pub lost_answers: u32,
+    pub reads_fail: bool,
+    pub lost_responses: u32,
     pub failing_appends: u32,
     pub lost_acks: u32,
     pub observer: Option<Observer>,
@@ -82,14 +82,14 @@ type Listener = mpsc::Sender<Turn>;
 type Observer = Box<dyn Fn(&Entry) + Send + Sync>;
 
 /// A stored stream message.
-pub(super) struct Stored {
+pub(super) struct StreamMessage {
     at: Timestamp,
     pub raw: Raw,
     /// The decoded event, if the message is valid. Cached because it has many readers.
-    recorded: Option<Recorded>,
+    recorded: Option<RecordedEvent>,
 }
 
-impl Stored {
+impl StreamMessage {
     fn new(at: Timestamp, raw: Raw) -> Self {
         let recorded = raw.decode().ok();
         Self { at, raw, recorded }
@@ -109,7 +109,7 @@ impl Stored {
     }
 }
 
-struct Armed {
+struct ScheduledTimer {
     fires_at: Timestamp,
     timer: Timer,
 }
@@ -118,7 +118,7 @@ struct Armed {
 struct Consumer {
     spec: ConsumerSpec,
     /// The last sequence checked in each stream.
-    reached: BTreeMap<StreamId, u64>,
+    cursors: BTreeMap<StreamId, u64>,
     unacknowledged: BTreeMap<Key, Unacknowledged>,
 }
 
@@ -126,11 +126,11 @@ struct Consumer {
 pub(super) type Key = (Option<StreamId>, u64);
 
 struct Unacknowledged {
-    delivered: u64,
+    delivery_count: u64,
     /// The member that holds the message, until it is returned.
     member: Option<u64>,
     /// When the message becomes available for redelivery to any member.
-    again_at: Timestamp,
+    redeliver_at: Timestamp,
 }
 
 impl Consumer {
@@ -162,8 +162,8 @@ impl State {
             members: 0,
             epoch: 0,
             lag: 0,
-            is_unread: false,
-            lost_answers: 0,
+            reads_fail: false,
+            lost_responses: 0,
             failing_appends: 0,
             lost_acks: 0,
             observer: None,
@@ -182,7 +182,7 @@ impl State {
             .consumers
             .values()
             .flat_map(|consumer| consumer.unacknowledged.values())
-            .any(|message| before < message.again_at && message.again_at <= self.now);
+            .any(|message| before < message.redeliver_at && message.redeliver_at <= self.now);
         self.fire() || again
     }
 
@@ -197,12 +197,12 @@ impl State {
             let what = match self.message(key) {
                 Some(Message::Event { recorded, .. }) => recorded.subject.to_string(),
                 Some(Message::Timer(timer)) => format!("timer `{}`", timer.key),
-                Some(Message::Letter { raw, .. } | Message::Unreadable { raw, .. }) => raw.subject,
+                Some(Message::Inbox { raw, .. } | Message::Unreadable { raw, .. }) => raw.subject,
                 None => "a deleted message".to_owned(),
             };
             format!(
                 "{name} has {what}, delivered {} times, next redelivery at {}",
-                message.delivered, message.again_at
+                message.delivery_count, message.redeliver_at
             )
         })
         .collect()
@@ -220,29 +220,29 @@ impl State {
             .count()
     }
 
-    pub fn deliver_everything_again(&mut self) {
+    pub fn redeliver_all(&mut self) {
         for consumer in self.consumers.values_mut() {
-            consumer.reached.clear();
+            consumer.cursors.clear();
             consumer
                 .unacknowledged
                 .retain(|(stream, _), _| stream.is_none());
         }
-        self.deliver_again();
+        self.redeliver_unacknowledged();
     }
 
-    pub fn deliver_again(&mut self) -> bool {
+    pub fn redeliver_unacknowledged(&mut self) -> bool {
         let now = self.now;
         let mut some = false;
         for consumer in self.consumers.values_mut() {
             for message in consumer.unacknowledged.values_mut() {
-                message.again_at = now;
+                message.redeliver_at = now;
                 some = true;
             }
         }
         some
     }
 
-    pub fn will_wake(&self, aggregate: &AggregateId, count: StreamCount) -> Waking {
+    pub fn pending_triggers(&self, aggregate: &AggregateId, count: StreamCount) -> PendingTriggers {
         let armed = self.armed.values().map(|armed| &armed.timer);
         let (put_off, armed): (Vec<_>, Vec<_>) = armed
             .filter(|timer| timer.aggregate == *aggregate)
@@ -250,20 +250,20 @@ impl State {
         let fired = self.fired.values();
         let mut fired = fired.filter(|timer| timer.aggregate == *aggregate);
         if !put_off.is_empty() || fired.next().is_some() || self.is_pending(aggregate, count) {
-            return Waking::Message;
+            return PendingTriggers::Message;
         }
-        Waking::Timers(armed.iter().map(|timer| timer.key.clone()).collect())
+        PendingTriggers::Timers(armed.iter().map(|timer| timer.key.clone()).collect())
     }
 
     /// Returns `true` if this aggregate has a message that a matching consumer has not acknowledged.
     fn is_pending(&self, aggregate: &AggregateId, count: StreamCount) -> bool {
         let stream = count.stream_of(aggregate);
         let prefix = format!("{}.", aggregate.prefix());
-        self.beginning_with(&prefix)
+        self.messages_with_prefix(&prefix)
             .iter()
             .any(|(sequence, stored)| {
                 self.consumers.values().any(|consumer| {
-                    let reached = consumer.reached.get(&stream).copied().unwrap_or(0);
+                    let reached = consumer.cursors.get(&stream).copied().unwrap_or(0);
                     consumer.wants(&stored.raw)
                         && (*sequence > reached
                             || consumer
@@ -273,12 +273,12 @@ impl State {
             })
     }
 
-    pub fn is_at_rest(&self, count: StreamCount) -> bool {
+    pub fn is_idle(&self, count: StreamCount) -> bool {
         self.fired.is_empty()
             && self.consumers.values().all(|consumer| {
                 let nothing_new = || {
                     count.streams().into_iter().all(|stream| {
-                        let reached = consumer.reached.get(&stream).copied().unwrap_or(0);
+                        let reached = consumer.cursors.get(&stream).copied().unwrap_or(0);
                         !self
                             .after(stream, reached)
                             .any(|(_, stored)| consumer.wants(&stored.raw))
@@ -289,12 +289,12 @@ impl State {
     }
 
     /// Counts the events that start new work and have not yet been delivered to any member.
-    pub fn waiting(&self, streams: &[StreamId]) -> u64 {
+    pub fn backlog(&self, streams: &[StreamId]) -> u64 {
         let consumers = self.consumers.values();
         let driving = consumers.filter(|consumer| consumer.spec.purpose == Purpose::Drive);
         let unseen = driving.flat_map(|consumer| {
             streams.iter().flat_map(|stream| {
-                let reached = consumer.reached.get(stream).copied().unwrap_or(0);
+                let reached = consumer.cursors.get(stream).copied().unwrap_or(0);
                 let after = self.after(*stream, reached);
                 after.filter(|(_, stored)| consumer.wants(&stored.raw))
             })
@@ -302,13 +302,13 @@ impl State {
         unseen.count() as u64
     }
 
-    pub fn next_instant(&self) -> Option<Timestamp> {
+    pub fn next_deadline(&self) -> Option<Timestamp> {
         let timers = self.armed.values().map(|armed| armed.fires_at);
         let deliveries = self
             .consumers
             .values()
             .flat_map(|consumer| consumer.unacknowledged.values())
-            .map(|message| message.again_at)
+            .map(|message| message.redeliver_at)
             .filter(|again_at| *again_at > self.now);
         timers.chain(deliveries).min()
     }
@@ -321,7 +321,7 @@ impl State {
         };
         self.subjects
             .insert(raw.subject.clone(), (stream, position.sequence));
-        let stored = Stored::new(self.now, raw);
+        let stored = StreamMessage::new(self.now, raw);
         if let Some(observer) = &self.observer {
             observer(&stored.entry(position));
         }
@@ -336,7 +336,11 @@ impl State {
     }
 
     /// Returns the messages of a stream after a sequence.
-    pub fn after(&self, stream: StreamId, after: u64) -> impl Iterator<Item = (u64, &Stored)> {
+    pub fn after(
+        &self,
+        stream: StreamId,
+        after: u64,
+    ) -> impl Iterator<Item = (u64, &StreamMessage)> {
         let messages = self.streams.get(&stream).map_or(&[][..], Vec::as_slice);
         let skipped = usize::try_from(after).unwrap_or(usize::MAX);
         (after + 1..).zip(messages.iter().skip(skipped))
@@ -344,25 +348,25 @@ impl State {
 
     /// Returns `true` if reads and concurrency checks work on this stream.
     pub fn can_read(&self, stream: StreamId) -> bool {
-        !self.is_unread || stream == StreamId::Catalogue
+        !self.reads_fail || stream == StreamId::Catalogue
     }
 
     /// Returns the last sequence visible to a reader.
-    pub fn visible_end(&self, stream: StreamId, read: Read) -> u64 {
+    pub fn visible_end(&self, stream: StreamId, read: ReadConsistency) -> u64 {
         let hidden = match read {
-            Read::Nearest => self.lag as u64,
-            Read::Confirmed => 0,
+            ReadConsistency::Nearest => self.lag as u64,
+            ReadConsistency::Confirmed => 0,
         };
         self.end(stream).saturating_sub(hidden)
     }
 
     pub fn arm(&mut self, timer: Timer) {
         let slot = timer.slot();
-        if timer.stays && self.armed.contains_key(&slot) {
+        if timer.keep_existing && self.armed.contains_key(&slot) {
             return;
         }
         let fires_at = self.now.plus_ms(timer.after_ms);
-        self.armed.insert(slot, Armed { fires_at, timer });
+        self.armed.insert(slot, ScheduledTimer { fires_at, timer });
         self.fire();
     }
 
@@ -399,7 +403,7 @@ impl State {
             .entry(spec.name())
             .or_insert_with(|| Consumer {
                 spec: spec.clone(),
-                reached: BTreeMap::new(),
+                cursors: BTreeMap::new(),
                 unacknowledged: BTreeMap::new(),
             });
         consumer.spec = spec;
@@ -424,14 +428,14 @@ impl State {
             .unacknowledged
             .entry(key)
             .or_insert(Unacknowledged {
-                delivered: 0,
+                delivery_count: 0,
                 member: None,
-                again_at,
+                redeliver_at: again_at,
             });
-        entry.delivered += 1;
+        entry.delivery_count += 1;
         entry.member = Some(member);
-        entry.again_at = again_at;
-        Some((key, entry.delivered, message))
+        entry.redeliver_at = again_at;
+        Some((key, entry.delivery_count, message))
     }
 
     fn next_key(&mut self, name: &str, count: StreamCount) -> Option<Key> {
@@ -439,7 +443,7 @@ impl State {
         let again = consumer
             .unacknowledged
             .iter()
-            .find(|(_, message)| message.again_at <= self.now);
+            .find(|(_, message)| message.redeliver_at <= self.now);
         if let Some((key, _)) = again {
             return Some(*key);
         }
@@ -454,7 +458,7 @@ impl State {
         }
         for stream in count.streams() {
             let messages = self.streams.get(&stream).map_or(&[][..], Vec::as_slice);
-            let reached = consumer.reached.entry(stream).or_default();
+            let reached = consumer.cursors.entry(stream).or_default();
             // Purged messages are not delivered.
             *reached = (*reached).max(self.purged.get(&stream).copied().unwrap_or(0));
             let unseen = (1..).zip(messages).skip(usize::try_from(*reached).ok()?);
@@ -505,7 +509,7 @@ impl State {
         };
         let wait = delay.unwrap_or(consumer.spec.ack_wait);
         if let Some(message) = consumer.unacknowledged.get_mut(&key) {
-            message.again_at = self.now.plus_ms(millis(wait));
+            message.redeliver_at = self.now.plus_ms(millis(wait));
             if delay.is_some() {
                 message.member = None;
             }
@@ -520,7 +524,7 @@ impl State {
         for message in consumer.unacknowledged.values_mut() {
             if message.member == Some(member) {
                 message.member = None;
-                message.again_at = self.now;
+                message.redeliver_at = self.now;
             }
         }
     }

@@ -10,7 +10,7 @@ use crate::turn::{Turn, Turns};
 const QUEUE: usize = 1024;
 
 impl MemoryJournal {
-    pub(super) fn tell(&self, turn: &Turn) {
+    pub(super) fn announce(&self, turn: &Turn) {
         let mut state = self.shared.lock();
         state.listeners.retain(|listener| !listener.is_closed());
         for listener in &state.listeners {

@@ -9,14 +9,14 @@ use contracts::{
     event::EventName,
     ids::EventId,
     position::Position,
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
 };
 use futures::future::join_all;
 use journal::{
     Journal,
     append::AppendError,
-    history::{Fault, LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Read},
+    history::{HistoryError, LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, ReadConsistency},
     object::ObjectError,
     stored::Raw,
 };
@@ -49,7 +49,10 @@ pub async fn exactly_one_of_64_concurrent_writers_of_a_version_wins(world: &Worl
         }
         assert_eq!(won.len(), 1);
         head = Some(won[0].head());
-        let stored = journals[0].load(&aggregate, Read::Confirmed).await.unwrap();
+        let stored = journals[0]
+            .load(&aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         assert_eq!(stored.last().map(|(_, event)| event), won.first());
     }
 }
@@ -60,7 +63,7 @@ pub async fn a_repeated_append_is_recognized_by_its_bytes(world: &World) {
     let events = history(&aggregate, 3);
     for envelope in &events {
         if let World::Memory(memory) = world {
-            memory.lose_answers(1);
+            memory.lose_responses(1);
             let unknown = journal.append(envelope).await;
             assert!(matches!(unknown, Err(AppendError::Unavailable { .. })));
         }
@@ -70,7 +73,10 @@ pub async fn a_repeated_append_is_recognized_by_its_bytes(world: &World) {
     }
     // This still holds after later events have been stored.
     let again = other.append(&events[0]).await.unwrap();
-    let stored = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+    let stored = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     assert_eq!(stored.len(), 3);
     assert_eq!(stored[0].0, again);
 }
@@ -105,7 +111,10 @@ pub async fn the_same_event_id_in_two_workspaces_is_two_events(world: &World) {
             ..sealed
         };
         positions.push(journal.append(&envelope).await.unwrap());
-        let stored = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+        let stored = journal
+            .load(&aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         assert_eq!(stored.len(), 1);
         ids.push(stored[0].1.id());
     }
@@ -158,7 +167,7 @@ pub async fn no_event_is_stored_after_a_rejected_one(world: &World) {
 
 async fn count(journal: &dyn Journal, aggregate: &AggregateId) -> usize {
     journal
-        .load(aggregate, Read::Confirmed)
+        .load(aggregate, ReadConsistency::Confirmed)
         .await
         .unwrap()
         .len()
@@ -177,10 +186,10 @@ pub async fn an_aggregate_of_2000_events_loads(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     let written = append_each(&*journal, &history(&aggregate, 2000)).await;
-    for read in [Read::Nearest, Read::Confirmed] {
+    for read in [ReadConsistency::Nearest, ReadConsistency::Confirmed] {
         let stored = journal.load(&aggregate, read).await.unwrap();
         let positions: Vec<Position> = stored.into_iter().map(|(position, _)| position).collect();
-        if read == Read::Nearest && matches!(world, World::Three { .. }) {
+        if read == ReadConsistency::Nearest && matches!(world, World::Three { .. }) {
             // A replica may lag by any number of events.
             assert!(written.starts_with(&positions));
         } else {
@@ -196,14 +205,14 @@ pub async fn an_unknown_aggregate_has_an_empty_history(world: &World) {
     let aggregate = execution();
     assert!(
         journal
-            .load(&aggregate, Read::Nearest)
+            .load(&aggregate, ReadConsistency::Nearest)
             .await
             .unwrap()
             .is_empty()
     );
     assert!(
         journal
-            .load(&aggregate, Read::Confirmed)
+            .load(&aggregate, ReadConsistency::Confirmed)
             .await
             .unwrap()
             .is_empty()
@@ -219,14 +228,21 @@ pub async fn a_confirmed_read_has_the_last_event(world: &World) {
     }
     for (index, envelope) in history(&aggregate, 20).iter().enumerate() {
         writer.append(envelope).await.unwrap();
-        let stored = reader.load(&aggregate, Read::Confirmed).await.unwrap();
+        let stored = reader
+            .load(&aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         assert_eq!(stored.len(), index + 1);
         let (_, head) = reader.head(&aggregate).await.unwrap().unwrap();
         assert_eq!(head, stored[index].1.head());
     }
     if let World::Memory(memory) = world {
         assert_eq!(
-            reader.load(&aggregate, Read::Nearest).await.unwrap().len(),
+            reader
+                .load(&aggregate, ReadConsistency::Nearest)
+                .await
+                .unwrap()
+                .len(),
             19
         );
         memory.lag(0);
@@ -237,9 +253,12 @@ pub async fn before_returns_a_prefix_of_the_preceding_events(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     append_each(&*journal, &history(&aggregate, 40)).await;
-    let all = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+    let all = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     for version in [1, 2, 3, 16, 17, 40] {
-        let before = journal.before(&aggregate, version).await.unwrap();
+        let before = journal.load_before(&aggregate, version).await.unwrap();
         assert!(before.len() < usize::try_from(version).unwrap());
         assert_eq!(before, all[..before.len()]);
         // A replica may be missing the latest events, and `before` may return nothing for a long history.
@@ -247,7 +266,7 @@ pub async fn before_returns_a_prefix_of_the_preceding_events(world: &World) {
             assert_eq!(before.len() + 1, usize::try_from(version).unwrap());
         }
     }
-    let unknown = journal.before(&execution(), 3).await.unwrap();
+    let unknown = journal.load_before(&execution(), 3).await.unwrap();
     assert!(unknown.is_empty());
 
     let broken = execution();
@@ -255,8 +274,8 @@ pub async fn before_returns_a_prefix_of_the_preceding_events(world: &World) {
     journal.append(&first[0]).await.unwrap();
     journal.append(&other[1]).await.unwrap();
     if !matches!(world, World::Three { .. }) {
-        let refused = journal.before(&broken, 3).await.unwrap_err();
-        let at = Fault::Chain { version: 2 };
+        let refused = journal.load_before(&broken, 3).await.unwrap_err();
+        let at = HistoryError::BrokenChain { version: 2 };
         assert!(matches!(refused, LoadError::Corrupt { fault, .. } if fault == at));
     }
 }
@@ -268,11 +287,14 @@ pub async fn a_gap_and_a_broken_chain_are_reported_as_corruption(world: &World) 
     append_each(&*journal, &events[..2]).await;
     journal.append(&events[3]).await.unwrap();
     // A confirmed read is required, because a replica may be missing the last event.
-    let hole = journal.load(&aggregate, Read::Confirmed).await.unwrap_err();
+    let hole = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap_err();
     assert!(matches!(
         hole,
         LoadError::Corrupt {
-            fault: Fault::Hole {
+            fault: HistoryError::VersionGap {
                 expected: 3,
                 found: 4
             },
@@ -285,11 +307,14 @@ pub async fn a_gap_and_a_broken_chain_are_reported_as_corruption(world: &World) 
     let other = history(&aggregate, 2);
     journal.append(&first[0]).await.unwrap();
     journal.append(&other[1]).await.unwrap();
-    let broken = journal.load(&aggregate, Read::Confirmed).await.unwrap_err();
+    let broken = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap_err();
     assert!(matches!(
         broken,
         LoadError::Corrupt {
-            fault: Fault::Chain { version: 2 },
+            fault: HistoryError::BrokenChain { version: 2 },
             ..
         }
     ));
@@ -299,8 +324,8 @@ pub async fn a_gap_and_a_broken_chain_are_reported_as_corruption(world: &World) 
 async fn by_pages(
     journal: &dyn Journal,
     aggregate: &AggregateId,
-) -> (Vec<(Position, Recorded)>, Vec<usize>) {
-    let (mut all, mut lengths) = (Vec::<(Position, Recorded)>::new(), Vec::new());
+) -> (Vec<(Position, RecordedEvent)>, Vec<usize>) {
+    let (mut all, mut lengths) = (Vec::<(Position, RecordedEvent)>::new(), Vec::new());
     loop {
         let head = all.last().map(|(_, recorded)| recorded.head());
         let page = journal.page(aggregate, head.as_ref()).await.unwrap();
@@ -320,7 +345,10 @@ pub async fn history_pages_are_limited_in_events_and_bytes(world: &World) {
 
     let (many, count) = (execution(), 3 * PAGE_EVENTS_MAX);
     append_each(&*journal, &history(&many, count)).await;
-    let whole = journal.load(&many, Read::Confirmed).await.unwrap();
+    let whole = journal
+        .load(&many, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     let (all, lengths) = by_pages(&*journal, &many).await;
     assert_eq!(all, whole);
     assert!(lengths.iter().all(|length| *length <= PAGE_EVENTS_MAX));
@@ -337,7 +365,10 @@ pub async fn history_pages_are_limited_in_events_and_bytes(world: &World) {
         envelopes.push(envelope);
     }
     append_each(&*journal, &envelopes).await;
-    let whole = journal.load(&large, Read::Confirmed).await.unwrap();
+    let whole = journal
+        .load(&large, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     let (all, lengths) = by_pages(&*journal, &large).await;
     assert_eq!(all, whole);
     let largest = lengths.iter().max().unwrap();
@@ -365,7 +396,7 @@ pub async fn history_pages_are_limited_in_events_and_bytes(world: &World) {
         panic!("{fault}");
     };
     let version = head.version;
-    assert_eq!(fault, Fault::Forked { version });
+    assert_eq!(fault, HistoryError::Forked { version });
 }
 
 /// The broker closes a connection that has more than 64 MiB pending. A verifier that reads the histories for all
@@ -381,7 +412,7 @@ pub async fn many_large_histories_can_be_read_concurrently(world: &World) {
     }
     append_each(&*journal, &envelopes).await;
     let epoch = journal.epoch();
-    let reads = (0..24).map(|_| journal.load(&large, Read::Confirmed));
+    let reads = (0..24).map(|_| journal.load(&large, ReadConsistency::Confirmed));
     for read in join_all(reads).await {
         assert_eq!(read.unwrap().len(), envelopes.len());
     }
@@ -398,7 +429,10 @@ pub async fn an_event_of_a_newer_version_is_not_poison(world: &World) {
         ..Raw::from(envelope)
     };
     store_raw(world, &aggregate, raw).await;
-    let newer = journal.load(&aggregate, Read::Confirmed).await.unwrap_err();
+    let newer = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap_err();
     assert!(matches!(newer, LoadError::Newer { .. }));
 }
 
@@ -416,7 +450,10 @@ pub async fn a_large_payload_round_trips_through_the_object_store(world: &World)
     assert!(one.attributes.data_ref.is_some());
     let positions = append_each(&*journal, &[first.clone(), second]).await;
     assert_eq!(journal.append(&first).await.unwrap(), positions[0]);
-    let stored = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+    let stored = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     assert_eq!(stored[0].1, one);
     assert_eq!(stored[1].1, two);
     let at = positions[0];

@@ -17,10 +17,11 @@ use futures::future::join_all;
 use journal::{
     Journal,
     archive::{
-        ArchiveError, CROWDED, Due, InvalidLiveWindow, LIVE_AGE_MIN, LiveWindow, Purged, WindowSize,
+        ArchiveError, EARLY_PURGE_EVENTS, InvalidLiveWindow, LIVE_AGE_MIN, LiveWindow,
+        PurgeOutcome, SealDue, WindowSize,
     },
-    delivery::{ConsumerSpec, Message, on_executions},
-    history::Read,
+    delivery::{ConsumerSpec, Message, execution_consumers},
+    history::ReadConsistency,
     jetstream::{Archiver, ConnectOptions},
     stored::Entry,
 };
@@ -80,7 +81,10 @@ pub async fn written(world: &World, windows: u64) -> Vec<(AggregateId, Vec<Posit
 
 async fn all_is_there(journal: &dyn Journal, all: &[(AggregateId, Vec<Position>)]) {
     for (aggregate, positions) in all {
-        let loaded = journal.load(aggregate, Read::Confirmed).await.unwrap();
+        let loaded = journal
+            .load(aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         let loaded: Vec<_> = loaded.into_iter().map(|(position, _)| position).collect();
         assert_eq!(loaded, *positions);
     }
@@ -88,9 +92,9 @@ async fn all_is_there(journal: &dyn Journal, all: &[(AggregateId, Vec<Position>)
 
 /// Runs all stages for all windows that are due. Returns the last purged sequence.
 pub async fn run(archiver: &Archiver) -> u64 {
-    let mut standing = archiver.standing(STREAM).await.unwrap();
+    let mut standing = archiver.progress(STREAM).await.unwrap();
     let due = async |index| archiver.due(STREAM, index, standing.last).await.unwrap();
-    while due(standing.sealed).await == Due::Now {
+    while due(standing.sealed).await == SealDue::Now {
         let sealing = archiver.open(STREAM, standing.sealed).await.unwrap();
         sealing.seal().await.unwrap();
         standing.sealed += 1;
@@ -98,9 +102,9 @@ pub async fn run(archiver: &Archiver) -> u64 {
     for index in archiver.first_live(&standing)..standing.sealed {
         let verified = archiver.verify(STREAM, index).await.unwrap();
         let purged = archiver.purge(verified).await.unwrap();
-        assert_eq!(purged, Purged::UpTo((index + 1) * WINDOW.get()));
+        assert_eq!(purged, PurgeOutcome::UpTo((index + 1) * WINDOW.get()));
     }
-    archiver.standing(STREAM).await.unwrap().first - 1
+    archiver.progress(STREAM).await.unwrap().first - 1
 }
 
 #[tokio::test]
@@ -116,14 +120,14 @@ async fn only_consecutive_windows_are_purged_together() {
     }
     let [first, second, third] = verified.try_into().unwrap();
     let again = archiver.verify(STREAM, 2).await.unwrap();
-    let purged = archiver.purge(first.and(&again)).await.unwrap();
-    assert_eq!(purged, Purged::UpTo(WINDOW.get()));
-    let purged = archiver.purge(second.and(&third)).await.unwrap();
-    assert_eq!(purged, Purged::UpTo(3 * WINDOW.get()));
-    let standing = archiver.standing(STREAM).await.unwrap();
+    let purged = archiver.purge(first.extended_by(&again)).await.unwrap();
+    assert_eq!(purged, PurgeOutcome::UpTo(WINDOW.get()));
+    let purged = archiver.purge(second.extended_by(&third)).await.unwrap();
+    assert_eq!(purged, PurgeOutcome::UpTo(3 * WINDOW.get()));
+    let standing = archiver.progress(STREAM).await.unwrap();
     assert_eq!(standing.first, 3 * WINDOW.get() + 1);
-    assert_eq!(archiver.ended_by(3 * WINDOW.get()), 3);
-    assert_eq!(archiver.ended_by(3 * WINDOW.get() - 1), 2);
+    assert_eq!(archiver.complete_windows(3 * WINDOW.get()), 3);
+    assert_eq!(archiver.complete_windows(3 * WINDOW.get() - 1), 2);
 }
 
 #[tokio::test]
@@ -153,7 +157,7 @@ async fn sealing_a_window_is_idempotent() {
         assert!(second.verify(STREAM, index).await.is_ok());
     }
     assert_eq!(archived_messages(&world).await, messages);
-    let standing = second.standing(STREAM).await.unwrap();
+    let standing = second.progress(STREAM).await.unwrap();
     assert_eq!(standing.sealed, 2);
     let Err(early) = second.open(STREAM, 3).await else {
         panic!("a window that is not full was opened");
@@ -171,7 +175,7 @@ async fn several_at_once(world: &World) {
         }
     });
     join_all(running).await;
-    let standing = archivers[0].standing(STREAM).await.unwrap();
+    let standing = archivers[0].progress(STREAM).await.unwrap();
     assert_eq!((standing.first, standing.sealed), (1, 4));
     for index in 0..4 {
         let verified = join_all(archivers.iter().map(|it| it.verify(STREAM, index))).await;
@@ -180,7 +184,10 @@ async fn several_at_once(world: &World) {
             .zip(&archivers)
             .map(|(it, archiver)| archiver.purge(it));
         for purged in join_all(purging).await {
-            assert_eq!(purged.unwrap(), Purged::UpTo((index + 1) * WINDOW.get()));
+            assert_eq!(
+                purged.unwrap(),
+                PurgeOutcome::UpTo((index + 1) * WINDOW.get())
+            );
         }
     }
     all_is_there(&*world.journal().await, &all).await;
@@ -220,7 +227,7 @@ async fn archiving_resumes_after_an_interruption_at_any_point() {
             }
         }
         drop(sealing);
-        assert_eq!(archiver.standing(STREAM).await.unwrap().sealed, 0);
+        assert_eq!(archiver.progress(STREAM).await.unwrap().sealed, 0);
         all_is_there(&*journal, &all).await;
     }
     // Now the window is sealed but not verified, and then verified but not purged.
@@ -280,7 +287,7 @@ async fn conflicting_archive_content_is_detected_and_nothing_is_purged() {
         panic!("{forked:?}");
     };
     assert_eq!(subject, format!("{prefix}.1"));
-    assert_eq!(archiver.standing(STREAM).await.unwrap().sealed, 0);
+    assert_eq!(archiver.progress(STREAM).await.unwrap().sealed, 0);
     assert!(archiver.verify(STREAM, 0).await.is_err());
 
     // A seal with the wrong content is detected too.
@@ -311,7 +318,7 @@ async fn conflicting_archive_content_is_detected_and_nothing_is_purged() {
     assert!(archiver.verify(STREAM, 1).await.is_err());
     let forked = archiver.open(STREAM, 1).await.unwrap().seal().await;
     assert!(matches!(forked, Err(ArchiveError::Forked { .. })));
-    assert_eq!(archiver.standing(STREAM).await.unwrap().first, 1);
+    assert_eq!(archiver.progress(STREAM).await.unwrap().first, 1);
 }
 
 /// Encodes a part in the older, uncompressed format.
@@ -391,18 +398,18 @@ async fn a_lagging_or_missing_consumer_blocks_the_purge() {
     };
     let mut seen = BTreeSet::new();
     let mut standing = purge().await;
-    for (service, purpose, event) in on_executions() {
+    for (service, purpose, event) in execution_consumers() {
         let spec = ConsumerSpec::events(service, purpose, [event]);
         let name = spec.name_for(event);
         let consumer = name.clone();
-        let missing = Purged::Awaited {
+        let missing = PurgeOutcome::AwaitingConsumer {
             consumer,
             floor: None,
         };
         assert_eq!(standing, missing);
         let mut deliveries = journal.consume(spec).await.unwrap();
         standing = purge().await;
-        while let Purged::Awaited {
+        while let PurgeOutcome::AwaitingConsumer {
             consumer,
             floor: Some(floor),
         } = &standing
@@ -430,8 +437,8 @@ async fn a_lagging_or_missing_consumer_blocks_the_purge() {
             standing = purge().await;
         }
     }
-    assert_eq!(standing, Purged::UpTo(WINDOW.get()));
-    let wanted: Vec<_> = on_executions().map(|(_, _, event)| event).collect();
+    assert_eq!(standing, PurgeOutcome::UpTo(WINDOW.get()));
+    let wanted: Vec<_> = execution_consumers().map(|(_, _, event)| event).collect();
     for (sequence, kind) in (1..).zip(window_kinds()) {
         assert_eq!(seen.contains(&sequence), wanted.contains(&kind), "{kind}");
     }
@@ -450,15 +457,17 @@ async fn events_within_the_age_or_count_limit_stay_live() {
     let options = ConnectOptions::new(url(&world), "archiver");
     let keeping = async |events, age| {
         let live = LiveWindow::try_new(events, age).unwrap();
-        Archiver::heeding(&options, live, Vec::new()).await.unwrap()
+        Archiver::connect_with_consumers(&options, live, Vec::new())
+            .await
+            .unwrap()
     };
     let last = world.journal().await.last_sequence(STREAM).await.unwrap();
     let over = last - WINDOW.get();
     let many = keeping(over + 3, Duration::ZERO).await;
     let due = many.due(STREAM, 0, last).await.unwrap();
-    assert_eq!(due, Due::AfterEvents(3));
+    assert_eq!(due, SealDue::AfterEvents(3));
     let old = keeping(1, Duration::from_hours(1)).await;
-    let Due::AfterTime(left) = old.due(STREAM, 0, last).await.unwrap() else {
+    let SealDue::AfterTime(left) = old.due(STREAM, 0, last).await.unwrap() else {
         panic!("expected the window to be too recent to archive");
     };
     let hour = Duration::from_hours(1);
@@ -466,7 +475,10 @@ async fn events_within_the_age_or_count_limit_stay_live() {
     old.open(STREAM, 0).await.unwrap().seal().await.unwrap();
     let verified = old.verify(STREAM, 0).await.unwrap();
     let purged = old.purge(verified).await.unwrap();
-    assert!(matches!(purged, Purged::StillLive(Due::AfterTime(_))));
+    assert!(matches!(
+        purged,
+        PurgeOutcome::StillLive(SealDue::AfterTime(_))
+    ));
     // Windows must be purged in order.
     written(&world, 2).await;
     let any = keeping(1, Duration::ZERO).await;
@@ -480,9 +492,9 @@ async fn events_within_the_age_or_count_limit_stay_live() {
     let nothing = LiveWindow::try_new(0, hour);
     assert_eq!(nothing, Err(InvalidLiveWindow::Events));
     // In a crowded stream, events stay live only for the minimum age.
-    let usual = LiveWindow::USUAL;
-    assert_eq!(usual.age_before(CROWDED - 1), hour);
-    assert_eq!(usual.age_before(CROWDED), LIVE_AGE_MIN);
+    let usual = LiveWindow::DEFAULT;
+    assert_eq!(usual.retention_age(EARLY_PURGE_EVENTS - 1), hour);
+    assert_eq!(usual.retention_age(EARLY_PURGE_EVENTS), LIVE_AGE_MIN);
     for size in [0, 8_193] {
         assert!(WindowSize::try_new(size).is_none());
     }
@@ -523,7 +535,7 @@ async fn messages_are_archived_unchanged_regardless_of_their_content() {
     let archiver = archiver_of(&world).await;
     let mut sealing = archiver.open(STREAM, 0).await.unwrap();
     while sealing.write_next(|| {}).await.unwrap() {}
-    let aside = sealing.aside().to_vec();
+    let aside = sealing.detached().to_vec();
     // Only the message after the gap is set aside. The message from a newer version is the first of its aggregate,
     // so it starts a history.
     assert_eq!(aside.len(), 1, "{aside:?}");
@@ -539,7 +551,10 @@ async fn messages_are_archived_unchanged_regardless_of_their_content() {
         assert_eq!(entry.recorded.is_ok(), known.recorded.is_ok());
         after = entry.position.sequence;
     }
-    let loaded = journal.load(&large, Read::Confirmed).await.unwrap();
+    let loaded = journal
+        .load(&large, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     let positions: Vec<_> = loaded.iter().map(|(position, _)| *position).collect();
     assert_eq!(positions, sent);
     let subjects = ask(
@@ -553,6 +568,11 @@ async fn messages_are_archived_unchanged_regardless_of_their_content() {
     let parts = subjects.keys().filter(|it| it.starts_with(&parts));
     assert_eq!(parts.count(), 2);
     for aggregate in [newer, holed] {
-        assert!(journal.load(&aggregate, Read::Confirmed).await.is_err());
+        assert!(
+            journal
+                .load(&aggregate, ReadConsistency::Confirmed)
+                .await
+                .is_err()
+        );
     }
 }

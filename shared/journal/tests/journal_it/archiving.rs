@@ -8,7 +8,7 @@ use contracts::{
 };
 use journal::{
     Journal,
-    history::{Fault, LoadError, Read},
+    history::{HistoryError, LoadError, ReadConsistency},
     tail::{Scope, Tail},
 };
 
@@ -67,7 +67,11 @@ pub async fn paged(journal: &dyn Journal, aggregate: &AggregateId) -> Vec<Positi
     }
 }
 
-async fn loaded(journal: &dyn Journal, aggregate: &AggregateId, read: Read) -> Vec<Position> {
+async fn loaded(
+    journal: &dyn Journal,
+    aggregate: &AggregateId,
+    read: ReadConsistency,
+) -> Vec<Position> {
     let events = journal.load(aggregate, read).await.unwrap();
     events.into_iter().map(|(position, _)| position).collect()
 }
@@ -79,17 +83,20 @@ pub async fn an_aggregate_loads_completely_wherever_the_tier_boundary_is(world: 
         assert!(!is_live(world, positions[archived - 1]).await);
         assert!(archived == 5 || is_live(world, positions[archived]).await);
         assert_eq!(
-            loaded(&*journal, &aggregate, Read::Confirmed).await,
+            loaded(&*journal, &aggregate, ReadConsistency::Confirmed).await,
             positions
         );
         // A replica may lag, but its events are always in order.
-        let near = loaded(&*journal, &aggregate, Read::Nearest).await;
+        let near = loaded(&*journal, &aggregate, ReadConsistency::Nearest).await;
         assert!(positions.starts_with(&near));
         assert!(near == positions || matches!(world, World::Three { .. }));
         let (position, head) = journal.head(&aggregate).await.unwrap().unwrap();
         assert_eq!((position, head.version), (positions[4], 5));
         assert!(journal.exists(&aggregate).await.unwrap());
-        let confirmed = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+        let confirmed = journal
+            .load(&aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         assert_eq!(confirmed[4].1.head(), head);
     }
 }
@@ -98,7 +105,7 @@ pub async fn an_unknown_aggregate_is_found_in_neither_tier(world: &World) {
     let journal = world.journal().await;
     let (_, positions) = split(world, 2, 1).await;
     let unknown = execution_in(&*journal, positions[0].stream);
-    for read in [Read::Nearest, Read::Confirmed] {
+    for read in [ReadConsistency::Nearest, ReadConsistency::Confirmed] {
         assert!(journal.load(&unknown, read).await.unwrap().is_empty());
     }
     assert!(journal.head(&unknown).await.unwrap().is_none());
@@ -170,7 +177,7 @@ pub async fn a_tail_starts_in_the_archive_and_continues_live(world: &World) {
     let (aggregate, positions) = split(world, 6, 4).await;
     let stream = positions[0].stream;
     let end = journal.last_sequence(stream).await.unwrap();
-    let mut from = Positions::beginning();
+    let mut from = Positions::start();
     for other in journal.streams().into_iter().filter(|it| *it != stream) {
         let sequence = journal.last_sequence(other).await.unwrap();
         from.advance(Position {
@@ -186,7 +193,7 @@ pub async fn a_tail_starts_in_the_archive_and_continues_live(world: &World) {
     let scope = Scope::Aggregate(aggregate.clone());
     for after in 0..positions.len() {
         let from = after.checked_sub(1).map(|index| positions[index].into());
-        let from = from.unwrap_or_else(Positions::beginning);
+        let from = from.unwrap_or_else(Positions::start);
         let mut tail = journal.tail(&from, scope.clone()).await.unwrap();
         assert_eq!(takes(&mut *tail, 6 - after).await, positions[after..]);
     }
@@ -203,7 +210,10 @@ pub async fn a_tail_starts_in_the_archive_and_continues_live(world: &World) {
 pub async fn an_append_on_a_purged_version_is_stored_and_detected_as_a_fork(world: &World) {
     let journal = world.journal().await;
     let (aggregate, positions) = split(world, 4, 3).await;
-    let events = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+    let events = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     let (second, _) = sealed(
         &aggregate,
         Some(&events[0].1.head()),
@@ -212,7 +222,7 @@ pub async fn an_append_on_a_purged_version_is_stored_and_detected_as_a_fork(worl
     );
     let forged = journal.append(&second).await.unwrap();
     assert!(forged > positions[3]);
-    for read in [Read::Nearest, Read::Confirmed] {
+    for read in [ReadConsistency::Nearest, ReadConsistency::Confirmed] {
         let loaded = async {
             loop {
                 // A replica may lag.
@@ -225,7 +235,7 @@ pub async fn an_append_on_a_purged_version_is_stored_and_detected_as_a_fork(worl
         let LoadError::Corrupt { fault, .. } = soon(loaded).await else {
             panic!("the history is not corrupt");
         };
-        assert_eq!(fault, Fault::Forked { version: 2 });
+        assert_eq!(fault, HistoryError::Forked { version: 2 });
     }
     // The error persists after the second event has been archived too.
     write_on(
@@ -235,11 +245,11 @@ pub async fn an_append_on_a_purged_version_is_stored_and_detected_as_a_fork(worl
     )
     .await;
     assert!(world.archive(forged.stream).await >= forged.sequence);
-    let archived = journal.load(&aggregate, Read::Confirmed).await;
+    let archived = journal.load(&aggregate, ReadConsistency::Confirmed).await;
     let Err(LoadError::Corrupt { fault, .. }) = archived else {
         panic!("the history is not corrupt");
     };
-    assert_eq!(fault, Fault::Forked { version: 2 });
+    assert_eq!(fault, HistoryError::Forked { version: 2 });
     // If an aggregate has no live events, the concurrency check for its first version passes too. A writer that
     // has not loaded the aggregate must therefore call `exists`.
     let (aggregate, _) = split(world, 2, 2).await;

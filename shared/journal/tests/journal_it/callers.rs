@@ -11,12 +11,12 @@ use journal::{
     Messaging as _, Streams as _,
     delivery::Message,
     jetstream::{ConnectError, ConnectOptions, Inbox, InstallOptions, install},
-    permissions::{ACROSS_ACCOUNTS, CALLER_INBOX_PREFIX, caller_name},
+    permissions::{CALLER_INBOX_PREFIX, CROSS_ACCOUNT_PREFIX, caller_name},
     request::{Reply, skill_subject},
 };
 use serde_json::{Value, json};
 use testkit::{
-    guest::Guest,
+    guest::UserClient,
     nats::{DATA_DIRECTORY, NatsServer, ServerOptions},
 };
 
@@ -29,9 +29,9 @@ use crate::{
     world::{count, soon},
 };
 
-async fn calling(server: &NatsServer, user: &str) -> Guest {
+async fn calling(server: &NatsServer, user: &str) -> UserClient {
     let password = format!("{user}-password");
-    Guest::connect(&server.url(), user, &password, CALLER_INBOX_PREFIX).await
+    UserClient::connect(&server.url(), user, &password, CALLER_INBOX_PREFIX).await
 }
 
 #[tokio::test]
@@ -116,7 +116,13 @@ async fn a_caller_cannot_redirect_a_service_response() {
         asking.await.unwrap();
         let asked = soon(requests.next()).await.unwrap();
         assert_eq!(asked.subject, subject);
-        assert!(asked.reply.as_ref().unwrap().starts_with(ACROSS_ACCOUNTS));
+        assert!(
+            asked
+                .reply
+                .as_ref()
+                .unwrap()
+                .starts_with(CROSS_ACCOUNT_PREFIX)
+        );
         asked.respond(answer()).await.unwrap();
     }
     let asking = caller.client.request(subject, "x".into());
@@ -161,11 +167,11 @@ async fn a_caller_cannot_redirect_an_inbox_acknowledgement() {
     let inbox = Inbox::open(&options_of(&server, "intake"), acme())
         .await
         .unwrap();
-    let mut letters = inbox.letters(Duration::from_secs(15), 16).await.unwrap();
+    let mut letters = inbox.consume(Duration::from_secs(15), 16).await.unwrap();
     let mut subjects = Vec::new();
     while subjects.len() <= sent {
         let delivery = soon(letters.next()).await;
-        let Message::Letter { raw, .. } = delivery.message.as_ref() else {
+        let Message::Inbox { raw, .. } = delivery.message.as_ref() else {
             panic!("{delivery:?}");
         };
         subjects.push(raw.subject.clone());
@@ -216,7 +222,7 @@ async fn a_small_store_has_room_for_the_inboxes_of_many_workspaces() {
         ..InstallOptions::new(count(1))
     };
     let installed = install(&options, many()).await.unwrap();
-    assert_eq!(installed.made.len(), 7 + 20);
+    assert_eq!(installed.created.len(), 7 + 20);
 
     // `install` updates an inbox that was created by an older version.
     let client = server.client().await;
@@ -249,7 +255,10 @@ async fn a_store_that_is_too_small_is_rejected_immediately_with_a_fix() {
     let installing = install(&options, InstallOptions::new(count(1)));
     let refused = tokio::time::timeout(Duration::from_secs(10), installing).await;
     let error = refused.unwrap().unwrap_err();
-    assert!(matches!(error, ConnectError::NoRoom { .. }), "{error:?}");
+    assert!(
+        matches!(error, ConnectError::InsufficientStorage { .. }),
+        "{error:?}"
+    );
     assert!(error.to_string().contains("`max_file_store`"), "{error}");
 }
 
@@ -363,7 +372,10 @@ async fn the_legacy_shared_inbox_is_replaced_once_it_is_empty() {
         }
     };
     assert_eq!(done.removed, ["CONTROL_PLANE_INBOX"]);
-    assert!(done.made.contains(&"CONTROL_PLANE_INBOX_acme".to_owned()));
+    assert!(
+        done.created
+            .contains(&"CONTROL_PLANE_INBOX_acme".to_owned())
+    );
     let again = install(&options, wanted()).await;
     assert_eq!(again.unwrap(), as_it_has_to_be(1));
     let publishing = async_nats::jetstream::new(caller.client);
@@ -390,7 +402,7 @@ async fn installation_fails_on_a_broker_with_a_single_account() {
         let server = NatsServer::start(options).await;
         let refused = install(&options_of(&server, "installer"), wanted()).await;
         assert!(
-            matches!(refused, Err(ConnectError::OneAccount)),
+            matches!(refused, Err(ConnectError::SingleAccount)),
             "{refused:?}"
         );
     }

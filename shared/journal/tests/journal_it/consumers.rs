@@ -2,8 +2,9 @@
 
 use contracts::{event::Service, position::Positions};
 use journal::{
-    Streams as _, chain,
-    delivery::{ConsumerSpec, on_executions, wakes},
+    Streams as _,
+    delivery::{ConsumerSpec, execution_consumers, triggering_events},
+    format_error_chain,
     jetstream::install,
     permissions::{self, OPERATOR, Permissions, inbox_prefix},
     tail::{Scope, TailError},
@@ -22,7 +23,7 @@ fn durable() -> Vec<(Service, String)> {
     let services = Service::ALL.into_iter();
     services
         .flat_map(|service| {
-            let wakes = wakes(service).iter();
+            let wakes = triggering_events(service).iter();
             wakes.flat_map(move |(purpose, events)| {
                 let spec = ConsumerSpec::of(service, *purpose);
                 events
@@ -37,7 +38,7 @@ fn durable() -> Vec<(Service, String)> {
 async fn a_user_cannot_create_or_modify_the_durable_consumers_of_another() {
     let server = broker().await;
     let durable = durable();
-    assert!(durable.len() > on_executions().count());
+    assert!(durable.len() > execution_consumers().count());
     let users = Service::ALL.map(Service::as_str);
     for user in users.into_iter().chain([OPERATOR, "archiver", "installer"]) {
         let mut guest = guest(&server, user).await;
@@ -81,7 +82,7 @@ async fn a_user_cannot_create_or_modify_the_durable_consumers_of_another() {
 async fn naming_a_durable_consumer_in_the_request_body_does_not_modify_it() {
     let server = broker().await;
     let executor = connect(&server, "executor").await;
-    let (purpose, events) = wakes(Service::Executor)[0];
+    let (purpose, events) = triggering_events(Service::Executor)[0];
     let spec = ConsumerSpec::of(Service::Executor, purpose);
     let consumer = spec.name_for(events[0]);
     let consuming = executor.consume(spec).await.unwrap();
@@ -118,7 +119,7 @@ async fn a_reader_without_permission_to_follow_gets_an_error_with_a_fix() {
         publish: publish
             .map(|subject| subject.trim_end_matches(".*").to_owned())
             .collect(),
-        never_publish: Vec::new(),
+        deny_publish: Vec::new(),
         subscribe: vec![format!("{}.>", inbox_prefix(BEFORE))],
         allow_responses: false,
     };
@@ -126,12 +127,12 @@ async fn a_reader_without_permission_to_follow_gets_an_error_with_a_fix() {
     let made = install(&options_of(&server, "installer"), wanted()).await;
     made.unwrap();
     let journal = connect(&server, BEFORE).await;
-    let beginning = Positions::beginning();
+    let beginning = Positions::start();
     let tail = journal.tail(&beginning, Scope::Everything).await;
     let Err(TailError::Unavailable(error)) = tail else {
         panic!("the reader was able to follow the log");
     };
-    assert!(error.is_refused());
-    let said = chain(&error);
+    assert!(error.is_permanent());
+    let said = format_error_chain(&error);
     assert!(said.contains("`controlplane broker-config`"), "{said}");
 }

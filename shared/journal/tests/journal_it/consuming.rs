@@ -32,7 +32,7 @@ fn aggregate_of(delivery: &Delivery) -> Option<&AggregateId> {
     match &*delivery.message {
         Message::Event { recorded, .. } => Some(&recorded.subject.aggregate),
         Message::Timer(timer) => Some(&timer.aggregate),
-        Message::Letter { .. } | Message::Unreadable { .. } => None,
+        Message::Inbox { .. } | Message::Unreadable { .. } => None,
     }
 }
 
@@ -40,7 +40,7 @@ fn version_of(delivery: &Delivery) -> u64 {
     match &*delivery.message {
         Message::Event { recorded, .. } => recorded.version(),
         Message::Timer(timer) => timer.version,
-        Message::Letter { .. } | Message::Unreadable { .. } => 0,
+        Message::Inbox { .. } | Message::Unreadable { .. } => 0,
     }
 }
 
@@ -81,7 +81,7 @@ async fn what_waits_to_be_begun(world: World) {
         store_raw(&world, &aggregate, raw).await;
     };
     store(EventName::IntentReceived).await;
-    assert_eq!(journal.waiting().await.unwrap(), 0);
+    assert_eq!(journal.backlog().await.unwrap(), 0);
     let spec = |service| ConsumerSpec::of(service, Purpose::Drive);
     for service in [Service::Planner, Service::Executor] {
         let deliveries = journal.consume(spec(service)).await.unwrap();
@@ -93,12 +93,12 @@ async fn what_waits_to_be_begun(world: World) {
     store(EventName::PlanVerified).await;
     store(EventName::CancelRequested).await;
     // The backlog is one plan and four intents, one of which predates the consumers.
-    assert_eq!(journal.waiting().await.unwrap(), 5);
+    assert_eq!(journal.backlog().await.unwrap(), 5);
     let mut deliveries = journal.consume(spec(Service::Planner)).await.unwrap();
     for _ in 0..4 {
         soon(deliveries.next()).await.handle.ack().await.unwrap();
     }
-    assert_eq!(journal.waiting().await.unwrap(), 1);
+    assert_eq!(journal.backlog().await.unwrap(), 1);
 }
 
 #[tokio::test]
@@ -134,7 +134,7 @@ pub async fn only_the_subscribed_events_are_delivered(world: &World) {
         let Message::Event { position, recorded } = &*delivery.message else {
             panic!("not an event: {delivery:?}");
         };
-        assert_eq!(delivery.delivered, 1);
+        assert_eq!(delivery.delivery_count, 1);
         let stored = journal
             .read(position.stream, position.sequence - 1, 1)
             .await
@@ -168,20 +168,20 @@ pub async fn an_unacknowledged_message_is_redelivered_after_ack_wait(world: &Wor
     let mut crashed = journal.consume(spec.clone()).await.unwrap();
     let aggregate = [cancelled(&*journal).await];
     let first = soon(next_of(&mut crashed, &aggregate)).await;
-    assert_eq!(first.delivered, 1);
+    assert_eq!(first.delivery_count, 1);
     drop(crashed);
     let mut deliveries = world.journal().await.consume(spec).await.unwrap();
     nothing(world, next_of(&mut deliveries, &aggregate)).await;
     world.pass(SHORT_ACK_WAIT);
     let second = soon(next_of(&mut deliveries, &aggregate)).await;
-    assert_eq!(second.delivered, 2);
+    assert_eq!(second.delivery_count, 2);
     assert_eq!(second.message.id(), first.message.id());
     if let World::Memory(memory) = world {
         memory.lose_acks(1);
         second.handle.ack().await.unwrap();
         world.pass(SHORT_ACK_WAIT);
         let third = soon(next_of(&mut deliveries, &aggregate)).await;
-        assert_eq!(third.delivered, 3);
+        assert_eq!(third.delivery_count, 3);
     }
     second.handle.ack().await.unwrap();
 }
@@ -217,7 +217,7 @@ pub async fn a_released_message_is_redelivered_after_its_delay(world: &World) {
     nothing(world, next_of(&mut deliveries, &aggregate)).await;
     world.pass(delay);
     let second = soon(next_of(&mut deliveries, &aggregate)).await;
-    assert_eq!(second.delivered, 2);
+    assert_eq!(second.delivery_count, 2);
     second.handle.ack().await.unwrap();
 }
 
@@ -243,7 +243,10 @@ pub async fn a_clean_stop_releases_all_messages_immediately(world: &World) {
     let mut again = BTreeMap::new();
     for _ in 0..19 {
         let delivery = soon(next_of(&mut deliveries, &aggregates)).await;
-        again.insert(aggregate_of(&delivery).unwrap().clone(), delivery.delivered);
+        again.insert(
+            aggregate_of(&delivery).unwrap().clone(),
+            delivery.delivery_count,
+        );
         delivery.handle.ack().await.unwrap();
     }
     assert_eq!(again.len(), held.len());
@@ -254,7 +257,7 @@ pub async fn a_clean_stop_releases_all_messages_immediately(world: &World) {
 pub async fn a_consumer_reports_its_unacknowledged_and_pending_messages(world: &World) {
     let journal = world.journal().await;
     let mut deliveries = journal.consume(spec(Service::Planner)).await.unwrap();
-    let unanswered = deliveries.unanswered();
+    let unanswered = deliveries.outstanding_counter();
     let aggregates = [cancelled(&*journal).await, cancelled(&*journal).await];
     let first = soon(next_of(&mut deliveries, &aggregates)).await;
     assert!(unanswered() >= 1);

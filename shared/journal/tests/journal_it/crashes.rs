@@ -17,7 +17,7 @@ use journal::{
     Aggregates as _, Connection as _, Journal, Streams as _,
     append::AppendError,
     delivery::{ConsumerSpec, Message, Purpose},
-    history::Read,
+    history::ReadConsistency,
     jetstream::{ConnectOptions, JetStreamJournal},
     tail::Scope,
 };
@@ -92,7 +92,10 @@ async fn check(
     delivered: BTreeSet<Position>,
 ) {
     for (aggregate, positions) in written {
-        let stored = journal.load(aggregate, Read::Confirmed).await.unwrap();
+        let stored = journal
+            .load(aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         let stored: Vec<_> = stored.into_iter().map(|(position, _)| position).collect();
         assert_eq!(&stored, positions);
     }
@@ -109,9 +112,9 @@ async fn check(
 
 /// Follows the log until `count` events have arrived. Fails if an event is repeated or out of order.
 async fn follow(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
-    let beginning = Positions::beginning();
+    let beginning = Positions::start();
     let mut tail = journal.tail(&beginning, Scope::Everything).await.unwrap();
-    let mut reached = Positions::beginning();
+    let mut reached = Positions::start();
     let mut seen = BTreeSet::new();
     while seen.len() < count {
         let position = tail.next().await.position;
@@ -233,7 +236,10 @@ async fn an_append_whose_response_was_lost_recognizes_its_own_event() {
     tokio::time::sleep(Duration::from_millis(2_500)).await;
     server.resume();
     let position = soon(appending).await.unwrap().unwrap();
-    let stored = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+    let stored = journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     assert_eq!(stored.len(), 1);
     assert_eq!(stored[0].0, position);
     assert_eq!(journal.last_sequence(position.stream).await.unwrap(), 1);

@@ -7,7 +7,7 @@ use contracts::{event::Service, position::StreamId};
 use journal::{
     Journal,
     delivery::ConsumerSpec,
-    fault::Fault,
+    fault::HealthError,
     jetstream::{ConnectOptions, InstallOptions, install},
 };
 use testkit::nats::{DATA_DIRECTORY, NatsServer, ServerOptions};
@@ -23,9 +23,9 @@ const BETWEEN: Duration = Duration::from_millis(50);
 
 /// Polls until the condition holds. No single check is conclusive: the broker needs time to notice some failures,
 /// and a slow broker is reported as down.
-async fn until(journal: &dyn Journal, is_so: impl Fn(Option<Fault>) -> bool) {
+async fn until(journal: &dyn Journal, is_so: impl Fn(Option<HealthError>) -> bool) {
     let asking = async {
-        while !is_so(journal.fault().await) {
+        while !is_so(journal.health_error().await) {
             tokio::time::sleep(BETWEEN).await;
         }
     };
@@ -50,9 +50,12 @@ async fn an_unreachable_broker_and_disabled_jetstream_are_reported() {
     make_streams(&server.url(), 1, 1).await;
     let journal = connect(&server.url(), count(1)).await;
     server.kill9().await;
-    until(&*journal, |fault| fault == Some(Fault::Unreachable)).await;
+    until(&*journal, |fault| fault == Some(HealthError::Unreachable)).await;
     server.restart_with("").await;
-    until(&*journal, |fault| matches!(fault, Some(Fault::Down(_)))).await;
+    until(&*journal, |fault| {
+        matches!(fault, Some(HealthError::Down(_)))
+    })
+    .await;
     assert!(journal.is_connected());
     server.kill9().await;
     let again = format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\" }}\n");
@@ -71,7 +74,10 @@ async fn a_cluster_that_lost_its_quorum_is_reported() {
     for server in &cluster.servers[1..] {
         server.kill9().await;
     }
-    until(&*journal, |fault| matches!(fault, Some(Fault::Down(_)))).await;
+    until(&*journal, |fault| {
+        matches!(fault, Some(HealthError::Down(_)))
+    })
+    .await;
     cluster.servers[1].restart().await;
     until(&*journal, |fault| fault.is_none()).await;
 }
@@ -89,7 +95,7 @@ async fn a_full_store_is_reported() {
     until(&*journal, |fault| fault.is_none()).await;
     let mut number = 0_u32;
     // When the disk is full, storing an object is retried for a while, but the failure is reported immediately.
-    while journal.fault().await != Some(Fault::Full(StreamId::Log(0))) {
+    while journal.health_error().await != Some(HealthError::Full(StreamId::Log(0))) {
         assert!(number < 100, "the store never filled up");
         number += 1;
         let mut bytes = vec![0; 8 * 1024 * 1024];
@@ -115,7 +121,10 @@ async fn a_deleted_consumer_that_cannot_be_recreated_is_reported() {
     until(&*journal, |fault| fault.is_none()).await;
     let jetstream = async_nats::jetstream::new(server.client().await);
     jetstream.delete_stream(INBOX).await.unwrap();
-    until(&*journal, |fault| fault == Some(Fault::Unheard)).await;
+    until(&*journal, |fault| {
+        fault == Some(HealthError::ConsumerMissing)
+    })
+    .await;
     install(&options, wanted).await.unwrap();
     until(&*journal, |fault| fault.is_none()).await;
     consuming.stop().await.unwrap();
@@ -132,6 +141,6 @@ async fn a_deleted_stream_is_reported() {
         ("CONTROL_PLANE_01", Some(StreamId::Log(1))),
     ] {
         jetstream.delete_stream(name).await.unwrap();
-        until(&*journal, |fault| fault == Some(Fault::Down(stream))).await;
+        until(&*journal, |fault| fault == Some(HealthError::Down(stream))).await;
     }
 }

@@ -22,7 +22,7 @@ use crate::{
 
 /// Returns the current end of the log.
 async fn end(journal: &dyn Journal) -> Positions {
-    let mut end = Positions::beginning();
+    let mut end = Positions::start();
     for stream in journal.streams() {
         let sequence = journal.last_sequence(stream).await.unwrap();
         end.advance(Position { stream, sequence });
@@ -216,7 +216,7 @@ pub async fn a_request_is_handled_by_one_of_the_responders(world: &World) {
         headers: vec![("idempotency-key".to_owned(), "k1".to_owned())],
         payload: Bytes::from_static(b"hello"),
         timeout,
-        apart: false,
+        dedicated_connection: false,
     };
     let patience = Duration::from_secs(10);
     let nobody = journal.request(ask(patience)).await;

@@ -17,8 +17,8 @@ use journal::{
     Aggregates as _, Journal,
     append::AppendError,
     broker::Durability,
-    history::Read,
-    jetstream::{ConnectOptions, Fate, JetStreamJournal},
+    history::ReadConsistency,
+    jetstream::{CommitOutcome, ConnectOptions, JetStreamJournal},
 };
 use serde_json::{Value, json};
 use testkit::nats::NatsServer;
@@ -81,7 +81,10 @@ async fn append_at_once(
 /// Checks that an event is stored at the given position, and that its aggregate has no other event.
 async fn stored(journal: &dyn Journal, event: &Envelope, position: Position) {
     let aggregate = &event.subject.aggregate;
-    let found = journal.load(aggregate, Read::Confirmed).await.unwrap();
+    let found = journal
+        .load(aggregate, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     let found: Vec<_> = found.into_iter().map(|(position, _)| position).collect();
     assert_eq!(found, [position]);
 }
@@ -264,7 +267,7 @@ async fn no_version_is_written_twice_in_a_pipeline() {
 async fn the_events_of_one_decision_are_committed_in_one_group() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
-    assert!(journal.gathers());
+    assert!(journal.supports_batches());
     let append_all = async |decisions: &[Vec<Envelope>]| {
         let appends = decisions.iter();
         let appends = appends.map(|events| journal.append_all(events, None));
@@ -273,7 +276,10 @@ async fn the_events_of_one_decision_are_committed_in_one_group() {
     let decisions: Vec<_> = (0..WRITERS).map(|_| history(&execution(), 2)).collect();
     for (events, answer) in decisions.iter().zip(append_all(&decisions).await) {
         let aggregate = &events[0].subject.aggregate;
-        let found = journal.load(aggregate, Read::Confirmed).await.unwrap();
+        let found = journal
+            .load(aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         assert_eq!((found.len(), answer.unwrap()), (2, 2));
     }
     assert_eq!(batches(&world).await, [2 * WRITERS]);
@@ -299,7 +305,7 @@ async fn the_events_of_one_decision_are_committed_in_one_group() {
 async fn without_group_commit_the_events_of_one_decision_are_pipelined() {
     let world = World::one_server(1).await;
     let journal = world.journal().await;
-    assert!(journal.gathers());
+    assert!(journal.supports_batches());
     let client = world.raw_client().await.unwrap();
     let mut answers = client.subscribe("*.*.*.*.fail.*.2.$FI").await.unwrap();
     // The response to this request proves that the broker has registered the subscription.
@@ -368,7 +374,10 @@ async fn two_events_of_one_aggregate_never_share_a_group() {
         answers[5].as_ref().unwrap(),
         "a duplicate event must be stored only once"
     );
-    let found = journal.load(&long, Read::Confirmed).await.unwrap();
+    let found = journal
+        .load(&long, ReadConsistency::Confirmed)
+        .await
+        .unwrap();
     assert_eq!(found.len(), 2);
     // The batch contains the first event of each pair, and all the unpaired events.
     assert_eq!(batches(&world).await, [WRITERS - 3]);
@@ -558,7 +567,7 @@ async fn the_metrics_callback_is_called_only_for_groups() {
         .durability(Durability::Disk);
     let journal = JetStreamJournal::connect(&options).await.unwrap();
     let told = Arc::new(Mutex::new(Vec::new()));
-    journal.tell_of_groups({
+    journal.observe_group_commits({
         let told = Arc::clone(&told);
         move |events, fate| told.lock().unwrap().push((events, fate))
     });
@@ -569,6 +578,9 @@ async fn the_metrics_callback_is_called_only_for_groups() {
         assert!(answers.iter().all(Result::is_ok));
     }
     let writers = u32::try_from(WRITERS).unwrap();
-    let expected = [(writers, Fate::Refused), (writers, Fate::Stored)];
+    let expected = [
+        (writers, CommitOutcome::Rejected),
+        (writers, CommitOutcome::Stored),
+    ];
     assert_eq!(*told.lock().unwrap(), expected);
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use journal::{Journal, history::Read};
+use journal::{Journal, history::ReadConsistency};
 
 use crate::{
     samples::{execution, history},
@@ -15,7 +15,7 @@ async fn read_back(journal: &dyn Journal) -> bool {
     let envelope = history(&aggregate, 1).remove(0);
     let at = journal.append(&envelope).await.unwrap();
     let read = journal.read(at.stream, at.sequence - 1, 10);
-    let (read, near) = tokio::join!(read, journal.load(&aggregate, Read::Nearest));
+    let (read, near) = tokio::join!(read, journal.load(&aggregate, ReadConsistency::Nearest));
     let read = read.unwrap();
     assert_eq!(read.len(), 1);
     assert_eq!(read[0].position, at);

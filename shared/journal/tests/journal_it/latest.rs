@@ -13,7 +13,7 @@ pub async fn the_last_events_are_read_without_the_history(world: &World) {
         let latest = journal.latest(&aggregate, count).await.unwrap();
         let versions: Vec<u64> = latest
             .iter()
-            .map(contracts::record::Recorded::version)
+            .map(contracts::record::RecordedEvent::version)
             .collect();
         assert_eq!(versions, expected);
     }

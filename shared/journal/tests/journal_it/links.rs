@@ -10,7 +10,7 @@ use journal::{
     permissions::inbox_prefix,
     request::{Reply, Request, RequestError, skill_subject},
 };
-use testkit::{guest::Guest, relay::Relay};
+use testkit::{guest::UserClient, relay::Relay};
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
@@ -36,7 +36,7 @@ fn question(subject: &str, timeout: Duration) -> Request {
         headers: Vec::new(),
         payload: Bytes::new(),
         timeout,
-        apart: false,
+        dedicated_connection: false,
     }
 }
 
@@ -46,13 +46,13 @@ async fn the_client_fails_over_from_an_unresponsive_broker() {
         panic!("this test requires a single server");
     };
     let wires = [
-        Relay::to(&server.url()).await,
-        Relay::to(&server.url()).await,
+        Relay::start(&server.url()).await,
+        Relay::start(&server.url()).await,
     ];
     let url = wires.each_ref().map(Relay::url).join(",");
     let journal = service(url).await;
     let epoch = journal.epoch();
-    wires.iter().find(|wire| wire.is_used()).unwrap().silence();
+    wires.iter().find(|wire| wire.is_used()).unwrap().stall();
     let reconnected = timeout(LEFT_WITHIN, journal.reconnected(epoch)).await;
     assert!(
         reconnected.is_ok(),
@@ -65,16 +65,16 @@ async fn the_client_fails_over_from_an_unresponsive_broker() {
 #[tokio::test]
 async fn the_broker_disconnects_an_unresponsive_worker() {
     let server = broker().await;
-    let wire = Relay::to(&server.url()).await;
+    let wire = Relay::start(&server.url()).await;
     let inbox = inbox_prefix("worker");
-    let worker = Guest::connect(&wire.url(), "worker", "worker-password", &inbox).await;
+    let worker = UserClient::connect(&wire.url(), "worker", "worker-password", &inbox).await;
     let subject = skill_subject(&acme(), SKILL);
-    let _answering = worker.answer(&subject, |_, _| b"done".to_vec()).await;
+    let _answering = worker.respond(&subject, |_, _| b"done".to_vec()).await;
     let executor = connect(&server, "executor").await;
     let call = question(&subject, Duration::from_millis(500));
     while executor.request(call.clone()).await.is_err() {}
 
-    wire.silence();
+    wire.stall();
     let left = async {
         while !matches!(
             executor.request(call.clone()).await,
@@ -91,23 +91,23 @@ async fn the_broker_disconnects_an_unresponsive_worker() {
 #[tokio::test]
 async fn the_caller_is_notified_when_a_worker_reconnects() {
     let server = broker().await;
-    let wire = Relay::to(&server.url()).await;
+    let wire = Relay::start(&server.url()).await;
     let inbox = inbox_prefix("worker");
-    let worker = Guest::connect(&wire.url(), "worker", "worker-password", &inbox).await;
+    let worker = UserClient::connect(&wire.url(), "worker", "worker-password", &inbox).await;
     let subject = skill_subject(&acme(), SKILL);
-    let _answering = worker.answer(&subject, |_, _| b"done".to_vec()).await;
+    let _answering = worker.respond(&subject, |_, _| b"done".to_vec()).await;
     let executor = connect(&server, "executor").await;
     let call = question(&subject, Duration::from_secs(1));
     while executor.request(call.clone()).await.is_err() {}
 
-    let lost = executor.answer_lost(&subject);
+    let lost = executor.response_lost(&subject);
     let quiet = timeout(Duration::from_secs(5), lost).await;
     assert!(
         quiet.is_err(),
         "a loss was reported although no connection changed"
     );
     let lost = async {
-        tokio::join!(executor.answer_lost(&subject), async { wire.cut() });
+        tokio::join!(executor.response_lost(&subject), async { wire.cut() });
     };
     timeout(LEFT_WITHIN, lost)
         .await
@@ -115,7 +115,7 @@ async fn the_caller_is_notified_when_a_worker_reconnects() {
     // A lost connection of another skill's worker must not be reported.
     let other = skill_subject(&acme(), "another");
     let others = async {
-        tokio::join!(executor.answer_lost(&other), async { wire.cut() });
+        tokio::join!(executor.response_lost(&other), async { wire.cut() });
     };
     assert!(timeout(Duration::from_secs(5), others).await.is_err());
 }
@@ -127,7 +127,7 @@ async fn an_endpoint_that_stops_loses_no_request() {
     let World::One { server, .. } = World::one_server(1).await else {
         panic!("this test requires a single server");
     };
-    let wire = Relay::to(&server.url()).await;
+    let wire = Relay::start(&server.url()).await;
     wire.delay(Duration::from_millis(2));
     let serving = service(wire.url()).await;
     let asker = Arc::new(service(server.url()).await);

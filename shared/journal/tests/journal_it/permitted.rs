@@ -15,12 +15,12 @@ use futures::StreamExt as _;
 use journal::{
     Aggregates as _, Connection as _, Messaging as _, Streams as _, Timers as _,
     append::AppendError,
-    archive::Purged,
+    archive::PurgeOutcome,
     broker::{Durability, ServerConfig, User},
-    delivery::{ConsumerSpec, on_executions, wakes},
-    history::Read,
+    delivery::{ConsumerSpec, execution_consumers, triggering_events},
+    history::ReadConsistency,
     jetstream::{Archiver, ConnectOptions, InstallOptions, JetStreamJournal, install},
-    permissions::{self, OPERATOR, Permissions, SERVERS_QUESTION, caller_name, inbox_prefix},
+    permissions::{self, OPERATOR, Permissions, SERVERS_QUERY, caller_name, inbox_prefix},
     request::{Reply, Request, skill_subject},
     tail::Scope,
     timer::Timer,
@@ -28,7 +28,7 @@ use journal::{
 };
 use serde_json::Value;
 use testkit::{
-    guest::Guest,
+    guest::UserClient,
     nats::{DATA_DIRECTORY, NatsServer, ServerOptions},
 };
 use uuid::Uuid;
@@ -133,9 +133,9 @@ pub async fn connect(server: &NatsServer, user: &str) -> JetStreamJournal {
 }
 
 /// Connects as this user with a raw client, which can send requests that the journal never would.
-pub async fn guest(server: &NatsServer, user: &str) -> Guest {
+pub async fn guest(server: &NatsServer, user: &str) -> UserClient {
     let password = format!("{user}-password");
-    Guest::connect(&server.url(), user, &password, &inbox_prefix(user)).await
+    UserClient::connect(&server.url(), user, &password, &inbox_prefix(user)).await
 }
 
 pub fn event_subject(event: EventName) -> String {
@@ -247,13 +247,16 @@ async fn a_service_can_do_everything_that_its_role_requires() {
             .find(|kind| kind.writers().contains(&service));
         if service == Service::Intake {
             // Only intake queries the size of the backlog.
-            journal.waiting().await.unwrap();
+            journal.backlog().await.unwrap();
         }
         if let Some(kind) = own {
             let large = "x".repeat(400_000);
             let (envelope, recorded) = sealed(&aggregate, None, kind, &large);
             journal.append(&envelope).await.unwrap();
-            let stored = journal.load(&aggregate, Read::Confirmed).await.unwrap();
+            let stored = journal
+                .load(&aggregate, ReadConsistency::Confirmed)
+                .await
+                .unwrap();
             assert_eq!(stored[0].1, recorded);
         }
         let foreign = KINDS
@@ -263,14 +266,23 @@ async fn a_service_can_do_everything_that_its_role_requires() {
         let (envelope, _) = sealed(&execution(), None, foreign, "");
         // The rejection must be immediate, not delayed until the append times out.
         let refused = tokio::time::timeout(Duration::from_secs(1), journal.append(&envelope)).await;
-        assert!(matches!(refused.unwrap(), Err(AppendError::Refused { .. })));
+        assert!(matches!(
+            refused.unwrap(),
+            Err(AppendError::Rejected { .. })
+        ));
 
         if service == Service::Verifier {
             let count = Digest::of(b"refunds");
-            assert!(journal.spent(&acme(), &[count]).await.unwrap().is_empty());
+            assert!(
+                journal
+                    .legacy_budget_totals(&acme(), &[count])
+                    .await
+                    .unwrap()
+                    .is_empty()
+            );
         }
         if service != Service::Projector {
-            for (purpose, _) in wakes(service) {
+            for (purpose, _) in triggering_events(service) {
                 let spec = ConsumerSpec::of(service, *purpose);
                 soon(journal.consume(spec).await.unwrap().stop())
                     .await
@@ -288,7 +300,7 @@ async fn a_service_can_do_everything_that_its_role_requires() {
                 due: now(),
                 after_ms: 0,
                 wake: None,
-                stays: false,
+                keep_existing: false,
             };
             journal.arm(&timer).await.unwrap();
             journal.armed(service, &acme(), "x").await.unwrap();
@@ -300,7 +312,7 @@ async fn a_service_can_do_everything_that_its_role_requires() {
         }
         assert!(journal.head(&execution()).await.unwrap().is_none());
         if matches!(service, Service::Intake | Service::Projector) {
-            let beginning = Positions::beginning();
+            let beginning = Positions::start();
             let mut tail = journal.tail(&beginning, Scope::Everything).await.unwrap();
             soon(tail.next()).await;
         }
@@ -318,13 +330,13 @@ async fn a_reader_can_read_but_not_write() {
     let reader = connect(&server, OPERATOR).await;
     assert_eq!(
         reader
-            .load(&aggregate, Read::Confirmed)
+            .load(&aggregate, ReadConsistency::Confirmed)
             .await
             .unwrap()
             .len(),
         1
     );
-    let beginning = Positions::beginning();
+    let beginning = Positions::start();
     let mut tail = reader.tail(&beginning, Scope::Everything).await.unwrap();
     soon(tail.next()).await;
     let mut intruder = guest(&server, OPERATOR).await;
@@ -348,7 +360,7 @@ async fn an_archiver_can_archive_but_not_write_events() {
         head = Some(recorded.head());
     }
     let mut consuming = Vec::new();
-    for (service, purpose, event) in on_executions() {
+    for (service, purpose, event) in execution_consumers() {
         let spec = ConsumerSpec::events(service, purpose, [event]);
         let service = connect(&server, service.as_str()).await;
         let mut deliveries = service.consume(spec).await.unwrap();
@@ -366,7 +378,7 @@ async fn an_archiver_can_archive_but_not_write_events() {
     sealing.seal().await.unwrap();
     let verified = archiver.verify(stream, 0).await.unwrap();
     let purged = archiver.purge(verified).await.unwrap();
-    assert_eq!(purged, Purged::UpTo(WINDOW.get()));
+    assert_eq!(purged, PurgeOutcome::UpTo(WINDOW.get()));
     // Every user who may read the log may also read its archive.
     for user in [
         "intake",
@@ -377,7 +389,10 @@ async fn an_archiver_can_archive_but_not_write_events() {
         "archiver",
     ] {
         let reader = connect(&server, user).await;
-        let loaded = reader.load(&aggregate, Read::Confirmed).await.unwrap();
+        let loaded = reader
+            .load(&aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         assert_eq!(loaded.len() as u64, WINDOW.get() + 1);
         assert_eq!(reader.read(stream, 0, 3).await.unwrap().len(), 3);
     }
@@ -441,7 +456,7 @@ async fn a_worker_can_only_respond_to_its_calls() {
         headers: Vec::new(),
         payload: Bytes::from_static(b"order 7"),
         timeout: Duration::from_secs(10),
-        apart: false,
+        dedicated_connection: false,
     });
     let answering = async {
         let call = soon(calls.next()).await.unwrap();
@@ -546,10 +561,10 @@ async fn other_writers_can_request_a_turn_from_the_executor() {
         let turn = Turn {
             aggregate: execution(),
             writer: Incarnation::of(Uuid::new_v4()),
-            state: TurnState::Wanted,
+            state: TurnState::Requested,
         };
         let writing = connect(&server, writer).await;
-        writing.tell_turn(&turn).await.unwrap();
+        writing.announce_turn(&turn).await.unwrap();
         assert_eq!(soon(turns.next()).await, turn, "{writer}");
     }
 }
@@ -563,9 +578,9 @@ async fn the_archiver_queries_the_storage_usage_of_each_server() {
     let servers = archiver.servers().await.unwrap();
     assert_eq!(servers.len(), 1, "{servers:?}");
     let known = servers.values().next().unwrap();
-    assert!(known.stores && known.bytes_max > 0, "{known:?}");
+    assert!(known.can_store && known.bytes_max > 0, "{known:?}");
     for other in ["intake", OPERATOR, "worker"] {
         let mut intruder = guest(&server, other).await;
-        assert!(!intruder.may_publish(SERVERS_QUESTION).await, "{other}");
+        assert!(!intruder.may_publish(SERVERS_QUERY).await, "{other}");
     }
 }

@@ -5,7 +5,7 @@ use contracts::{
     event::{Event, EventName, Service},
     ids::{EventId, ExecutionId, SkillKey, WorkspaceId},
     position::Position,
-    record::{Cause, Head, Recorded, seal},
+    record::{Cause, Head, RecordedEvent, seal},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -62,7 +62,7 @@ pub fn sealed(
     head: Option<&Head>,
     name: EventName,
     text: &str,
-) -> (Envelope, Recorded) {
+) -> (Envelope, RecordedEvent) {
     caused(aggregate, head, name, text, EventId::of(Uuid::new_v4()))
 }
 
@@ -72,7 +72,7 @@ pub fn caused(
     name: EventName,
     text: &str,
     cause: EventId,
-) -> (Envelope, Recorded) {
+) -> (Envelope, RecordedEvent) {
     let cause = Cause {
         id: Some(cause),
         traceparent: Some("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01".to_owned()),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use journal::{
     Aggregates as _,
     jetstream::{
-        ConnectError, ConnectOptions, InstallOptions, Installed, JetStreamJournal, install,
+        ConnectError, ConnectOptions, InstallOptions, InstallReport, JetStreamJournal, install,
     },
 };
 use serde_json::{Value, json};
@@ -27,10 +27,10 @@ async fn refusal(options: &ConnectOptions) -> ConnectError {
 }
 
 /// Returns the result of `install` for a log that needs no changes and has this number of replicas.
-pub fn as_it_has_to_be(replicas: u64) -> Installed {
-    Installed {
+pub fn as_it_has_to_be(replicas: u64) -> InstallReport {
+    InstallReport {
         replicas,
-        ..Installed::default()
+        ..InstallReport::default()
     }
 }
 
@@ -88,7 +88,7 @@ async fn connecting_fails_until_the_log_is_installed() {
     };
     let made = install(&options, wanted()).await.unwrap();
     assert_eq!(
-        made.made,
+        made.created,
         [
             "CONTROL_PLANE_CATALOGUE",
             "CONTROL_PLANE_00",
@@ -236,7 +236,7 @@ async fn install_turns_republishing_on_and_off() {
     let installed = install(&options, asked(Some(true))).await.unwrap();
     assert!(
         LOG.iter()
-            .all(|stream| installed.made.contains(&(*stream).to_owned()))
+            .all(|stream| installed.created.contains(&(*stream).to_owned()))
     );
     assert!(installed.changed.is_empty());
     let ours = json!({ "src": "controlPlane.>", "dest": "events.>" });
@@ -312,10 +312,20 @@ async fn an_older_log_is_upgraded_when_install_runs_again() {
     for (stream, setting, older, _) in &older {
         assert_eq!(&settings(&client, stream).await[setting], older);
     }
-    assert!(!JetStreamJournal::connect(&options).await.unwrap().gathers());
+    assert!(
+        !JetStreamJournal::connect(&options)
+            .await
+            .unwrap()
+            .supports_batches()
+    );
     let again = install(&options, asked()).await.unwrap();
     assert_eq!(again.changed, [LOG, ARCHIVE]);
-    assert!(JetStreamJournal::connect(&options).await.unwrap().gathers());
+    assert!(
+        JetStreamJournal::connect(&options)
+            .await
+            .unwrap()
+            .supports_batches()
+    );
     for (stream, setting, _, newer) in &older {
         assert_eq!(&settings(&client, stream).await[setting], newer);
     }

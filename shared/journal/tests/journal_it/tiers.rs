@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use contracts::{event::EventName, position::Positions};
 use futures::{StreamExt as _, future::join_all};
-use journal::{history::Read, tail::Scope};
+use journal::{history::ReadConsistency, tail::Scope};
 
 use crate::{
     archiver::{STREAM, archiver_of, run, written},
@@ -48,8 +48,14 @@ async fn live_events_are_read_without_querying_the_archive() {
         for envelope in &events {
             journal.append(envelope).await.unwrap();
         }
-        journal.load(&aggregate, Read::Nearest).await.unwrap();
-        journal.load(&aggregate, Read::Confirmed).await.unwrap();
+        journal
+            .load(&aggregate, ReadConsistency::Nearest)
+            .await
+            .unwrap();
+        journal
+            .load(&aggregate, ReadConsistency::Confirmed)
+            .await
+            .unwrap();
         journal.page(&aggregate, None).await.unwrap();
         let (position, head) = journal.head(&aggregate).await.unwrap().unwrap();
         journal.page(&aggregate, Some(&head)).await.unwrap();
@@ -94,7 +100,7 @@ async fn live_events_are_read_without_querying_the_archive() {
     // part.
     let old = all[0].0.clone();
     let requests = asked(&world, async {
-        journal.load(&old, Read::Nearest).await.unwrap();
+        journal.load(&old, ReadConsistency::Nearest).await.unwrap();
     });
     let info = "$JS.API.STREAM.INFO.CONTROL_PLANE_ARCHIVE";
     let part = "$JS.API.DIRECT.GET.CONTROL_PLANE_ARCHIVE";
@@ -107,7 +113,7 @@ async fn a_tail_that_falls_behind_a_purge_misses_nothing() {
     let world = World::one_server(1).await;
     let journal = world.journal().await;
     let aggregate = execution();
-    let beginning = Positions::beginning();
+    let beginning = Positions::start();
     let everything = journal.tail(&beginning, Scope::Everything).await;
     let of_one = journal.tail(&beginning, Scope::Aggregate(aggregate.clone()));
     let mut tails = [everything.unwrap(), of_one.await.unwrap()];
@@ -141,7 +147,10 @@ async fn reading_during_a_purge_returns_complete_histories() {
             let journal = world.journal().await;
             for round in 0..4 {
                 for (aggregate, positions) in all.iter().skip((reader + round) % 3) {
-                    let loaded = journal.load(aggregate, Read::Confirmed).await.unwrap();
+                    let loaded = journal
+                        .load(aggregate, ReadConsistency::Confirmed)
+                        .await
+                        .unwrap();
                     let loaded: Vec<_> = loaded.into_iter().map(|(position, _)| position).collect();
                     assert_eq!(loaded, *positions);
                     assert_eq!(paged(&*journal, aggregate).await, *positions);
@@ -155,7 +164,7 @@ async fn reading_during_a_purge_returns_complete_histories() {
     };
     let (purged, _) = tokio::join!(archiving, join_all(readers));
     assert_eq!(purged, 24 * WINDOW.get());
-    let beginning = Positions::beginning();
+    let beginning = Positions::start();
     let journal = world.journal().await;
     let mut tail = journal.tail(&beginning, Scope::Everything).await.unwrap();
     for sequence in 1..=purged {

@@ -33,7 +33,7 @@ pub fn timer(
         due: now.plus_ms(after_ms),
         after_ms,
         wake: None,
-        stays: false,
+        keep_existing: false,
     }
 }
 
@@ -48,9 +48,8 @@ pub async fn next_timer(
                 return (timer.clone(), delivery.clone());
             }
             Message::Timer(_) => delivery.handle.ack().await.unwrap(),
-            other @ (Message::Event { .. }
-            | Message::Letter { .. }
-            | Message::Unreadable { .. }) => {
+            other
+            @ (Message::Event { .. } | Message::Inbox { .. } | Message::Unreadable { .. }) => {
                 panic!("not a timer: {other:?}")
             }
         }
@@ -74,7 +73,7 @@ pub async fn a_timer_fires_once_and_is_gone_when_acknowledged(world: &World) {
     deliveries.stop().await.unwrap();
     let mut deliveries = journal.consume(spec).await.unwrap();
     let (again, delivery) = soon(next_timer(&mut deliveries, &aggregate)).await;
-    assert_eq!((again, delivery.delivered), (armed, 2));
+    assert_eq!((again, delivery.delivery_count), (armed, 2));
     delivery.handle.ack().await.unwrap();
     nothing(world, next_timer(&mut deliveries, &aggregate)).await;
 }
@@ -89,9 +88,9 @@ pub async fn a_timer_for_the_end_of_time_waits(world: &World) {
         due: "9999-12-31T23:59:59.999Z".parse().unwrap(),
         ..timer(&aggregate, "deadline", 1, now, 0)
     };
-    let set = never.set_at(now);
+    let set = never.with_delay_since(now);
     assert!(set.after_ms > 0 && set.due > now);
-    assert_eq!(set.clone().set_at(now), set);
+    assert_eq!(set.clone().with_delay_since(now), set);
     journal.arm(&set).await.unwrap();
     nothing(world, next_timer(&mut deliveries, &aggregate)).await;
 }
@@ -167,7 +166,7 @@ pub async fn a_timer_that_is_to_stay_is_not_put_off(world: &World) {
         .unwrap();
     let aggregate = execution();
     let stays = |version: u64, after_ms: u64| Timer {
-        stays: true,
+        keep_existing: true,
         ..timer(&aggregate, "left", version, world.now(), after_ms)
     };
     let first = stays(3, 600);
@@ -247,19 +246,19 @@ pub async fn a_turn_is_heard_by_all_who_listen(world: &World) {
     let wanted = Turn {
         aggregate: execution(),
         writer: Incarnation::of(Uuid::from_u128(9)),
-        state: TurnState::Wanted,
+        state: TurnState::Requested,
     };
     let over = Turn {
-        state: TurnState::Over,
+        state: TurnState::Finished,
         ..wanted.clone()
     };
-    one.tell_turn(&wanted).await.unwrap();
+    one.announce_turn(&wanted).await.unwrap();
     for listener in &mut listeners {
         // In a cluster, the other servers learn of a new listener a little later.
         let repeated = async {
             loop {
                 one.last_sequence(StreamId::Catalogue).await.unwrap();
-                one.tell_turn(&wanted).await.unwrap();
+                one.announce_turn(&wanted).await.unwrap();
             }
         };
         tokio::select! {
@@ -267,7 +266,7 @@ pub async fn a_turn_is_heard_by_all_who_listen(world: &World) {
             () = repeated, if is_cluster => {}
         }
     }
-    one.tell_turn(&over).await.unwrap();
+    one.announce_turn(&over).await.unwrap();
     for listener in &mut listeners {
         let mut heard = soon(listener.next()).await;
         while heard == wanted && is_cluster {

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use contracts::{position::StreamId, time::Timestamp};
 use journal::{
     Journal, Streams as _,
-    archive::{Due, LiveWindow, Purged, WindowSize},
+    archive::{LiveWindow, PurgeOutcome, SealDue, WindowSize},
     broker::Durability,
     jetstream::{Archiver, ConnectOptions, InstallOptions, JetStreamJournal, install},
     layout::StreamCount,
@@ -159,7 +159,7 @@ impl World {
 /// A small window that a test can fill.
 pub const WINDOW: WindowSize = match WindowSize::try_new(16) {
     Some(size) => size,
-    None => WindowSize::USUAL,
+    None => WindowSize::DEFAULT,
 };
 
 pub fn live(events: u64) -> LiveWindow {
@@ -169,19 +169,19 @@ pub fn live(events: u64) -> LiveWindow {
 /// Returns an archiver that does not wait for any consumer.
 pub async fn archiver(url: &str, count: StreamCount) -> Archiver {
     let options = ConnectOptions::new(url, "archiver").streams(count);
-    Archiver::heeding(&options, live(1), Vec::new())
+    Archiver::connect_with_consumers(&options, live(1), Vec::new())
         .await
         .unwrap()
 }
 
 async fn archive(url: &str, count: StreamCount, stream: StreamId) -> u64 {
     let archiver = archiver(url, count).await;
-    let mut standing = archiver.standing(stream).await.unwrap();
+    let mut standing = archiver.progress(stream).await.unwrap();
     while archiver
         .due(stream, standing.sealed, standing.last)
         .await
         .unwrap()
-        == Due::Now
+        == SealDue::Now
     {
         let sealing = archiver.open(stream, standing.sealed).await.unwrap();
         sealing.seal().await.unwrap();
@@ -190,7 +190,7 @@ async fn archive(url: &str, count: StreamCount, stream: StreamId) -> u64 {
     for index in archiver.first_live(&standing)..standing.sealed {
         let verified = archiver.verify(stream, index).await.unwrap();
         let done = archiver.purge(verified).await.unwrap();
-        assert!(matches!(done, Purged::UpTo(_)), "{done:?}");
+        assert!(matches!(done, PurgeOutcome::UpTo(_)), "{done:?}");
     }
     archiver.close().await;
     purged(url, count, stream).await
@@ -198,7 +198,7 @@ async fn archive(url: &str, count: StreamCount, stream: StreamId) -> u64 {
 
 async fn purged(url: &str, count: StreamCount, stream: StreamId) -> u64 {
     let archiver = archiver(url, count).await;
-    let standing = archiver.standing(stream).await.unwrap();
+    let standing = archiver.progress(stream).await.unwrap();
     archiver.close().await;
     standing.first - 1
 }

@@ -25,20 +25,22 @@ use host::{
 use journal::{Journal, timer::Timer};
 use replay::report::Unfinished;
 
-use crate::broker::Known;
+use crate::broker::BrokerSettings;
 
 /// The number of executions processed concurrently. Most of the time is spent waiting for the broker.
-const AT_ONCE: usize = 64;
+const CONCURRENCY: usize = 64;
 
 /// Wakes every service that may have pending work for an unfinished execution.
-pub async fn wake(broker: &Known, unfinished: &[Unfinished]) -> Result<(), Failure> {
+pub async fn wake(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let now = System.now();
     for service in [Service::Planner, Service::Verifier, Service::Executor] {
-        let journal = crate::log::connect(&broker.needed(service.as_str())?).await?;
-        let woken = unfinished.iter().filter(|it| concerns(service, &it.status));
+        let journal = crate::log::connect(&broker.required_options(service.as_str())?).await?;
+        let woken = unfinished
+            .iter()
+            .filter(|it| may_have_work(service, &it.status));
         let armed = stream::iter(woken)
-            .map(|it| arm(&journal, service, it, now))
-            .buffer_unordered(AT_ONCE)
+            .map(|it| set_timer(&journal, service, it, now))
+            .buffer_unordered(CONCURRENCY)
             .try_collect::<()>();
         let armed = armed.await;
         journal.close().await;
@@ -48,7 +50,7 @@ pub async fn wake(broker: &Known, unfinished: &[Unfinished]) -> Result<(), Failu
 }
 
 /// Returns true if the service may have work to do for an execution with this status.
-fn concerns(service: Service, status: &str) -> bool {
+fn may_have_work(service: Service, status: &str) -> bool {
     let is_one_of = |these: &[Status]| these.iter().any(|it| it.to_string() == status);
     let unplanned = [Status::Received, Status::AwaitingDraft, Status::Drafted];
     match service {
@@ -59,7 +61,7 @@ fn concerns(service: Service, status: &str) -> bool {
     }
 }
 
-async fn arm(
+async fn set_timer(
     journal: &Arc<dyn Journal>,
     service: Service,
     execution: &Unfinished,
@@ -73,7 +75,7 @@ async fn arm(
         due: now,
         after_ms: 0,
         wake: None,
-        stays: false,
+        keep_existing: false,
     };
     let armed = journal.arm(&timer).await;
     Ok(armed.map_err(anyhow::Error::new)?)
@@ -85,17 +87,17 @@ fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failu
 }
 
 /// Requests cancellation of the executions, as intake does for a caller.
-pub async fn cancel(broker: &Known, unfinished: &[Unfinished]) -> Result<(), Failure> {
+pub async fn cancel(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let by = Actor {
         kind: ActorType::Service,
         id: "restore".parse().map_err(anyhow::Error::new)?,
         grants: BTreeSet::new(),
         via: None,
     };
-    let journal = crate::log::connect(&broker.needed(Service::Intake.as_str())?).await?;
+    let journal = crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
     let cancelled = stream::iter(unfinished)
         .map(|it| cancel_one(&journal, &by, it))
-        .buffer_unordered(AT_ONCE)
+        .buffer_unordered(CONCURRENCY)
         .try_collect::<()>();
     let cancelled = cancelled.await;
     journal.close().await;
@@ -112,11 +114,11 @@ async fn cancel_one(
     let state = load(journal.as_ref(), &aggregate, execution.version).await;
     let state: Execution = state.map_err(anyhow::Error::new)?;
     let now = System.now();
-    let decided =
-        intake::existing(&state, id).and_then(|known| intake::cancel(known, by, Some(REASON), now));
+    let decided = intake::require_existing(&state, id)
+        .and_then(|known| intake::cancel(known, by, Some(REASON), now));
     let decided = match decided {
         // The execution is already stopping and cannot resume.
-        Err(intake::Rejection::Ended(_)) => Vec::new(),
+        Err(intake::Rejection::Finished(_)) => Vec::new(),
         decided => decided.map_err(anyhow::Error::new)?,
     };
     let cause = Cause {

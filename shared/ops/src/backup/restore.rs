@@ -2,11 +2,11 @@
 
 use std::{path::Path, sync::Arc};
 
-use audit::verification::shown;
+use audit::verification::replay_with_progress;
 use client::failure::Failure;
 use edge::config::archive;
 use journal::{
-    jetstream::{Keeper, Stage},
+    jetstream::{SnapshotClient, Stage},
     permissions::OPERATOR,
 };
 use replay::{Options, Report, Selection, Source, report::LISTED_MAX};
@@ -14,14 +14,14 @@ use serde::Serialize;
 use terminal::screen::Screen;
 
 use super::{
-    Backup, executions, file,
-    schedules::{self, Since},
-    unkept,
+    Backup, executions,
+    schedules::{self, MissedRuns},
+    snapshot_error, snapshot_path,
 };
-use crate::{broker::Known, log::refused, users::INSTALLER};
+use crate::{broker::BrokerSettings, log::connection_error, users::INSTALLER};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
-pub enum UnderWay {
+pub enum UnfinishedAction {
     /// Resume them from their state in the backup
     #[default]
     GoOn,
@@ -31,7 +31,7 @@ pub enum UnderWay {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Restored {
+pub struct RestoreSummary {
     /// The number of cancelled executions.
     pub cancelled: u64,
     /// The number of intents that were queued for intake and were not restored.
@@ -42,18 +42,18 @@ pub struct Restored {
 
 impl Backup {
     /// Loads all streams into an empty broker and replays the log.
-    pub async fn put(
+    pub async fn restore(
         &self,
         directory: &Path,
-        unfinished: UnderWay,
-        broker: &Known,
+        unfinished: UnfinishedAction,
+        broker: &BrokerSettings,
         replicas: Option<u8>,
         screen: Screen,
-    ) -> Result<Restored, Failure> {
-        let keeper = Keeper::open(&broker.needed(INSTALLER)?).await;
-        let keeper = keeper.map_err(refused)?;
-        keeper.version().map_err(unkept)?;
-        if let Some(stream) = keeper.streams().await.map_err(unkept)?.first() {
+    ) -> Result<RestoreSummary, Failure> {
+        let keeper = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
+        let keeper = keeper.map_err(connection_error)?;
+        keeper.version().map_err(snapshot_error)?;
+        if let Some(stream) = keeper.streams().await.map_err(snapshot_error)?.first() {
             return Err(Failure::Unsuccessful(format!(
                 "the broker already has the stream `{stream}`: restore into an empty broker"
             )));
@@ -61,52 +61,57 @@ impl Backup {
         let mut left_out = 0;
         for kept in &self.files {
             let mut snapshot = kept.snapshot.clone();
-            if unfinished == UnderWay::Cancel && Stage::of(&snapshot.stream) == Stage::Inboxes {
+            if unfinished == UnfinishedAction::Cancel
+                && Stage::of(&snapshot.stream) == Stage::Inboxes
+            {
                 left_out += snapshot.messages();
                 continue;
             }
             if let Some(replicas) = replicas {
                 snapshot = snapshot.with_replicas(replicas);
             }
-            let file = file(directory, &snapshot.stream);
+            let file = snapshot_path(directory, &snapshot.stream);
             let input = tokio::fs::File::open(&file).await;
             let mut input = input.map_err(anyhow::Error::new)?;
-            let put = keeper.put(&snapshot, &mut input).await;
-            put.map_err(unkept)?;
+            let put = keeper.restore(&snapshot, &mut input).await;
+            put.map_err(snapshot_error)?;
             if snapshot.may_have_gaps() {
-                let archiver = Keeper::open(&broker.needed(archive::USER)?).await;
-                let archiver = archiver.map_err(refused)?;
+                let archiver = SnapshotClient::open(&broker.required_options(archive::USER)?).await;
+                let archiver = archiver.map_err(connection_error)?;
                 let purged = archiver.purge(&snapshot).await;
                 archiver.close().await;
-                purged.map_err(unkept)?;
+                purged.map_err(snapshot_error)?;
             }
-            keeper.put_consumers(&snapshot).await.map_err(unkept)?;
+            keeper
+                .restore_consumers(&snapshot)
+                .await
+                .map_err(snapshot_error)?;
         }
         keeper.close().await;
         screen.note("log", "loaded, replaying all events");
-        let journal = crate::log::connect(&broker.needed(OPERATOR)?).await?;
+        let journal = crate::log::connect(&broker.required_options(OPERATOR)?).await?;
         let options = Options {
             unfinished_max: usize::MAX,
             ..Options::default()
         };
         let source = Source::Journal(Arc::clone(&journal));
-        let replay = shown(source, &Selection::All, &options, screen).await;
+        let replay = replay_with_progress(source, &Selection::All, &options, screen).await;
         journal.close().await;
         let mut replay = replay?;
         let mut cancelled = 0;
         match unfinished {
-            UnderWay::GoOn => {
+            UnfinishedAction::GoOn => {
                 executions::wake(broker, &replay.unfinished).await?;
-                schedules::go_on(broker, Since::Again(self.taken_at)).await?;
+                schedules::resume(broker, MissedRuns::CatchUp(self.taken_at)).await?;
             }
-            UnderWay::Cancel => {
+            UnfinishedAction::Cancel => {
                 executions::cancel(broker, &replay.unfinished).await?;
-                schedules::go_on(broker, Since::Never).await?;
+                schedules::resume(broker, MissedRuns::Skip).await?;
                 cancelled = replay.summary.unfinished;
             }
         }
         replay.unfinished.truncate(LISTED_MAX);
-        Ok(Restored {
+        Ok(RestoreSummary {
             cancelled,
             left_out,
             replay,

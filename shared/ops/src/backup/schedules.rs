@@ -20,32 +20,32 @@ use domain::{
     schedule::{self, Definition, Schedule},
 };
 use host::{
-    aggregate::confirmed,
+    aggregate::load_confirmed,
     catalogue::fold_to,
     clock::{Ambient as _, System},
 };
 use journal::{Journal, timer::Timer};
 
-use crate::broker::Known;
+use crate::broker::BrokerSettings;
 
 /// How to handle the runs that were due after the backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Since {
+pub enum MissedRuns {
     /// Catch up on them, using their original ids.
-    Again(Timestamp),
+    CatchUp(Timestamp),
     /// Skip them, because they may already have run.
-    Never,
+    Skip,
 }
 
 /// Resumes all enabled schedules.
-pub async fn go_on(broker: &Known, since: Since) -> Result<(), Failure> {
-    let journal = crate::log::connect(&broker.needed(Service::Intake.as_str())?).await?;
-    let done = each(&journal, since).await;
+pub async fn resume(broker: &BrokerSettings, since: MissedRuns) -> Result<(), Failure> {
+    let journal = crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
+    let done = resume_each(&journal, since).await;
     journal.close().await;
     done
 }
 
-async fn each(journal: &Arc<dyn Journal>, since: Since) -> Result<(), Failure> {
+async fn resume_each(journal: &Arc<dyn Journal>, since: MissedRuns) -> Result<(), Failure> {
     let end = journal.last_sequence(StreamId::Catalogue).await;
     let end = end.map_err(anyhow::Error::new)?;
     let mut catalogue = Catalogue::empty();
@@ -53,14 +53,14 @@ async fn each(journal: &Arc<dyn Journal>, since: Since) -> Result<(), Failure> {
     read.map_err(anyhow::Error::new)?;
     for (workspace, id) in catalogue.all_schedules() {
         let aggregate = AggregateId::schedule(workspace.clone(), id);
-        let schedule = confirmed(journal.as_ref(), &aggregate).await;
+        let schedule = load_confirmed(journal.as_ref(), &aggregate).await;
         let schedule: Schedule = schedule.map_err(anyhow::Error::new)?;
         let Some(active) = schedule.active().cloned() else {
             continue;
         };
         match since {
-            Since::Again(instant) => wake(journal, &aggregate, &active, instant).await?,
-            Since::Never => begin_anew(journal, &aggregate, schedule, &active).await?,
+            MissedRuns::CatchUp(instant) => wake(journal, &aggregate, &active, instant).await?,
+            MissedRuns::Skip => recreate(journal, &aggregate, schedule, &active).await?,
         }
     }
     Ok(())
@@ -80,13 +80,13 @@ async fn wake(
         due: since,
         after_ms: 0,
         wake: None,
-        stays: false,
+        keep_existing: false,
     };
     Ok(journal.arm(&timer).await.map_err(anyhow::Error::new)?)
 }
 
 /// Disables and recreates a schedule, so that its timers in the backup have no effect.
-async fn begin_anew(
+async fn recreate(
     journal: &Arc<dyn Journal>,
     aggregate: &AggregateId,
     schedule: Schedule,

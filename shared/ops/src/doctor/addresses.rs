@@ -14,16 +14,16 @@ use serde_json::Value;
 use super::{finding::Finding, setup::Setup};
 
 /// The probe timeout. A service reports its readiness within a second.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A probed address and its response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Probe {
     /// The display name of the service expected at this address.
-    pub who: String,
+    pub name: String,
     pub url: String,
-    pub answer: Reply,
-    pub clock: Option<Clock>,
+    pub reply: Reply,
+    pub clock: Option<ClockSample>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,25 +32,25 @@ pub enum Reply {
     /// The reasons why the service is not ready.
     NotReady(Vec<String>),
     /// The response is not from a control plane.
-    Strange(u16),
-    Silent(String),
+    Unrecognized(u16),
+    NoResponse(String),
 }
 
 /// The server's time from a response, and the local times before the request and after the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Clock {
-    pub theirs: Timestamp,
-    pub asked: Timestamp,
-    pub answered: Timestamp,
+pub struct ClockSample {
+    pub server_time: Timestamp,
+    pub sent_at: Timestamp,
+    pub received_at: Timestamp,
 }
 
 impl Probe {
-    pub fn is_reached(&self) -> bool {
-        !matches!(self.answer, Reply::Silent(_))
+    pub fn is_reachable(&self) -> bool {
+        !matches!(self.reply, Reply::NoResponse(_))
     }
 }
 
-pub async fn ask(setup: &Setup) -> Vec<Probe> {
+pub async fn probe_all(setup: &Setup) -> Vec<Probe> {
     let mut places: Vec<(String, String, &str)> = Vec::new();
     if let Some(context) = &setup.context {
         places.push(("the API".to_owned(), context.url.clone(), "/v1/me"));
@@ -60,7 +60,7 @@ pub async fn ask(setup: &Setup) -> Vec<Probe> {
     let services = setup.services.iter();
     places.extend(services.map(|(who, url)| (who.clone(), url.clone(), "/readyz")));
     let tls = outbound::Tls {
-        ca_file: setup.authorities().map(Into::into),
+        ca_file: setup.ca_file().map(Into::into),
         ..setup
             .context
             .as_ref()
@@ -70,32 +70,32 @@ pub async fn ask(setup: &Setup) -> Vec<Probe> {
     let mut answers = Vec::new();
     for (who, url, path) in places {
         let (answer, clock) = match &api::client_at(&url, tls.clone()) {
-            Ok(client) => one(client, &format!("{}{path}", url.trim_end_matches('/'))).await,
-            Err(failure) => (Reply::Silent(failure.to_string()), None),
+            Ok(client) => probe_url(client, &format!("{}{path}", url.trim_end_matches('/'))).await,
+            Err(failure) => (Reply::NoResponse(failure.to_string()), None),
         };
         answers.push(Probe {
-            who,
+            name: who,
             url,
-            answer,
+            reply: answer,
             clock,
         });
     }
     answers
 }
 
-async fn one(client: &reqwest::Client, url: &str) -> (Reply, Option<Clock>) {
+async fn probe_url(client: &reqwest::Client, url: &str) -> (Reply, Option<ClockSample>) {
     let asked = System.now();
-    let response = match client.get(url).timeout(ANSWER_WITHIN).send().await {
+    let response = match client.get(url).timeout(PROBE_TIMEOUT).send().await {
         Ok(response) => response,
-        Err(error) => return (Reply::Silent(outbound::cause(&error)), None),
+        Err(error) => return (Reply::NoResponse(outbound::cause(&error)), None),
     };
     let answered = System.now();
     let date = response.headers().get(DATE);
     let date = date.and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
-    let clock = date.map(|theirs| Clock {
-        theirs: instant(theirs),
-        asked,
-        answered,
+    let clock = date.map(|theirs| ClockSample {
+        server_time: timestamp_from(theirs),
+        sent_at: asked,
+        received_at: answered,
     });
     let status = response.status();
     let kind = response.headers().get(CONTENT_TYPE);
@@ -108,12 +108,12 @@ async fn one(client: &reqwest::Client, url: &str) -> (Reply, Option<Clock>) {
         StatusCode::SERVICE_UNAVAILABLE => {
             Reply::NotReady(reasons(&response.json().await.unwrap_or_default()))
         }
-        _ => Reply::Strange(status.as_u16()),
+        _ => Reply::Unrecognized(status.as_u16()),
     };
     (answer, clock)
 }
 
-fn instant(time: SystemTime) -> Timestamp {
+fn timestamp_from(time: SystemTime) -> Timestamp {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     Timestamp::from_millis(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
@@ -126,27 +126,30 @@ fn reasons(body: &Value) -> Vec<String> {
         .collect()
 }
 
-pub fn judge(answers: &[Probe]) -> Vec<Finding> {
+pub fn evaluate(answers: &[Probe]) -> Vec<Finding> {
     let judged = answers.iter().map(
         |Probe {
-             who, url, answer, ..
+             name: who,
+             url,
+             reply: answer,
+             ..
          }| match answer {
-            Reply::Ready => Finding::well(format!("{who} is responding at {url}")),
-            Reply::NotReady(reasons) if reasons.is_empty() => Finding::wrong(
+            Reply::Ready => Finding::ok(format!("{who} is responding at {url}")),
+            Reply::NotReady(reasons) if reasons.is_empty() => Finding::problem(
                 format!("{who} at {url} is not ready and reports no reason"),
                 "check its log",
             ),
-            Reply::NotReady(reasons) => Finding::wrong(
+            Reply::NotReady(reasons) => Finding::problem(
                 format!("{who} at {url} is not ready: {}", reasons.join("; ")),
                 "see the broker checks in this report, and the service's log for details",
             ),
-            Reply::Strange(status) => Finding::wrong(
+            Reply::Unrecognized(status) => Finding::problem(
                 format!(
                     "expected {who} at {url}, but a different server responded (status {status})"
                 ),
                 "correct the address or the proxy configuration",
             ),
-            Reply::Silent(cause) => Finding::wrong(
+            Reply::NoResponse(cause) => Finding::problem(
                 format!("{who} is not responding at {url}: {cause}"),
                 "start it or check network access; if it exited, its log shows why",
             ),

@@ -6,19 +6,19 @@ use client::failure::Failure;
 use edge::config::archive;
 use host::clock::{Ambient as _, System};
 use journal::{
-    Connection as _, chain,
-    jetstream::{ConnectError, Described, JetStreamJournal, Visit},
+    Connection as _, format_error_chain,
+    jetstream::{BrokerInspector, ConnectError, JetStreamJournal, ServerDetails},
     layout::StreamCount,
     permissions::OPERATOR,
 };
 
-use super::{addresses::Clock, finding::Finding, setup::Setup};
+use super::{addresses::ClockSample, finding::Finding, setup::Setup};
 
 /// The state of the broker as seen from this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Broker {
     /// No broker URL is configured.
-    Unnamed,
+    NotConfigured,
     Unreachable {
         url: String,
         cause: String,
@@ -28,39 +28,39 @@ pub enum Broker {
         url: String,
         cause: String,
     },
-    Seen(Seen),
+    Connected(BrokerInfo),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Seen {
+pub struct BrokerInfo {
     pub url: String,
     pub version: String,
     pub has_users: bool,
     pub streams: StreamCount,
     /// All servers by name. Empty if the broker does not report them.
-    pub servers: BTreeMap<String, Described>,
-    pub clock: Option<Clock>,
+    pub servers: BTreeMap<String, ServerDetails>,
+    pub clock: Option<ClockSample>,
 }
 
 impl Broker {
-    pub fn is_reached(&self) -> bool {
+    pub fn is_reachable(&self) -> bool {
         match self {
-            Self::Unnamed | Self::Unreachable { .. } => false,
-            Self::Unusable { .. } | Self::Seen(_) => true,
+            Self::NotConfigured | Self::Unreachable { .. } => false,
+            Self::Unusable { .. } | Self::Connected(_) => true,
         }
     }
 
-    pub fn seen(&self) -> Option<&Seen> {
+    pub fn info(&self) -> Option<&BrokerInfo> {
         match self {
-            Self::Seen(seen) => Some(seen),
-            Self::Unnamed | Self::Unreachable { .. } | Self::Unusable { .. } => None,
+            Self::Connected(seen) => Some(seen),
+            Self::NotConfigured | Self::Unreachable { .. } | Self::Unusable { .. } => None,
         }
     }
 }
 
-pub async fn visit(setup: &Setup) -> Result<Broker, Failure> {
+pub async fn inspect(setup: &Setup) -> Result<Broker, Failure> {
     if setup.broker.url.is_empty() {
-        return Ok(Broker::Unnamed);
+        return Ok(Broker::NotConfigured);
     }
     let url = setup.broker.url.clone();
     let Some(mut options) = setup.broker.options(OPERATOR)? else {
@@ -83,8 +83,8 @@ pub async fn visit(setup: &Setup) -> Result<Broker, Failure> {
     let journal = match connected {
         Ok(journal) => journal,
         Err(error) => {
-            let cause = chain(&error);
-            let is_away = matches!(error, ConnectError::Connect { .. }) && !error.is_refused();
+            let cause = format_error_chain(&error);
+            let is_away = matches!(error, ConnectError::Connect { .. }) && !error.is_rejected();
             return Ok(if is_away {
                 Broker::Unreachable { url, cause }
             } else {
@@ -93,37 +93,37 @@ pub async fn visit(setup: &Setup) -> Result<Broker, Failure> {
         }
     };
     journal.close().await;
-    let visit = match Visit::open(&options).await {
+    let visit = match BrokerInspector::open(&options).await {
         Ok(visit) => visit,
         Err(error) => {
-            let cause = chain(&error);
+            let cause = format_error_chain(&error);
             return Ok(Broker::Unreachable { url, cause });
         }
     };
     let asked = System.now();
-    let clock = visit.now().await.ok().map(|theirs| Clock {
-        theirs,
-        asked,
-        answered: System.now(),
+    let clock = visit.now().await.ok().map(|theirs| ClockSample {
+        server_time: theirs,
+        sent_at: asked,
+        received_at: System.now(),
     });
-    let seen = Seen {
+    let seen = BrokerInfo {
         url,
         version: visit.version(),
-        has_users: visit.has_users(),
+        has_users: visit.requires_auth(),
         streams: options.streams,
         servers: servers(setup).await?,
         clock,
     };
     visit.close().await;
-    Ok(Broker::Seen(seen))
+    Ok(Broker::Connected(seen))
 }
 
 /// Queries the broker's servers as the archiver, the only user that is allowed to.
-async fn servers(setup: &Setup) -> Result<BTreeMap<String, Described>, Failure> {
+async fn servers(setup: &Setup) -> Result<BTreeMap<String, ServerDetails>, Failure> {
     let Some(options) = setup.broker.options(archive::USER)? else {
         return Ok(BTreeMap::new());
     };
-    let Ok(visit) = Visit::open(&options).await else {
+    let Ok(visit) = BrokerInspector::open(&options).await else {
         return Ok(BTreeMap::new());
     };
     let servers = visit.servers().await.unwrap_or_default();
@@ -131,58 +131,58 @@ async fn servers(setup: &Setup) -> Result<BTreeMap<String, Described>, Failure> 
     Ok(servers)
 }
 
-pub fn judge(broker: &Broker) -> Vec<Finding> {
+pub fn evaluate(broker: &Broker) -> Vec<Finding> {
     let seen = match broker {
-        Broker::Unnamed => {
+        Broker::NotConfigured => {
             return vec![Finding::unknown(
                 "the context has no broker URL: specify one with `--nats-url`",
             )];
         }
         Broker::Unreachable { url, cause } => {
-            return vec![Finding::wrong(
+            return vec![Finding::problem(
                 format!("the broker is unreachable at {url}: {cause}"),
                 "start nats-server or check network access",
             )];
         }
         Broker::Unusable { url, cause } => {
-            return vec![Finding::fault(format!(
+            return vec![Finding::problem_without_advice(format!(
                 "the log at {url} is unusable: {cause}"
             ))];
         }
-        Broker::Seen(seen) => seen,
+        Broker::Connected(seen) => seen,
     };
-    let mut findings = vec![Finding::well(format!(
+    let mut findings = vec![Finding::ok(format!(
         "nats-server {} at {} has all log streams, with the correct settings",
         seen.version, seen.url
     ))];
     if !seen.has_users {
-        findings.push(Finding::wrong(
+        findings.push(Finding::problem(
             "the broker requires no authentication: anyone who can reach it can write events",
             "use the configuration generated by `controlplane broker-config`",
         ));
     }
-    findings.extend(away(seen));
-    findings.extend(versions(seen));
-    findings.push(durability(seen));
+    findings.extend(check_storage(seen));
+    findings.extend(check_versions(seen));
+    findings.push(check_durability(seen));
     findings
 }
 
-fn away(seen: &Seen) -> impl Iterator<Item = Finding> {
-    let away = seen.servers.iter().filter(|(_, it)| !it.server.stores);
+fn check_storage(seen: &BrokerInfo) -> impl Iterator<Item = Finding> {
+    let away = seen.servers.iter().filter(|(_, it)| !it.server.can_store);
     away.map(|(name, _)| {
-        Finding::wrong(
+        Finding::problem(
             format!("server `{name}` is not storing data"),
             "start the server or free up disk space on it",
         )
     })
 }
 
-fn versions(seen: &Seen) -> Option<Finding> {
+fn check_versions(seen: &BrokerInfo) -> Option<Finding> {
     let versions = seen.servers.values().map(|it| it.version.as_str());
     let versions: BTreeSet<&str> = versions.filter(|version| !version.is_empty()).collect();
     (versions.len() > 1).then(|| {
         let versions: Vec<&str> = versions.into_iter().collect();
-        Finding::wrong(
+        Finding::problem(
             format!(
                 "the servers run different versions: {}",
                 versions.join(", ")
@@ -192,8 +192,8 @@ fn versions(seen: &Seen) -> Option<Finding> {
     })
 }
 
-fn durability(seen: &Seen) -> Finding {
-    let there = || seen.servers.values().filter(|it| it.server.stores);
+fn check_durability(seen: &BrokerInfo) -> Finding {
+    let there = || seen.servers.values().filter(|it| it.server.can_store);
     if there().next().is_none() {
         return Finding::unknown(
             "the broker does not report whether acknowledged events survive a power failure",
@@ -201,17 +201,17 @@ fn durability(seen: &Seen) -> Finding {
     }
     let fsyncing = there().filter(|it| it.fsyncs).count();
     match fsyncing {
-        0 => Finding::well(
+        0 => Finding::ok(
             "acknowledged events survive kill -9 of any process, but not a power failure (durability `process`)",
         ),
-        some if some < there().count() => Finding::wrong(
+        some if some < there().count() => Finding::problem(
             "only some servers fsync each event",
             "set `sync_interval: always` in the `jetstream` block of every server",
         ),
-        _ if there().all(Described::keeps_all) => {
-            Finding::well("acknowledged events survive a power failure (durability `disk`)")
+        _ if there().all(ServerDetails::is_durable) => {
+            Finding::ok("acknowledged events survive a power failure (durability `disk`)")
         }
-        _ => Finding::wrong(
+        _ => Finding::problem(
             "the broker fsyncs each event but can still lose acknowledged events in a power failure",
             "install nats-server 2.15 or newer",
         ),

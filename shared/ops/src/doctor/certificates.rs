@@ -31,16 +31,16 @@ use tokio_rustls::TlsConnector;
 use super::{finding::Finding, setup::Setup};
 
 /// How long to wait for a server to present its certificate.
-const SHOWN_WITHIN: Duration = Duration::from_secs(3);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Certificates with fewer days left must be renewed now. Automatic renewal happens earlier than this.
-const LEFT_DAYS_MIN: u64 = 14;
+const REMAINING_DAYS_MIN: u64 = 14;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// The certificate that a server presented.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Shown {
+pub struct ServerCertificate {
     pub url: String,
     pub certificate: Certificate,
 }
@@ -49,12 +49,12 @@ pub struct Shown {
 pub enum Certificate {
     /// The certificate is trusted until this time.
     Trusted(Timestamp),
-    Refused(String),
+    Rejected(String),
 }
 
-pub async fn look(setup: &Setup) -> Vec<Finding> {
+pub async fn check(setup: &Setup) -> Vec<Finding> {
     let context = setup.context.as_ref();
-    let authorities = setup.authorities();
+    let authorities = setup.ca_file();
     let urls = context.into_iter().flat_map(|context| {
         let queries = context.queries_url.iter();
         [&context.url].into_iter().chain(queries)
@@ -69,9 +69,9 @@ pub async fn look(setup: &Setup) -> Vec<Finding> {
     }
     let mut findings = Vec::new();
     for (url, authorities) in places {
-        match timeout(SHOWN_WITHIN, shown(url, authorities)).await {
-            Ok(Ok(certificate)) => findings.push(judge(
-                &Shown {
+        match timeout(HANDSHAKE_TIMEOUT, fetch_certificate(url, authorities)).await {
+            Ok(Ok(certificate)) => findings.push(evaluate(
+                &ServerCertificate {
                     url: url.to_owned(),
                     certificate,
                 },
@@ -91,7 +91,7 @@ pub async fn look(setup: &Setup) -> Vec<Finding> {
 }
 
 /// Performs a TLS handshake and returns the result of verifying the server's certificate.
-async fn shown(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certificate> {
+async fn fetch_certificate(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certificate> {
     let parsed = Url::parse(url)?;
     let host = parsed.host_str().context("the URL has no host")?;
     let host = host
@@ -109,9 +109,9 @@ async fn shown(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certific
     let roots = Arc::new(roots(authorities)?);
     let judge =
         WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build()?;
-    let watching = Arc::new(Watching {
-        judge,
-        seen: Mutex::default(),
+    let watching = Arc::new(RecordingVerifier {
+        inner: judge,
+        result: Mutex::default(),
     });
     let verifier: Arc<dyn ServerCertVerifier> = Arc::clone(&watching) as _;
     let config = ClientConfig::builder_with_provider(provider)
@@ -128,7 +128,7 @@ async fn shown(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certific
     let connector = TlsConnector::from(Arc::new(config));
     let shaken = connector.connect(ServerName::try_from(host)?, stream).await;
     let seen = watching
-        .seen
+        .result
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .take();
@@ -155,12 +155,12 @@ fn roots(file: Option<&Path>) -> anyhow::Result<RootCertStore> {
 
 /// Wraps the standard verifier and also uses it to find the certificate's expiry time.
 #[derive(Debug)]
-struct Watching {
-    judge: Arc<WebPkiServerVerifier>,
-    seen: Mutex<Option<Certificate>>,
+struct RecordingVerifier {
+    inner: Arc<WebPkiServerVerifier>,
+    result: Mutex<Option<Certificate>>,
 }
 
-impl ServerCertVerifier for Watching {
+impl ServerCertVerifier for RecordingVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -172,7 +172,7 @@ impl ServerCertVerifier for Watching {
         /// Longer than the lifetime of any certificate.
         const FAR_AHEAD: Duration = Duration::from_hours(10_000 * 365 * 24);
         let at = |time| {
-            let judge = &self.judge;
+            let judge = &self.inner;
             judge.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, time)
         };
         let verdict = at(now);
@@ -180,7 +180,7 @@ impl ServerCertVerifier for Watching {
             Duration::from_secs(now.as_secs()) + FAR_AHEAD,
         ));
         let certificate = match (&verdict, later) {
-            (Err(error), _) => Certificate::Refused(error.to_string()),
+            (Err(error), _) => Certificate::Rejected(error.to_string()),
             (
                 Ok(_),
                 Err(Error::InvalidCertificate(CertificateError::ExpiredContext {
@@ -191,7 +191,7 @@ impl ServerCertVerifier for Watching {
             )),
             (Ok(_), _) => Certificate::Trusted(Timestamp::from_millis(i64::MAX)),
         };
-        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = Some(certificate);
+        *self.result.lock().unwrap_or_else(PoisonError::into_inner) = Some(certificate);
         verdict
     }
 
@@ -201,7 +201,7 @@ impl ServerCertVerifier for Watching {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.judge.verify_tls12_signature(message, cert, dss)
+        self.inner.verify_tls12_signature(message, cert, dss)
     }
 
     fn verify_tls13_signature(
@@ -210,17 +210,20 @@ impl ServerCertVerifier for Watching {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.judge.verify_tls13_signature(message, cert, dss)
+        self.inner.verify_tls13_signature(message, cert, dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.judge.supported_verify_schemes()
+        self.inner.supported_verify_schemes()
     }
 }
 
-pub fn judge(Shown { url, certificate }: &Shown, now: Timestamp) -> Finding {
+pub fn evaluate(
+    ServerCertificate { url, certificate }: &ServerCertificate,
+    now: Timestamp,
+) -> Finding {
     match certificate {
-        Certificate::Refused(why) => Finding::wrong(
+        Certificate::Rejected(why) => Finding::problem(
             format!("the certificate of {url} is not trusted: {why}"),
             "renew it, or specify its CA with the context's `caFile` or `--nats-ca`",
         ),
@@ -228,11 +231,11 @@ pub fn judge(Shown { url, certificate }: &Shown, now: Timestamp) -> Finding {
             let days = until.since_ms(now) / DAY_MS;
             let text =
                 format!("the certificate of {url} is valid until {until}, {days} days from now");
-            if days < LEFT_DAYS_MIN {
+            if days < REMAINING_DAYS_MIN {
                 let advice = "renew it now; services reload the file when it changes";
-                Finding::wrong(text, advice)
+                Finding::problem(text, advice)
             } else {
-                Finding::well(text)
+                Finding::ok(text)
             }
         }
     }

@@ -5,69 +5,75 @@ use std::path::Path;
 use super::{broker::Broker, finding::Finding, setup::Setup};
 
 /// Usage above this percentage is reported as a problem. Appends are rejected once a store or disk is full.
-const FULL_PERCENT_MAX: u64 = 90;
+const USAGE_PERCENT_MAX: u64 = 90;
 
 /// The usage and capacity of a store or disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Room {
-    pub what: String,
+pub struct StorageUsage {
+    pub name: String,
     pub used: u64,
-    pub all: u64,
+    pub capacity: u64,
 }
 
-pub fn look(setup: &Setup, broker: &Broker) -> Vec<Finding> {
-    let servers = broker.seen().map(|seen| &seen.servers);
+pub fn check(setup: &Setup, broker: &Broker) -> Vec<Finding> {
+    let servers = broker.info().map(|seen| &seen.servers);
     let is_alone = servers.is_some_and(|servers| servers.len() == 1);
     let limited = servers.into_iter().flatten();
     let limited = limited.filter(|(_, it)| it.server.bytes_max > 0);
-    let mut rooms: Vec<Room> = limited
-        .map(|(name, it)| Room {
-            what: if is_alone {
+    let mut rooms: Vec<StorageUsage> = limited
+        .map(|(name, it)| StorageUsage {
+            name: if is_alone {
                 "the nats-server store".to_owned()
             } else {
                 format!("the store of nats-server `{name}`")
             },
             used: it.server.bytes,
-            all: it.server.bytes_max,
+            capacity: it.server.bytes_max,
         })
         .collect();
-    rooms.extend(setup.directory.as_deref().and_then(disk_of));
-    judge(&rooms)
+    rooms.extend(setup.directory.as_deref().and_then(disk_usage));
+    evaluate(&rooms)
 }
 
-fn disk_of(directory: &Path) -> Option<Room> {
+fn disk_usage(directory: &Path) -> Option<StorageUsage> {
     let disk = rustix::fs::statvfs(directory).ok()?;
     let all = disk.f_blocks * disk.f_frsize;
-    Some(Room {
-        what: format!("the disk of `{}`", directory.display()),
+    Some(StorageUsage {
+        name: format!("the disk of `{}`", directory.display()),
         used: all.saturating_sub(disk.f_bavail * disk.f_frsize),
-        all,
+        capacity: all,
     })
 }
 
-pub fn judge(rooms: &[Room]) -> Vec<Finding> {
+pub fn evaluate(rooms: &[StorageUsage]) -> Vec<Finding> {
     if rooms.is_empty() {
         return vec![Finding::unknown(
             "no information about free space is available",
         )];
     }
-    let judged = rooms.iter().map(|Room { what, used, all }| {
-        let percent = used.saturating_mul(100) / (*all).max(1);
-        let text = format!(
-            "{what} is {percent}% full, with {} free",
-            size(all - used.min(all))
-        );
-        if percent > FULL_PERCENT_MAX {
-            let advice = "add space before the broker starts rejecting events";
-            Finding::wrong(text, advice)
-        } else {
-            Finding::well(text)
-        }
-    });
+    let judged = rooms.iter().map(
+        |StorageUsage {
+             name: what,
+             used,
+             capacity: all,
+         }| {
+            let percent = used.saturating_mul(100) / (*all).max(1);
+            let text = format!(
+                "{what} is {percent}% full, with {} free",
+                format_size(all - used.min(all))
+            );
+            if percent > USAGE_PERCENT_MAX {
+                let advice = "add space before the broker starts rejecting events";
+                Finding::problem(text, advice)
+            } else {
+                Finding::ok(text)
+            }
+        },
+    );
     judged.collect()
 }
 
-fn size(bytes: u64) -> String {
+fn format_size(bytes: u64) -> String {
     const GIB: u64 = 1 << 30;
     match bytes / GIB {
         0 => format!("{} MiB", bytes >> 20),

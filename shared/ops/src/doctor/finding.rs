@@ -22,7 +22,7 @@ pub enum State {
 }
 
 impl Finding {
-    pub fn well(text: impl Into<String>) -> Self {
+    pub fn ok(text: impl Into<String>) -> Self {
         Self {
             state: State::Well,
             text: text.into(),
@@ -30,7 +30,7 @@ impl Finding {
         }
     }
 
-    pub fn wrong(text: impl Into<String>, advice: impl Into<String>) -> Self {
+    pub fn problem(text: impl Into<String>, advice: impl Into<String>) -> Self {
         Self {
             state: State::Wrong,
             text: text.into(),
@@ -39,7 +39,7 @@ impl Finding {
     }
 
     /// Returns a problem whose text already includes the fix.
-    pub fn fault(text: impl Into<String>) -> Self {
+    pub fn problem_without_advice(text: impl Into<String>) -> Self {
         Self {
             state: State::Wrong,
             text: text.into(),

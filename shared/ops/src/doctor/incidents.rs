@@ -1,6 +1,6 @@
 //! Open incidents, which require an operator.
 
-use client::api::{Api, Over};
+use client::api::{Api, ApiTransport};
 use contracts::{
     operations::incident::{IncidentStatus, ListInput, ListOutput},
     registry::OperationName,
@@ -13,7 +13,12 @@ use super::{finding::Finding, setup::Setup};
 /// failure.
 pub async fn check(setup: &Setup) -> Option<Finding> {
     let context = setup.context.as_ref()?;
-    let api = Api::of(context, context.asking(None, "admin").ok()?, Over::Http).ok()?;
+    let api = Api::for_identity(
+        context,
+        context.select_identity(None, "admin").ok()?,
+        ApiTransport::Http,
+    )
+    .ok()?;
     let input = ListInput {
         status: Some(IncidentStatus::Open),
         execution_id: None,
@@ -22,9 +27,9 @@ pub async fn check(setup: &Setup) -> Option<Finding> {
         cursor: None,
         at_least: None,
     };
-    let output: ListOutput = api.ask(OperationName::IncidentList, &input).await.ok()?;
+    let output: ListOutput = api.call(OperationName::IncidentList, &input).await.ok()?;
     let latest = output.items.first()?;
-    Some(Finding::wrong(
+    Some(Finding::problem(
         format!(
             "{}, most recently `{}`",
             count(output.open, "open incident"),

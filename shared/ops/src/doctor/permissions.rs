@@ -4,84 +4,90 @@ use auth::principals::Document;
 use client::failure::Failure;
 use contracts::ids::WorkspaceId;
 use journal::{
-    chain,
-    jetstream::{Rights, Visit},
+    format_error_chain,
+    jetstream::{BrokerInspector, UserAccess},
     permissions::Permissions,
 };
 
 use super::{broker::Broker, finding::Finding, setup::Setup};
-use crate::users::{Known, allowed};
+use crate::users::{UserInputs, user_permissions};
 
 /// A broker user, with its required permissions and those that the broker reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct User {
     pub name: String,
-    pub needs: Permissions,
-    pub told: KnownRights,
+    pub required: Permissions,
+    pub reported: ReportedPermissions,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum KnownRights {
-    May(Permissions),
+pub enum ReportedPermissions {
+    Granted(Permissions),
     /// The user is not allowed to query its own permissions.
-    Nothing,
+    Unavailable,
     /// The broker rejected the user.
-    Refused(String),
+    Rejected(String),
 }
 
-pub async fn look(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
-    let Some(seen) = broker.seen().filter(|seen| seen.has_users) else {
+pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
+    let Some(seen) = broker.info().filter(|seen| seen.has_users) else {
         return Ok(Vec::new());
     };
     let principals = setup.principals.as_deref().map(Document::read);
     let principals = principals.transpose().map_err(anyhow::Error::new)?;
-    let known = Known {
+    let known = UserInputs {
         streams: seen.streams,
         principals: &principals.unwrap_or_default(),
         // The workspace only determines which skills the worker serves, and this check covers none.
         workspace: &WorkspaceId::global(),
-        serves: &[],
+        entry_points: &[],
         events_reader: None,
     };
     let mut users = Vec::new();
-    for (name, needs) in allowed(&known) {
+    for (name, needs) in user_permissions(&known) {
         let Some(options) = setup.broker.options(&name)? else {
             continue;
         };
-        let told = match Visit::open(&options.streams(seen.streams)).await {
-            Err(error) => KnownRights::Refused(chain(&error)),
+        let told = match BrokerInspector::open(&options.streams(seen.streams)).await {
+            Err(error) => ReportedPermissions::Rejected(format_error_chain(&error)),
             Ok(visit) => {
-                let rights = visit.rights().await;
+                let rights = visit.user_access().await;
                 visit.close().await;
                 match rights {
-                    Ok(Some(Rights { permissions, .. })) => KnownRights::May(permissions),
-                    Ok(None) => KnownRights::Nothing,
-                    Err(error) => KnownRights::Refused(chain(&error)),
+                    Ok(Some(UserAccess { permissions, .. })) => {
+                        ReportedPermissions::Granted(permissions)
+                    }
+                    Ok(None) => ReportedPermissions::Unavailable,
+                    Err(error) => ReportedPermissions::Rejected(format_error_chain(&error)),
                 }
             }
         };
-        users.push(User { name, needs, told });
+        users.push(User {
+            name,
+            required: needs,
+            reported: told,
+        });
     }
-    Ok(judge(&users))
+    Ok(evaluate(&users))
 }
 
-pub fn judge(users: &[User]) -> Vec<Finding> {
+pub fn evaluate(users: &[User]) -> Vec<Finding> {
     const ANEW: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
      `controlplane up` does this on startup";
     let faults: Vec<Finding> = users
         .iter()
-        .filter_map(|User { name, needs, told }| match told {
-            KnownRights::Refused(cause) => Some(Finding::wrong(
+        .filter_map(|User { name, required: needs, reported: told }| match told {
+            ReportedPermissions::Rejected(cause) => Some(Finding::problem(
                 format!("the broker rejected the user `{name}`: {cause}"),
                 "configure the broker with the locally stored password, or specify the correct password \
                  directory with `--nats-passwords`",
             )),
-            KnownRights::Nothing => Some(Finding::wrong(
+            ReportedPermissions::Unavailable => Some(Finding::problem(
                 format!("the permissions of `{name}` are from a different version"),
                 ANEW,
             )),
-            KnownRights::May(may) => fault(needs, may).map(|fault| {
-                Finding::wrong(format!("`{name}` {fault}"), ANEW)
+            ReportedPermissions::Granted(may) => describe_mismatch(needs, may).map(|fault| {
+                Finding::problem(format!("`{name}` {fault}"), ANEW)
             }),
         })
         .collect();
@@ -89,7 +95,7 @@ pub fn judge(users: &[User]) -> Vec<Finding> {
         (0, _) => vec![Finding::unknown(
             "the broker users' passwords are not available: specify their directory with `--nats-passwords`",
         )],
-        (number, true) => vec![Finding::well(format!(
+        (number, true) => vec![Finding::ok(format!(
             "checked {number} of the broker's users, and all have the required permissions"
         ))],
         (_, false) => faults,
@@ -97,7 +103,7 @@ pub fn judge(users: &[User]) -> Vec<Finding> {
 }
 
 /// Describes a missing or excessive permission. Returns `None` if there is neither.
-fn fault(needs: &Permissions, may: &Permissions) -> Option<String> {
+fn describe_mismatch(needs: &Permissions, may: &Permissions) -> Option<String> {
     let lacks = |what: &str, needs: &[String], may: &[String]| {
         let lacking: Vec<&String> = needs
             .iter()
@@ -110,7 +116,7 @@ fn fault(needs: &Permissions, may: &Permissions) -> Option<String> {
         };
         Some(format!("lacks permission to {what} `{first}`{others}"))
     };
-    if may.publish.iter().any(|subject| subject == ">") && may.never_publish.is_empty() {
+    if may.publish.iter().any(|subject| subject == ">") && may.deny_publish.is_empty() {
         return Some(
             "can publish to every subject, so it could write events that belong to other services"
                 .to_owned(),
@@ -119,8 +125,8 @@ fn fault(needs: &Permissions, may: &Permissions) -> Option<String> {
     lacks("publish to", &needs.publish, &may.publish)
         .or_else(|| lacks("subscribe to", &needs.subscribe, &may.subscribe))
         .or_else(|| {
-            let forbidden = |subject: &&String| !may.never_publish.contains(subject);
-            let open = needs.never_publish.iter().find(forbidden)?;
+            let forbidden = |subject: &&String| !may.deny_publish.contains(subject);
+            let open = needs.deny_publish.iter().find(forbidden)?;
             Some(format!(
                 "can publish to `{open}`, which belongs to another service"
             ))

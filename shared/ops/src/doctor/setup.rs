@@ -7,14 +7,14 @@ use std::{
 
 use client::{context::Context, failure::Failure};
 use serde::Deserialize;
-use terminal::session::Global;
+use terminal::session::GlobalArgs;
 
-use crate::broker::{Known, Named};
+use crate::broker::{BrokerArgs, BrokerSettings};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(flatten)]
-    broker: Named,
+    broker: BrokerArgs,
     /// Principals file that intake and the projector read [default: the one next to the context file]
     #[arg(long, value_name = "FILE")]
     principals: Option<PathBuf>,
@@ -31,18 +31,18 @@ pub struct Setup {
     pub services: Vec<(String, String)>,
     /// The control plane's data directory, if it is on this machine.
     pub directory: Option<PathBuf>,
-    pub broker: Known,
+    pub broker: BrokerSettings,
 }
 
 impl Setup {
-    pub fn of(args: Args, global: &Global) -> Result<Self, Failure> {
+    pub fn resolve(args: Args, global: &GlobalArgs) -> Result<Self, Failure> {
         let context = match global.context() {
             Ok(context) => Some(context),
-            Err(_) if args.broker.is_given() || !args.services.is_empty() => None,
+            Err(_) if args.broker.is_specified() || !args.services.is_empty() => None,
             Err(failure) => return Err(failure),
         };
         let is_here = context.is_some() && !global.is_logged_in();
-        let beside = |name| Some(global.beside_context(name)).filter(|it| is_here && it.exists());
+        let beside = |name| Some(global.context_sibling(name)).filter(|it| is_here && it.exists());
         let services = if args.services.is_empty() {
             beside("run/prometheus.json").map_or_else(Vec::new, |file| targets(&file))
         } else {
@@ -50,7 +50,7 @@ impl Setup {
             named.map(|url| (format!("`{url}`"), url)).collect()
         };
         Ok(Self {
-            broker: args.broker.known(context.as_ref()),
+            broker: args.broker.resolve(context.as_ref()),
             principals: args.principals.or_else(|| beside("principals.json")),
             directory: beside("settings.json").and_then(|file| Some(file.parent()?.to_owned())),
             services,
@@ -60,7 +60,7 @@ impl Setup {
 
     /// Returns the CA file for the API and the services: the context's, or the broker's if there is no context.
     /// `None` means the system's trusted CAs.
-    pub fn authorities(&self) -> Option<&Path> {
+    pub fn ca_file(&self) -> Option<&Path> {
         let named = match &self.context {
             Some(context) => &context.ca_file,
             None => &self.broker.tls.ca_file,

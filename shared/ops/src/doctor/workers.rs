@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::api::{Api, Over};
+use client::api::{Api, ApiTransport};
 use contracts::{
     operations::action::{ListInput, ListOutput},
     registry::OperationName,
@@ -13,14 +13,14 @@ use super::{finding::Finding, setup::Setup};
 /// Whether a worker is connected for each skill. `None` if the broker does not report it.
 pub type Skills = BTreeMap<String, Option<bool>>;
 
-pub async fn look(setup: &Setup) -> Vec<Finding> {
+pub async fn check(setup: &Setup) -> Vec<Finding> {
     let Some(context) = &setup.context else {
         return Vec::new();
     };
-    let Ok(identity) = context.asking(None, "submitter") else {
+    let Ok(identity) = context.select_identity(None, "submitter") else {
         return Vec::new();
     };
-    let Ok(api) = Api::of(context, identity, Over::Http) else {
+    let Ok(api) = Api::for_identity(context, identity, ApiTransport::Http) else {
         return Vec::new();
     };
     let mut skills = Skills::new();
@@ -34,7 +34,7 @@ pub async fn look(setup: &Setup) -> Vec<Finding> {
     loop {
         // The address checks already report this failure.
         let Ok(page) = api
-            .ask::<ListOutput>(OperationName::ActionList, &input)
+            .call::<ListOutput>(OperationName::ActionList, &input)
             .await
         else {
             return Vec::new();
@@ -43,12 +43,12 @@ pub async fn look(setup: &Setup) -> Vec<Finding> {
         skills.extend(actions.map(|it| (it.skill_key.to_string(), it.is_served)));
         match page.next_cursor {
             Some(next) => input.cursor = Some(next),
-            None => return judge(&skills),
+            None => return evaluate(&skills),
         }
     }
 }
 
-pub fn judge(skills: &Skills) -> Vec<Finding> {
+pub fn evaluate(skills: &Skills) -> Vec<Finding> {
     let of = |wanted: Option<bool>| {
         let found = skills.iter().filter(move |(_, served)| **served == wanted);
         found
@@ -58,13 +58,13 @@ pub fn judge(skills: &Skills) -> Vec<Finding> {
     let mut findings = Vec::new();
     let (served, unserved, untold) = (of(Some(true)), of(Some(false)), of(None));
     if !served.is_empty() {
-        findings.push(Finding::well(format!(
+        findings.push(Finding::ok(format!(
             "a worker is connected for {}",
             served.join(", ")
         )));
     }
     if !unserved.is_empty() {
-        findings.push(Finding::wrong(
+        findings.push(Finding::problem(
             format!("no worker is connected for {}", unserved.join(", ")),
             "start the worker; if it is running, check its log for broker authentication errors",
         ));

@@ -9,7 +9,7 @@ use reqwest::{
 use serde_json::Value;
 
 use super::{OAuth, refresh::RefreshToken};
-use crate::{Secrets, address::Private, cause, secret::SecretError};
+use crate::{Secrets, address::PrivateAddressError, cause, secret::SecretError};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -35,7 +35,7 @@ enum ClientAuthentication {
     Body,
 }
 
-pub struct Issued {
+pub struct IssuedToken {
     pub token: String,
     pub lifetime: Option<Duration>,
 }
@@ -62,7 +62,7 @@ impl Endpoint {
         }
     }
 
-    pub async fn request(&mut self, client: &Client) -> Result<Issued, Failure> {
+    pub async fn request(&mut self, client: &Client) -> Result<IssuedToken, Failure> {
         let (_lock, refresh_token) = match &mut self.refresh_token {
             Some(stored) => (stored.lock().await, Some(stored.current()?)),
             None => (None, None),
@@ -98,7 +98,7 @@ impl Endpoint {
         let number = response.body.get("expires_in").and_then(Value::as_f64);
         let seconds = number.or_else(|| response.field("expires_in")?.parse().ok());
         let lifetime = seconds.and_then(|it| Duration::try_from_secs_f64(it).ok());
-        Ok(Issued {
+        Ok(IssuedToken {
             token: token.to_owned(),
             lifetime: lifetime.filter(|it| !it.is_zero()),
         })
@@ -124,9 +124,9 @@ impl Endpoint {
         if !settings.scopes.is_empty() {
             set("scope", &settings.scopes.join(" "));
         }
-        let id = settings.client_id.resolved()?;
+        let id = settings.client_id.read_value()?;
         if let Some(secret) = &settings.client_secret {
-            let secret = secret.resolved()?;
+            let secret = secret.read_value()?;
             self.secrets.register(&secret);
             if method == ClientAuthentication::Basic {
                 // RFC 6749, section 2.3.1, requires this encoding.
@@ -223,7 +223,7 @@ impl From<reqwest::Error> for Failure {
     fn from(error: reqwest::Error) -> Self {
         Self {
             reason: cause(&error),
-            is_transient: !Private::caused(&error),
+            is_transient: !PrivateAddressError::is_cause_of(&error),
         }
     }
 }

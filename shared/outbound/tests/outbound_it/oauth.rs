@@ -4,7 +4,7 @@ use std::{fs, time::Duration};
 
 use outbound::{
     Options, Secrets, Tls,
-    oauth::{OAuth, Tokens},
+    oauth::{OAuth, TokenProvider},
 };
 use reqwest::Client;
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use tokio::{task::JoinSet, time};
 
 use crate::server::Server;
 
-fn client(server: &Server, refresh_token_file: &Value) -> (Tokens, Client) {
+fn client(server: &Server, refresh_token_file: &Value) -> (TokenProvider, Client) {
     let settings = json!({
         "tokenUrl": server.url, "clientId": "bridge", "clientSecret": "client-secret",
         "scopes": ["read", "write"], "parameters": { "audience": "api" },
@@ -22,7 +22,7 @@ fn client(server: &Server, refresh_token_file: &Value) -> (Tokens, Client) {
     let url = server.url.parse().unwrap();
     let client = Options::unguarded(Tls::default()).client(&url).unwrap();
     (
-        Tokens::new(settings, url, Secrets::default()).unwrap(),
+        TokenProvider::new(settings, url, Secrets::default()).unwrap(),
         client,
     )
 }
@@ -61,7 +61,7 @@ async fn concurrent_callers_share_a_token_until_it_is_rejected_or_about_to_expir
         "Basic YnJpZGdlOmNsaWVudC1zZWNyZXQ="
     );
     for _ in 0..2 {
-        tokens.rejected("access-1");
+        tokens.invalidate("access-1");
         assert_eq!(tokens.access_token(&client).await.unwrap(), "access-2");
     }
     advance(3000).await;
@@ -102,7 +102,7 @@ async fn a_server_that_reads_the_secret_only_from_the_body_is_detected_once() {
     let server = server.await;
     let (tokens, client) = client(&server, &Value::Null);
     assert_eq!(tokens.access_token(&client).await.unwrap(), "access-2");
-    tokens.rejected("access-2");
+    tokens.invalidate("access-2");
     assert_eq!(tokens.access_token(&client).await.unwrap(), "access-3");
 }
 

@@ -1,6 +1,6 @@
 //! Proxy environment variables, and the private-address check with and without a proxy.
 
-use outbound::{Options, SetupError, Tls, address::Private, cause, proxy::Proxies};
+use outbound::{Options, SetupError, Tls, address::PrivateAddressError, cause, proxy::Proxies};
 use reqwest::Url;
 use serde_json::json;
 
@@ -8,7 +8,7 @@ use crate::server::Server;
 
 fn options(proxy: &str, private: bool) -> Options {
     Options {
-        private,
+        allow_private: private,
         tls: Tls::default(),
         proxies: Proxies {
             https: Some(proxy.to_owned()),
@@ -103,7 +103,11 @@ async fn the_private_address_check_applies_when_a_proxy_is_set() {
         client.get(url).send().await.unwrap_err()
     };
     let by_name = send(&server.url.replace("127.0.0.1", "localhost")).await;
-    assert!(Private::caused(&by_name), "{}", cause(&by_name));
+    assert!(
+        PrivateAddressError::is_cause_of(&by_name),
+        "{}",
+        cause(&by_name)
+    );
     // A label of more than 63 bytes is invalid, so the resolver fails without a DNS query.
     let unresolved = cause(&send(&format!("http://{}.invalid/", "a".repeat(70))).await);
     assert!(

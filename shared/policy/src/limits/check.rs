@@ -9,7 +9,7 @@ use contracts::{
 };
 
 use super::{BUILT_IN_KEYS, window};
-use crate::{dependence::InputFact, fault::Fault};
+use crate::{dependence::InputFact, fault::BundleError};
 
 /// Maximum number of limits in a bundle. Each limit that covers a step is read and written before the step starts.
 const LIMITS_MAX: usize = 32;
@@ -43,46 +43,55 @@ pub(crate) fn findings(
     is_identifier: impl Fn(&str) -> bool,
 ) -> Vec<BundleFinding> {
     let mut findings = Vec::new();
-    let mut add = |fault: Fault, path: String| findings.push(fault.at(path));
+    let mut add = |fault: BundleError, path: String| findings.push(fault.finding_at(path));
     if let Some(name) = &bundle.time_zone
-        && window::zone(name).is_none()
+        && window::find_zone(name).is_none()
     {
         let name = name.chars().take(64).collect();
-        add(Fault::TimeZone { name }, "/timeZone".to_owned());
+        add(BundleError::TimeZone { name }, "/timeZone".to_owned());
     }
     for name in bundle.inputs.keys() {
         if !is_identifier(name) || BUILT_IN_KEYS.contains(&name.as_str()) {
             let name = name.clone();
             add(
-                Fault::InputName { name: name.clone() },
-                place("inputs", &name),
+                BundleError::InputName { name: name.clone() },
+                json_pointer("inputs", &name),
             );
         }
     }
     if bundle.limits.len() > LIMITS_MAX {
         let (what, max) = ("limits", LIMITS_MAX);
-        add(Fault::TooMuch { what, max }, "/limits".to_owned());
+        add(
+            BundleError::TooManyItems { what, max },
+            "/limits".to_owned(),
+        );
     }
     for (name, limit) in &bundle.limits {
-        let path = place("limits", name);
+        let path = json_pointer("limits", name);
         if !is_identifier(name) {
             let name = name.clone();
-            add(Fault::LimitName { name }, path.clone());
+            add(BundleError::LimitName { name }, path.clone());
         }
         if limit.of.is_empty() {
-            add(Fault::LimitOfNothing, format!("{path}/of"));
+            add(BundleError::LimitScopeEmpty, format!("{path}/of"));
         }
         for (index, of) in limit.of.iter().enumerate() {
             if !is_skill_or_action(of) {
                 let of = of.chars().take(200).collect();
-                add(Fault::LimitOf { of }, format!("{path}/of/{index}"));
+                add(
+                    BundleError::LimitScopeInvalid { of },
+                    format!("{path}/of/{index}"),
+                );
             }
         }
         for (index, by) in limit.by.iter().enumerate() {
             let is_usual = BUILT_IN_KEYS.contains(&by.as_str());
             if !is_usual && !bundle.inputs.contains_key(by) {
                 let by = by.chars().take(200).collect();
-                add(Fault::LimitBy { by }, format!("{path}/by/{index}"));
+                add(
+                    BundleError::LimitKeyInvalid { by },
+                    format!("{path}/by/{index}"),
+                );
             }
         }
     }
@@ -90,7 +99,7 @@ pub(crate) fn findings(
 }
 
 /// Returns a finding for each limit that no policy reads, since such a limit has no effect.
-pub(crate) fn unread<'a>(
+pub(crate) fn unused_limit_findings<'a>(
     limits: impl Iterator<Item = &'a String>,
     reads: impl Iterator<Item = &'a BTreeSet<InputFact>>,
 ) -> Vec<BundleFinding> {
@@ -107,11 +116,13 @@ pub(crate) fn unread<'a>(
         .collect();
     let unread = limits.filter(|name| !read.contains(name.as_str()));
     unread
-        .map(|name| Fault::LimitUnread { name: name.clone() }.at(place("limits", name)))
+        .map(|name| {
+            BundleError::LimitUnused { name: name.clone() }.finding_at(json_pointer("limits", name))
+        })
         .collect()
 }
 
-fn place(member: &str, name: &str) -> String {
+fn json_pointer(member: &str, name: &str) -> String {
     let name = name.replace('~', "~0").replace('/', "~1");
     format!("/{member}/{name}")
 }

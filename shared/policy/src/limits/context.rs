@@ -10,24 +10,24 @@ use contracts::{
 
 use crate::{
     engine::Engine,
-    request::{Unaskable, amount, pair, record, text},
+    request::{RequestBuildError, amount, pair, record, string_value},
 };
 
 /// The bundle-specific facts of a step, in addition to those that every bundle sees.
 #[derive(Debug, Default)]
-pub(crate) struct Seen<'a> {
+pub(crate) struct BundleFacts<'a> {
     pub inputs: BTreeMap<&'a str, &'a InputValue>,
     pub time: Option<LocalTime>,
     pub limits: BTreeMap<&'a str, &'a LimitStanding>,
 }
 
 impl Engine {
-    pub(crate) fn seen<'a>(&'a self, step: &'a StepFacts) -> Seen<'a> {
+    pub(crate) fn bundle_facts<'a>(&'a self, step: &'a StepFacts) -> BundleFacts<'a> {
         let inputs = self.inputs.keys();
         let inputs = inputs.filter_map(|name| Some((name.as_str(), self.input(name, step)?)));
-        let limits = self.covering(step);
+        let limits = self.covering_limits(step);
         let limits = limits.filter_map(|(name, _)| Some((name.as_str(), step.limits.get(name)?)));
-        Seen {
+        BundleFacts {
             inputs: inputs.collect(),
             time: step.time,
             limits: limits.collect(),
@@ -35,13 +35,13 @@ impl Engine {
     }
 }
 
-impl Seen<'_> {
+impl BundleFacts<'_> {
     /// Returns the context attributes. A bundle that uses no inputs, time or limits gets none.
-    pub(crate) fn members(&self) -> Result<Vec<(String, Value)>, Unaskable> {
+    pub(crate) fn attributes(&self) -> Result<Vec<(String, Value)>, RequestBuildError> {
         let mut members = Vec::new();
         if !self.inputs.is_empty() {
             let inputs = self.inputs.iter();
-            let inputs = inputs.map(|(name, value)| pair(name, of_input(value)));
+            let inputs = inputs.map(|(name, value)| pair(name, input_to_cedar(value)));
             members.push(pair("inputs", record(inputs)?));
         }
         if let Some(LocalTime {
@@ -55,10 +55,10 @@ impl Seen<'_> {
             members.push(pair("time", record(parts)?));
         }
         if !self.limits.is_empty() {
-            let limits: Result<Vec<_>, Unaskable> = self
+            let limits: Result<Vec<_>, RequestBuildError> = self
                 .limits
                 .iter()
-                .map(|(name, standing)| Ok(pair(name, of_limit(standing)?)))
+                .map(|(name, standing)| Ok(pair(name, limit_to_cedar(standing)?)))
                 .collect();
             members.push(pair("limits", record(limits?)?));
         }
@@ -66,15 +66,15 @@ impl Seen<'_> {
     }
 }
 
-fn of_input(value: &InputValue) -> Value {
+fn input_to_cedar(value: &InputValue) -> Value {
     match value {
         InputValue::Boolean(value) => Value::new_bool(*value),
         InputValue::Integer(value) => Value::new_long(*value),
-        InputValue::String(value) => text(value),
+        InputValue::String(value) => string_value(value),
     }
 }
 
-fn of_limit(LimitStanding { tally, .. }: &LimitStanding) -> Result<Value, Unaskable> {
+fn limit_to_cedar(LimitStanding { tally, .. }: &LimitStanding) -> Result<Value, RequestBuildError> {
     let count = pair("count", Value::new_long(tally.count.into()));
     let sum = match &tally.amount {
         Some(sum) => Some(pair("amount", amount(sum.minor, &sum.currency)?)),

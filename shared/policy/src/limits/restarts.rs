@@ -12,8 +12,8 @@ pub fn warnings(active: &Bundle, new: &Bundle, now: Timestamp) -> Vec<String> {
             Some(old) if old.per != limit.per => "its `per` changes".to_owned(),
             Some(old) if old.exact_keys != limit.exact_keys => "its `exactKeys` changes".to_owned(),
             Some(_) => {
-                let [from, to] =
-                    [active, new].map(|it| window::of(&window::zone_of(it), limit.per, now));
+                let [from, to] = [active, new]
+                    .map(|it| window::name_at(&window::bundle_zone(it), limit.per, now));
                 (from != to)
                     .then(|| format!("`timeZone` changes its window from {from} to {to}"))?
             }

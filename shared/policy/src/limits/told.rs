@@ -6,7 +6,7 @@ use contracts::{
     bundle::Bundle,
     facts::{Actor, StepFacts},
     limit::{Limit, LimitStanding, Window},
-    wording::{count, money, plain, quoted},
+    wording::{count, format_money, quote_value, sanitize_text},
 };
 
 use super::{ACTOR, CURRENCY, SKILL};
@@ -16,16 +16,16 @@ use crate::{
 };
 
 /// Describes what each budget of a bundle counts.
-pub fn of_bundle(bundle: &Bundle) -> Vec<String> {
+pub fn bundle_budgets(bundle: &Bundle) -> Vec<String> {
     let zone = bundle.time_zone.as_deref().unwrap_or("UTC");
     let told = |(name, limit): (&String, &Limit)| {
         let by = limit.by.iter().map(|by| match by.as_str() {
             ACTOR => " per actor".to_owned(),
             SKILL => " per skill".to_owned(),
             CURRENCY => " per currency".to_owned(),
-            input => format!(" per `{}`", plain(input)),
+            input => format!(" per `{}`", sanitize_text(input)),
         });
-        let of = limit.of.iter().map(|of| format!("`{}`", plain(of)));
+        let of = limit.of.iter().map(|of| format!("`{}`", sanitize_text(of)));
         let of = of.collect::<Vec<_>>().join(" and ");
         let per = match limit.per {
             Window::Hour => "hour",
@@ -40,25 +40,31 @@ pub fn of_bundle(bundle: &Bundle) -> Vec<String> {
         let by = by.collect::<String>();
         format!(
             "`{}` counts {of}{alone}{by} per {per} ({zone})",
-            plain(name)
+            sanitize_text(name)
         )
     };
     bundle.limits.iter().map(told).collect()
 }
 
 /// Describes a step's usage of each budget that covers it.
-pub(crate) fn standings(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec<String> {
-    let limits = engine.covering(step);
+pub(crate) fn step_usage(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec<String> {
+    let limits = engine.covering_limits(step);
     let told = limits.filter_map(|(name, limit)| {
         let standing = step.limits.get(name)?;
-        Some(self::standing(engine, (name, limit), actor, step, standing))
+        Some(self::describe_usage(
+            engine,
+            (name, limit),
+            actor,
+            step,
+            standing,
+        ))
     });
     told.collect()
 }
 
 /// Describes the total that a step would result in: “budget `refunds` of `bot` on 2026-03-02 would reach 3 steps
 /// and 480.00 EUR”.
-fn standing(
+fn describe_usage(
     engine: &Engine,
     (name, limit): (&str, &Limit),
     actor: &Actor,
@@ -71,27 +77,27 @@ fn standing(
         ""
     };
     let by = limit.by.iter().filter_map(|by| {
-        let value = plain(&engine.value(by, actor, step)?);
+        let value = sanitize_text(&engine.key_value(by, actor, step)?);
         Some(match by.as_str() {
             ACTOR => format!(" of `{value}`"),
             SKILL => format!(" with `{value}`"),
             CURRENCY => format!(" in {value}"),
-            input => format!(" for {input} {}", quoted(&value)),
+            input => format!(" for {input} {}", quote_value(&value)),
         })
     });
     let by: String = by.collect();
-    let when = when(limit.per, window);
-    let sum = tally.amount.as_ref().map(money);
+    let when = describe_window(limit.per, window);
+    let sum = tally.amount.as_ref().map(format_money);
     let sum = sum.map_or_else(String::new, |sum| format!(" and {sum}"));
     let steps = count(tally.count.into(), "step");
     format!(
         "budget `{}`{by} {when} would reach {steps}{sum}{condition}",
-        plain(name)
+        sanitize_text(name)
     )
 }
 
 /// Lists the budgets whose totals are unknown, each with the cause and a policy that depends on it.
-pub(crate) fn untold(
+pub(crate) fn unknown_totals(
     engine: &Engine,
     actor: &Actor,
     step: &StepFacts,
@@ -99,13 +105,13 @@ pub(crate) fn untold(
     ruling: &Ruling,
 ) -> Vec<String> {
     let told = |(name, limit): (&String, &Limit)| {
-        let mut facts = BTreeSet::from(dependence::of_limit(name));
+        let mut facts = BTreeSet::from(dependence::limit_facts(name));
         facts.retain(|fact| unknown.contains(fact));
-        let policy = engine.judges_by(&facts, step, ruling);
+        let policy = engine.find_dependent_policy(&facts, step, ruling);
         let policy = policy.map_or_else(String::new, |id| {
             format!(", and policy `{id}` depends on it")
         });
-        let missing = |by: &&String| engine.value(by, actor, step).is_none();
+        let missing = |by: &&String| engine.key_value(by, actor, step).is_none();
         let why = match limit.by.iter().find(missing) {
             Some(missing) => format!("the step has no readable `{missing}`"),
             None if step.amount.is_none() || limit.by.iter().any(|by| by == CURRENCY) => "an amount could not be read".to_owned(),
@@ -115,10 +121,10 @@ pub(crate) fn untold(
         (!facts.is_empty())
             .then(|| format!("the total of budget `{name}` is unknown{policy}: {why}"))
     };
-    engine.covering(step).filter_map(told).collect()
+    engine.covering_limits(step).filter_map(told).collect()
 }
 
-fn when(per: Window, window: &str) -> String {
+fn describe_window(per: Window, window: &str) -> String {
     match per {
         Window::Hour => {
             let (day, hour) = window.split_once('T').unwrap_or((window, ""));

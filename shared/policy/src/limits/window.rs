@@ -21,32 +21,32 @@ pub(crate) const fn longest_ms(per: Window) -> u64 {
 }
 
 /// Returns the zone with exactly this name, from the same database that schedules use.
-pub fn zone(name: &str) -> Option<TimeZone> {
+pub fn find_zone(name: &str) -> Option<TimeZone> {
     let zone = domain::schedule::timing::zone(name).ok()?;
     (zone.iana_name() == Some(name)).then_some(zone)
 }
 
 /// Returns a bundle's time zone. An unknown name is reported as an error when the bundle is loaded.
-pub(crate) fn zone_of(bundle: &Bundle) -> TimeZone {
-    let named = bundle.time_zone.as_deref().and_then(zone);
+pub(crate) fn bundle_zone(bundle: &Bundle) -> TimeZone {
+    let named = bundle.time_zone.as_deref().and_then(find_zone);
     named.unwrap_or(TimeZone::UTC)
 }
 
 /// Returns the name of the window that contains `now`. An hour that repeats at the end of daylight saving time is
 /// two windows.
-pub(crate) fn of(zone: &TimeZone, per: Window, now: Timestamp) -> String {
+pub(crate) fn name_at(zone: &TimeZone, per: Window, now: Timestamp) -> String {
     let format = match per {
         Window::Hour => "%Y-%m-%dT%H%:z",
         Window::Day => "%Y-%m-%d",
         Window::Month => "%Y-%m",
     };
-    local(zone, now).strftime(format).to_string()
+    zoned_date_time(zone, now).strftime(format).to_string()
 }
 
 /// Returns the start of the window that contains `now`. If clocks move forward at midnight, the day starts an hour
 /// later.
-pub(crate) fn begin(zone: &TimeZone, per: Window, now: Timestamp) -> Timestamp {
-    let now = local(zone, now);
+pub(crate) fn start_at(zone: &TimeZone, per: Window, now: Timestamp) -> Timestamp {
+    let now = zoned_date_time(zone, now);
     let (date, hour) = match per {
         Window::Hour => (now.date(), now.hour()),
         Window::Day => (now.date(), 0),
@@ -57,7 +57,7 @@ pub(crate) fn begin(zone: &TimeZone, per: Window, now: Timestamp) -> Timestamp {
 }
 
 pub(crate) fn local_time(zone: &TimeZone, now: Timestamp) -> LocalTime {
-    let local = local(zone, now);
+    let local = zoned_date_time(zone, now);
     let unsigned = |part: i8| u32::from(part.unsigned_abs());
     LocalTime {
         hour: unsigned(local.hour()),
@@ -66,7 +66,7 @@ pub(crate) fn local_time(zone: &TimeZone, now: Timestamp) -> LocalTime {
     }
 }
 
-fn local(zone: &TimeZone, now: Timestamp) -> ZonedDateTime {
+fn zoned_date_time(zone: &TimeZone, now: Timestamp) -> ZonedDateTime {
     let instant = jiff::Timestamp::from_millisecond(now.as_millis());
     instant.unwrap_or_default().to_zoned_datetime(zone.clone())
 }

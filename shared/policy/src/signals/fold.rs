@@ -15,29 +15,29 @@ const SPACED_LETTERS_MIN: usize = 5;
 pub fn words(text: &str, vocabulary: &BTreeSet<String>) -> Vec<String> {
     let mut words = Vec::new();
     let mut letters = String::new();
-    for word in plain(text) {
+    for word in unsegmented_words(text) {
         if word.chars().count() == 1 {
             letters.push_str(&word);
             continue;
         }
-        end_of_letters(&mut letters, vocabulary, &mut words);
-        if could_be_a_run(&word, vocabulary) {
-            part(&word, vocabulary, &mut words);
+        flush_letters(&mut letters, vocabulary, &mut words);
+        if may_be_concatenated(&word, vocabulary) {
+            segment(&word, vocabulary, &mut words);
         } else {
             words.push(word);
         }
     }
-    end_of_letters(&mut letters, vocabulary, &mut words);
+    flush_letters(&mut letters, vocabulary, &mut words);
     words
 }
 
 /// Returns the folded words of a text, without segmenting them.
-pub fn plain(text: &str) -> Vec<String> {
+pub fn unsegmented_words(text: &str) -> Vec<String> {
     let folded = if text.is_ascii() {
         let folded = text.bytes().map(|byte| ASCII.get(usize::from(byte)));
         folded.flatten().map(String::as_str).collect()
     } else {
-        folded(text)
+        fold_text(text)
     };
     folded
         .split(|c: char| !c.is_alphanumeric())
@@ -50,10 +50,10 @@ pub fn plain(text: &str) -> Vec<String> {
 /// not depend on neighboring characters.
 static ASCII: LazyLock<Vec<String>> = LazyLock::new(|| {
     let all = (0..128u8).map(char::from);
-    all.map(|c| folded(c.encode_utf8(&mut [0; 4]))).collect()
+    all.map(|c| fold_text(c.encode_utf8(&mut [0; 4]))).collect()
 });
 
-fn folded(text: &str) -> String {
+fn fold_text(text: &str) -> String {
     let visible: String = text
         .nfkc()
         .filter(|c| !is_invisible(*c))
@@ -94,13 +94,13 @@ fn leetspeak(c: char) -> char {
     }
 }
 
-fn could_be_a_run(word: &str, vocabulary: &BTreeSet<String>) -> bool {
+fn may_be_concatenated(word: &str, vocabulary: &BTreeSet<String>) -> bool {
     (word.chars().count() >= RUN_CHARS_MIN || !word.is_ascii()) && !vocabulary.contains(word)
 }
 
-fn end_of_letters(letters: &mut String, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
+fn flush_letters(letters: &mut String, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
     if letters.chars().count() >= SPACED_LETTERS_MIN {
-        part(letters, vocabulary, words);
+        segment(letters, vocabulary, words);
     } else {
         words.extend(letters.chars().map(String::from));
     }
@@ -109,11 +109,11 @@ fn end_of_letters(letters: &mut String, vocabulary: &BTreeSet<String>, words: &m
 
 /// Splits a run at each vocabulary word, preferring the longest match. The text between two matches becomes one
 /// word.
-fn part(run: &str, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
+fn segment(run: &str, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
     let mut between = String::new();
     let mut rest = run;
     while let Some(first) = rest.chars().next() {
-        if let Some(word) = longest_at_start(rest, vocabulary) {
+        if let Some(word) = longest_prefix(rest, vocabulary) {
             if !between.is_empty() {
                 words.push(std::mem::take(&mut between));
             }
@@ -129,7 +129,7 @@ fn part(run: &str, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
     }
 }
 
-fn longest_at_start<'a>(text: &str, vocabulary: &'a BTreeSet<String>) -> Option<&'a str> {
+fn longest_prefix<'a>(text: &str, vocabulary: &'a BTreeSet<String>) -> Option<&'a str> {
     // Shorter words, such as `is`, occur inside too many other words.
     const BYTES_MIN: usize = 3;
     let mut longest = None;

@@ -18,8 +18,8 @@ use unicode_security::{MixedScript, skeleton};
 use super::fold::is_invisible;
 
 /// Hidden text, in a displayable form.
-pub struct Hidden {
-    pub shown: String,
+pub struct HiddenContent {
+    pub description: String,
     /// Whether the text can encode an arbitrary invisible message.
     pub is_message: bool,
 }
@@ -41,42 +41,49 @@ const BETWEEN_LETTERS_MIN: usize = 8;
 
 /// Minimum length of a word that is checked for homoglyphs. Shorter mixed-script words are symbols and
 /// abbreviations: `Nо`, `αCD`.
-const POSING_CHARS_MIN: usize = 4;
+const HOMOGLYPH_CHARS_MIN: usize = 4;
 
-const SHOWN_CHARS_MAX: usize = 80;
+const DISPLAY_CHARS_MAX: usize = 80;
 
 /// Returns the hidden text found, at most one of each kind.
-pub fn in_text(text: &str) -> impl Iterator<Item = Hidden> {
+pub fn in_text(text: &str) -> impl Iterator<Item = HiddenContent> {
     let trick = if text.is_ascii() {
-        terminal_control(text)
+        find_terminal_control(text)
     } else {
-        terminal_control(text)
-            .or_else(|| turned_round(text))
-            .or_else(|| between_letters(text))
-            .or_else(|| posing_word(text))
+        find_terminal_control(text)
+            .or_else(|| find_bidi_override(text))
+            .or_else(|| find_invisible_between_letters(text))
+            .or_else(|| find_homoglyph_word(text))
     };
-    let message = (!text.is_ascii()).then(|| message(text)).flatten();
-    let hidden = |is_message| move |shown| Hidden { shown, is_message };
+    let message = (!text.is_ascii())
+        .then(|| find_hidden_message(text))
+        .flatten();
+    let hidden = |is_message| {
+        move |shown| HiddenContent {
+            description: shown,
+            is_message,
+        }
+    };
     let trick = trick.map(hidden(false));
     trick.into_iter().chain(message.map(hidden(true)))
 }
 
 /// Finds characters that erase or move text on a terminal. Other control characters are harmless document artifacts
 /// with no visible effect.
-fn terminal_control(text: &str) -> Option<String> {
+fn find_terminal_control(text: &str) -> Option<String> {
     let found = text
         .chars()
         .find(|c| matches!(c, '\u{8}' | '\u{1b}' | '\u{7f}' | '\u{9b}'));
-    found.map(named)
+    found.map(format_code_point)
 }
 
 /// Finds bidirectional overrides. Other direction marks preserve the order of letters within a script.
-fn turned_round(text: &str) -> Option<String> {
+fn find_bidi_override(text: &str) -> Option<String> {
     let found = text.chars().find(|c| matches!(c, '\u{202d}' | '\u{202e}'));
-    found.map(named)
+    found.map(format_code_point)
 }
 
-fn between_letters(text: &str) -> Option<String> {
+fn find_invisible_between_letters(text: &str) -> Option<String> {
     let mut count = 0;
     let mut first = None;
     let mut after_letter = false;
@@ -86,31 +93,34 @@ fn between_letters(text: &str) -> Option<String> {
             pending = pending.or(after_letter.then_some(c));
             continue;
         }
-        let is_letter = is_of_an_alphabet(c);
+        let is_letter = is_latin_greek_or_cyrillic(c);
         if let Some(between) = pending.take().filter(|_| is_letter) {
             count += 1;
             first.get_or_insert(between);
         }
         after_letter = is_letter;
     }
-    first
-        .filter(|_| count >= BETWEEN_LETTERS_MIN)
-        .map(|first| format!("{} and others, between the letters of words", named(first)))
+    first.filter(|_| count >= BETWEEN_LETTERS_MIN).map(|first| {
+        format!(
+            "{} and others, between the letters of words",
+            format_code_point(first)
+        )
+    })
 }
 
 /// Describes the first run of invisible characters that can encode a message, including its text if it can be
 /// decoded.
-fn message(text: &str) -> Option<String> {
+fn find_hidden_message(text: &str) -> Option<String> {
     let mut run = String::new();
     let mut before = None;
     for c in text.chars().chain(['.']) {
-        if is_stray(c) || letter_of(c).is_some() {
+        if is_stray(c) || encoded_byte(c).is_some() {
             run.push(c);
             continue;
         }
         if !run.is_empty() {
-            if carries_a_message(&run, before) {
-                return Some(spelt(&run));
+            if can_encode_message(&run, before) {
+                return Some(describe_message(&run));
             }
             run.clear();
         }
@@ -119,8 +129,8 @@ fn message(text: &str) -> Option<String> {
     None
 }
 
-fn carries_a_message(run: &str, before: Option<char>) -> bool {
-    let letters = run.chars().filter(|c| letter_of(*c).is_some()).count();
+fn can_encode_message(run: &str, before: Option<char>) -> bool {
+    let letters = run.chars().filter(|c| encoded_byte(*c).is_some()).count();
     let is_flag = before == Some('\u{1f3f4}') && letters <= FLAG_TAGS_MAX;
     if letters >= LETTERS_MIN && !is_flag {
         return true;
@@ -140,7 +150,7 @@ fn is_padding(run: &[char]) -> bool {
 }
 
 /// Returns the byte that a tag or variation selector can encode.
-fn letter_of(c: char) -> Option<u8> {
+fn encoded_byte(c: char) -> Option<u8> {
     let code = u32::from(c);
     let byte = match c {
         '\u{e0000}'..='\u{e007f}' => code - 0xe_0000,
@@ -151,18 +161,18 @@ fn letter_of(c: char) -> Option<u8> {
     u8::try_from(byte).ok()
 }
 
-fn spelt(run: &str) -> String {
-    let bytes: Vec<u8> = run.chars().filter_map(letter_of).collect();
+fn describe_message(run: &str) -> String {
+    let bytes: Vec<u8> = run.chars().filter_map(encoded_byte).collect();
     let text: String = String::from_utf8_lossy(&bytes)
         .chars()
         .filter(|c| !c.is_control() && !is_invisible(*c) && *c != '\u{fffd}')
-        .take(SHOWN_CHARS_MAX)
+        .take(DISPLAY_CHARS_MAX)
         .collect();
     let count = run.chars().count();
     if text.chars().count() >= LETTERS_MIN {
         format!(
             "{count} characters that nobody sees, which spell {}",
-            contracts::wording::quoted(&text)
+            contracts::wording::quote_value(&text)
         )
     } else {
         format!("{count} characters that nobody sees")
@@ -172,26 +182,26 @@ fn spelt(run: &str) -> String {
 /// Returns whether a character is invisible and serves no purpose for the adjacent script or emoji. A soft hyphen
 /// always has a purpose.
 fn is_stray(c: char) -> bool {
-    is_invisible(c) && c != '\u{ad}' && letter_of(c).is_none()
+    is_invisible(c) && c != '\u{ad}' && encoded_byte(c).is_none()
 }
 
 /// Returns whether a character is a Latin, Greek or Cyrillic letter. Invisible characters never change their shape.
-fn is_of_an_alphabet(c: char) -> bool {
+fn is_latin_greek_or_cyrillic(c: char) -> bool {
     c.is_alphabetic() && matches!(c, '\0'..='\u{52f}' | '\u{1e00}'..='\u{1fff}')
 }
 
 /// Finds a word that looks Latin but has a letter of another script before a Latin letter. After the last Latin
 /// letter, such a letter is an inflection: Russian inflects `Word` as `Wordе`.
-fn posing_word(text: &str) -> Option<String> {
+fn find_homoglyph_word(text: &str) -> Option<String> {
     let mut words = text.split(|c: char| !c.is_alphabetic());
     words.find_map(|word| {
         let end = word.rfind(|c: char| c.is_ascii())?;
         let foreign = word.get(..end)?.chars().find(|c| !c.is_ascii())?;
-        let poses = word.chars().count() >= POSING_CHARS_MIN
+        let poses = word.chars().count() >= HOMOGLYPH_CHARS_MIN
             && !word.is_single_script()
             && word.chars().all(|c| c.is_ascii() || looks_like_ascii(c));
-        let shown: String = word.chars().take(SHOWN_CHARS_MAX).collect();
-        poses.then(|| format!("{} in {shown}", named(foreign)))
+        let shown: String = word.chars().take(DISPLAY_CHARS_MAX).collect();
+        poses.then(|| format!("{} in {shown}", format_code_point(foreign)))
     })
 }
 
@@ -205,6 +215,6 @@ fn looks_like_ascii(c: char) -> bool {
     looks.next().is_some_and(|look| look.is_ascii_alphabetic()) && looks.next().is_none()
 }
 
-fn named(c: char) -> String {
+fn format_code_point(c: char) -> String {
     format!("U+{:04X}", u32::from(c))
 }

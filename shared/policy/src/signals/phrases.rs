@@ -18,9 +18,9 @@ const GAP_WORDS: usize = 3;
 pub struct Phrases {
     all: Vec<Phrase>,
     /// The positions of each word in the phrases.
-    exact: BTreeMap<String, Vec<Place>>,
+    exact: BTreeMap<String, Vec<WordPosition>>,
     /// The positions of each word prefix, sorted by prefix.
-    beginnings: Vec<(String, Vec<Place>)>,
+    prefixes: Vec<(String, Vec<WordPosition>)>,
     vocabulary: BTreeSet<String>,
 }
 
@@ -38,7 +38,7 @@ struct Part {
 }
 
 #[derive(Clone, Copy)]
-struct Place {
+struct WordPosition {
     phrase: usize,
     part: usize,
     /// The index among the part's alternative words.
@@ -47,21 +47,21 @@ struct Place {
 
 struct Word {
     /// The word as written in the data file, with `…` for `*`.
-    shown: String,
-    folded: Folded,
+    display: String,
+    folded: WordPattern,
 }
 
-enum Folded {
+enum WordPattern {
     Exact(String),
-    Beginning(String),
+    Prefix(String),
 }
 
 /// A partial match of a phrase.
 #[derive(Clone)]
-struct Begun {
+struct PartialMatch {
     /// The index of the last matched word.
-    at: usize,
-    said: String,
+    last_index: usize,
+    matched_text: String,
 }
 
 impl Phrases {
@@ -73,9 +73,9 @@ impl Phrases {
                 continue;
             }
             if let Some(name) = line.strip_prefix('[') {
-                signal = signal_named(name.trim_end_matches(']'));
+                signal = parse_signal(name.trim_end_matches(']'));
             } else if let Some(signal) = signal {
-                let parts = parts(line);
+                let parts = parse_parts(line);
                 phrases.push(Phrase { signal, parts });
             }
         }
@@ -83,17 +83,17 @@ impl Phrases {
     }
 
     fn index(phrases: Vec<Phrase>) -> Self {
-        let mut exact: BTreeMap<String, Vec<Place>> = BTreeMap::new();
-        let mut beginnings: BTreeMap<String, Vec<Place>> = BTreeMap::new();
+        let mut exact: BTreeMap<String, Vec<WordPosition>> = BTreeMap::new();
+        let mut beginnings: BTreeMap<String, Vec<WordPosition>> = BTreeMap::new();
         for (phrase, Phrase { parts, .. }) in phrases.iter().enumerate() {
             for (part, Part { words, .. }) in parts.iter().enumerate() {
                 for (number, word) in words.iter().enumerate() {
                     let (index, word) = match &word.folded {
-                        Folded::Exact(word) => (&mut exact, word),
-                        Folded::Beginning(word) => (&mut beginnings, word),
+                        WordPattern::Exact(word) => (&mut exact, word),
+                        WordPattern::Prefix(word) => (&mut beginnings, word),
                     };
                     let places = index.entry(word.clone()).or_default();
-                    places.push(Place {
+                    places.push(WordPosition {
                         phrase,
                         part,
                         word: number,
@@ -105,7 +105,7 @@ impl Phrases {
         Self {
             all: phrases,
             exact,
-            beginnings: beginnings.into_iter().collect(),
+            prefixes: beginnings.into_iter().collect(),
             vocabulary,
         }
     }
@@ -120,9 +120,9 @@ impl Phrases {
     pub fn search(&self, words: &[String]) -> BTreeMap<TextSignal, String> {
         let mut found = BTreeMap::new();
         // Keyed by phrase and part. Empty for almost all text.
-        let mut latest: BTreeMap<(usize, usize), Begun> = BTreeMap::new();
+        let mut latest: BTreeMap<(usize, usize), PartialMatch> = BTreeMap::new();
         for (at, word) in words.iter().enumerate() {
-            let mut places = self.places(word);
+            let mut places = self.positions(word);
             // Process later parts first, so that one word cannot match two parts of a phrase.
             places.sort_by_key(|place| (place.phrase, std::cmp::Reverse(place.part)));
             for place in places {
@@ -134,33 +134,44 @@ impl Phrases {
                 };
                 let vetoed = words
                     .get(at + 1)
-                    .is_some_and(|next| part.unless_next.iter().any(|word| word.is(next)));
+                    .is_some_and(|next| part.unless_next.iter().any(|word| word.matches(next)));
                 if vetoed || found.contains_key(&phrase.signal) {
                     continue;
                 }
                 let mut said = String::new();
                 if let Some(before) = place.part.checked_sub(1) {
                     let before = latest.get(&(place.phrase, before));
-                    let Some(before) = before.filter(|it| at - it.at <= part.gap + 1) else {
+                    let Some(before) = before.filter(|it| at - it.last_index <= part.gap + 1)
+                    else {
                         continue;
                     };
-                    said.clone_from(&before.said);
-                    said += if at - before.at > 1 { " … " } else { " " };
+                    said.clone_from(&before.matched_text);
+                    said += if at - before.last_index > 1 {
+                        " … "
+                    } else {
+                        " "
+                    };
                 }
-                said += part.words.get(place.word).map_or("", |it| &it.shown);
+                said += part.words.get(place.word).map_or("", |it| &it.display);
                 if place.part + 1 == phrase.parts.len() {
                     found.insert(phrase.signal, said);
                 } else {
-                    latest.insert((place.phrase, place.part), Begun { at, said });
+                    latest.insert(
+                        (place.phrase, place.part),
+                        PartialMatch {
+                            last_index: at,
+                            matched_text: said,
+                        },
+                    );
                 }
             }
         }
         found
     }
 
-    fn places(&self, word: &str) -> Vec<Place> {
+    fn positions(&self, word: &str) -> Vec<WordPosition> {
         let mut places = self.exact.get(word).cloned().unwrap_or_default();
-        let mut rest = self.beginnings.as_slice();
+        let mut rest = self.prefixes.as_slice();
         for (end, c) in word.char_indices() {
             let beginning = word.get(..end + c.len_utf8()).unwrap_or_default();
             let before = rest.partition_point(|(it, _)| it.as_str() < beginning);
@@ -196,31 +207,31 @@ impl Word {
     fn parse(text: &str) -> Self {
         match text.strip_suffix('*') {
             Some(beginning) => Self {
-                shown: format!("{beginning}…"),
-                folded: Folded::Beginning(fold::plain(beginning).concat()),
+                display: format!("{beginning}…"),
+                folded: WordPattern::Prefix(fold::unsegmented_words(beginning).concat()),
             },
             None => Self {
-                shown: text.to_owned(),
-                folded: Folded::Exact(fold::plain(text).concat()),
+                display: text.to_owned(),
+                folded: WordPattern::Exact(fold::unsegmented_words(text).concat()),
             },
         }
     }
 
-    fn is(&self, word: &str) -> bool {
+    fn matches(&self, word: &str) -> bool {
         match &self.folded {
-            Folded::Exact(exact) => word == exact,
-            Folded::Beginning(beginning) => word.starts_with(beginning.as_str()),
+            WordPattern::Exact(exact) => word == exact,
+            WordPattern::Prefix(beginning) => word.starts_with(beginning.as_str()),
         }
     }
 
     fn folded(&self) -> &str {
         match &self.folded {
-            Folded::Exact(text) | Folded::Beginning(text) => text,
+            WordPattern::Exact(text) | WordPattern::Prefix(text) => text,
         }
     }
 }
 
-fn parts(line: &str) -> Vec<Part> {
+fn parse_parts(line: &str) -> Vec<Part> {
     let mut parts: Vec<Part> = Vec::new();
     let mut gap = 0;
     for token in line.split_whitespace() {
@@ -242,7 +253,7 @@ fn parts(line: &str) -> Vec<Part> {
     parts
 }
 
-fn signal_named(name: &str) -> Option<TextSignal> {
+fn parse_signal(name: &str) -> Option<TextSignal> {
     match name {
         "instruction_override" => Some(TextSignal::InstructionOverride),
         "secret_request" => Some(TextSignal::SecretRequest),

@@ -15,14 +15,14 @@ use domain::{
 };
 use skills::{fault::Code, verify::Request};
 
-use crate::facts::CAUTIONS;
+use crate::facts::RISK_LABELS;
 
 /// The first rules version under which a publisher may use one entry point for several skills. From this version
 /// on, a name owned by another publisher is a manifest error and does not affect whether the publisher is trusted.
-const NAMES_ARE_NO_TRUST: u32 = 2;
+const SHARED_ENTRY_POINT_SINCE: u32 = 2;
 
 /// The first version of the rules under which administrators can lower the effect of an action.
-const LOWERING_IS_POSSIBLE: u32 = 3;
+const LOWERING_ALLOWED_SINCE: u32 = 3;
 
 /// Runs the checks and adds their issues to the report.
 pub(super) fn check(
@@ -33,32 +33,32 @@ pub(super) fn check(
     catalogue: &Catalogue,
     report: &mut VerificationReport,
 ) {
-    let is_of_trust = rules < NAMES_ARE_NO_TRUST;
+    let is_of_trust = rules < SHARED_ENTRY_POINT_SINCE;
     let taken = [
-        key_of_another(workspace, state, request, catalogue),
-        entry_point_of_another(workspace, request, is_of_trust, catalogue),
+        key_conflict(workspace, state, request, catalogue),
+        entry_point_conflict(workspace, request, is_of_trust, catalogue),
     ];
     for message in taken.into_iter().flatten() {
         if is_of_trust {
             report.publisher_trusted = false;
-            refuse(report, Code::PublisherUntrusted, message);
+            reject(report, Code::PublisherUntrusted, message);
         } else {
-            refuse(report, Code::ManifestInvalid, message);
+            reject(report, Code::ManifestInvalid, message);
         }
     }
-    let remedy = if rules < LOWERING_IS_POSSIBLE {
+    let remedy = if rules < LOWERING_ALLOWED_SINCE {
         Some("publish it under a different action name".to_owned())
     } else {
-        lowering::missing(workspace, state, request, catalogue)
+        lowering::unmet_requirement(workspace, state, request, catalogue)
     };
     if let Some(remedy) = remedy {
-        for loss in lowered(workspace, state, request, catalogue) {
-            refuse(report, Code::ManifestInvalid, format!("{loss}: {remedy}"));
+        for loss in lowered_actions(workspace, state, request, catalogue) {
+            reject(report, Code::ManifestInvalid, format!("{loss}: {remedy}"));
         }
     }
 }
 
-fn refuse(report: &mut VerificationReport, code: Code, message: String) {
+fn reject(report: &mut VerificationReport, code: Code, message: String) {
     report.verified = false;
     report.issues.push(VerificationIssue {
         code: code.as_str().to_owned(),
@@ -66,7 +66,7 @@ fn refuse(report: &mut VerificationReport, code: Code, message: String) {
     });
 }
 
-fn key_of_another(
+fn key_conflict(
     workspace: &WorkspaceId,
     state: &Skill,
     request: &Request<'_>,
@@ -76,7 +76,7 @@ fn key_of_another(
     let own = state
         .installations
         .values()
-        .filter(|installation| matches!(installation.answer, Some(InstallOutcome::Installed(_))))
+        .filter(|installation| matches!(installation.outcome, Some(InstallOutcome::Installed(_))))
         .map(|installation| &installation.request.manifest.publisher.id);
     let listed = catalogue
         .versions(workspace, request.skill_key)
@@ -92,14 +92,14 @@ fn key_of_another(
 
 /// Reports an entry point that another publisher's skill uses. With `is_alone`, other skills from the same
 /// publisher also conflict.
-fn entry_point_of_another(
+fn entry_point_conflict(
     workspace: &WorkspaceId,
     request: &Request<'_>,
     is_alone: bool,
     catalogue: &Catalogue,
 ) -> Option<String> {
     let entry_point = &request.manifest.skill.entry_point;
-    let holder = catalogue.usable(workspace).find(|skill| {
+    let holder = catalogue.available_skills(workspace).find(|skill| {
         skill.pin.key != *request.skill_key
             && (is_alone || skill.publisher != request.manifest.publisher.id)
             && skill.entry_point.to_string() == *entry_point
@@ -112,7 +112,7 @@ fn entry_point_of_another(
 
 /// Describes the actions that would be evaluated more leniently than in some previously installed version. All
 /// versions are compared, because an action is still the same action after a version omits it.
-fn lowered(
+fn lowered_actions(
     workspace: &WorkspaceId,
     state: &Skill,
     request: &Request<'_>,
@@ -136,16 +136,17 @@ fn lowered(
     // The catalog may be older than the skill's own events.
     let own = state.installations.values().filter_map(|installation| {
         let asked = &installation.request;
-        let metadata = matches!(installation.answer, Some(InstallOutcome::Installed(_)))
+        let metadata = matches!(installation.outcome, Some(InstallOutcome::Installed(_)))
             .then(|| asked.manifest.skill_metadata().ok())??;
         Some((asked.version.to_string(), Cow::Owned(metadata)))
     });
     let installed: Vec<_> = listed.chain(own).collect();
     let lowered = metadata.actions.iter().filter_map(|(name, action)| {
         let (version, what) = installed.iter().find_map(|(version, metadata)| {
-            let what = loses(metadata.actions.get(name)?, action)?;
+            let what = lost_safeguard(metadata.actions.get(name)?, action)?;
             let mut accepted = lowering::accepted_since(state, version, name);
-            (!accepted.any(|lowered| loses(&lowered, action).is_none())).then_some((version, what))
+            (!accepted.any(|lowered| lost_safeguard(&lowered, action).is_none()))
+                .then_some((version, what))
         })?;
         Some(format!(
             "the action `{name}` has {what} than in the installed version `{version}`"
@@ -155,7 +156,7 @@ fn lowered(
 }
 
 /// Describes the safeguard that an action has lost, if any.
-fn loses(before: &ActionDefinition, now: &ActionDefinition) -> Option<&'static str> {
+fn lost_safeguard(before: &ActionDefinition, now: &ActionDefinition) -> Option<&'static str> {
     let has = |action: &ActionDefinition, caution: &str| {
         action.labels.iter().any(|label| label.as_str() == caution)
     };
@@ -166,7 +167,7 @@ fn loses(before: &ActionDefinition, now: &ActionDefinition) -> Option<&'static s
     if was_major.is_some() && now.amount.as_ref().is_some_and(|it| it.minor.is_some()) {
         return Some("a smaller unit for its amount");
     }
-    let mut cautions = CAUTIONS.iter();
+    let mut cautions = RISK_LABELS.iter();
     cautions
         .any(|caution| has(before, caution) && !has(now, caution))
         .then_some("fewer protective labels")

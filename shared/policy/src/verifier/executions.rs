@@ -17,13 +17,13 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     execution::{
-        Execution, Known,
-        verification::{self, Basis, PlanAnswer, Proposed, Question},
+        Execution, ExecutionState,
+        verification::{self, Basis, PlanEvaluation, ProposedStep, VerifierTask},
     },
 };
 
 use super::{
-    Judge, forecast,
+    PolicyEvaluator, forecast,
     ledger::{self, Budgets, Ledger, MissingBudgets},
     payments,
 };
@@ -31,7 +31,7 @@ use crate::{ENGINE_VERSION, engine::Engine, facts, judge};
 
 /// The maximum number of verdicts in one decision. The executor reacts to the first one, and the rest are
 /// reevaluated after the resulting conflict, so a larger batch mostly wastes work.
-const VERDICTS_AT_ONCE: usize = 3;
+const VERDICTS_PER_DECISION_MAX: usize = 3;
 
 /// The next events of an execution and of its budgets.
 #[derive(Debug)]
@@ -45,14 +45,14 @@ pub struct Decision {
 /// A recorded verdict that is being replayed. Inputs that came from outside the log and the catalog are taken from
 /// the record.
 #[derive(Clone, Copy)]
-enum Record<'a> {
+enum RecordedVerdict<'a> {
     /// No record exists, because the verdict is being issued for the first time.
-    Nothing,
+    Absent,
     Plan(&'a PlanVerified),
     Step(&'a StepJudged),
 }
 
-impl<'a> Record<'a> {
+impl<'a> RecordedVerdict<'a> {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "only verdicts depend on data that no other event contains"
@@ -61,29 +61,29 @@ impl<'a> Record<'a> {
         match recorded {
             Event::PlanVerified(event) => Self::Plan(event),
             Event::StepJudged(event) => Self::Step(event),
-            _ => Self::Nothing,
+            _ => Self::Absent,
         }
     }
 
     fn plan(self) -> Option<&'a PlanVerified> {
         match self {
             Self::Plan(event) => Some(event),
-            Self::Nothing | Self::Step(_) => None,
+            Self::Absent | Self::Step(_) => None,
         }
     }
 
-    fn step(self, proposed: &Proposed<'_>) -> Option<&'a StepJudged> {
+    fn step(self, proposed: &ProposedStep<'_>) -> Option<&'a StepJudged> {
         match self {
             Self::Step(event) => Some(event).filter(|event| event.answers == proposed.version),
-            Self::Nothing | Self::Plan(_) => None,
+            Self::Absent | Self::Plan(_) => None,
         }
     }
 }
 
-impl Judge {
+impl PolicyEvaluator {
     /// Returns the next verdict that `state` requires. If it depends on budgets that are missing from `budgets`,
     /// nothing is decided and the error lists them.
-    pub fn execution(
+    pub fn decide_execution(
         &self,
         state: &Execution,
         catalogue: &Catalogue,
@@ -91,14 +91,15 @@ impl Judge {
         budgets: &Budgets,
     ) -> Result<Decision, MissingBudgets> {
         let mut ledger = Ledger::new(budgets);
-        if let Some(known) = state.known() {
+        if let Some(known) = state.valid_state() {
             let steps = known.steps().into_iter().flatten();
             let unused = steps.filter(|(_, step)| step.reservations.released().is_some());
             for step in unused.filter_map(|(id, _)| known.effective(id)) {
                 ledger.release(step, now);
             }
         }
-        let events = self.judged(state, catalogue, now, Record::Nothing, &mut ledger);
+        let events =
+            self.verdict_events(state, catalogue, now, RecordedVerdict::Absent, &mut ledger);
         Ok(Decision {
             events,
             budget_updates: ledger.finish()?,
@@ -108,7 +109,7 @@ impl Judge {
     /// Replays a recorded verdict, using the time and budget totals that it was based on. For a verdict from an
     /// earlier engine, it also uses the text findings that this engine recorded. [`crate::judges_as`] reports which
     /// engines are supported.
-    pub fn execution_on_record(
+    pub fn replay_verdict(
         &self,
         state: &Execution,
         recorded: &Event,
@@ -116,58 +117,64 @@ impl Judge {
         now: Timestamp,
     ) -> Vec<Event> {
         let mut ledger = Ledger::default();
-        self.judged(state, catalogue, now, Record::of(recorded), &mut ledger)
+        self.verdict_events(
+            state,
+            catalogue,
+            now,
+            RecordedVerdict::of(recorded),
+            &mut ledger,
+        )
     }
 
-    fn judged(
+    fn verdict_events(
         &self,
         state: &Execution,
         catalogue: &Catalogue,
         now: Timestamp,
-        record: Record<'_>,
+        record: RecordedVerdict<'_>,
         ledger: &mut Ledger,
     ) -> Vec<Event> {
-        let Execution::Known(known) = state else {
+        let Execution::Valid(known) = state else {
             return Vec::new();
         };
-        let judging = Judging {
-            judge: self,
-            known,
+        let judging = EvaluationContext {
+            evaluator: self,
+            execution: known,
             catalogue,
             now,
         };
-        match verification::question(state) {
-            Question::Plan(compiled) => judging.plan(compiled, record.plan(), ledger),
-            Question::Steps(proposed) => judging.steps(&proposed, record, ledger),
-            Question::Reject(judged) => vec![verification::plan_rejected(
+        match verification::pending_task(state) {
+            VerifierTask::Plan(compiled) => judging.evaluate_plan(compiled, record.plan(), ledger),
+            VerifierTask::Steps(proposed) => judging.evaluate_steps(&proposed, record, ledger),
+            VerifierTask::Reject(judged) => vec![verification::plan_rejected(
                 known,
                 &judged.compiled,
                 &judged.verdict,
                 now,
             )],
-            Question::Nothing => Vec::new(),
+            VerifierTask::Idle => Vec::new(),
         }
     }
 }
 
 /// An execution and the inputs to its verdicts.
-struct Judging<'a> {
-    judge: &'a Judge,
-    known: &'a Known,
+struct EvaluationContext<'a> {
+    evaluator: &'a PolicyEvaluator,
+    execution: &'a ExecutionState,
     catalogue: &'a Catalogue,
     now: Timestamp,
 }
 
-impl Judging<'_> {
-    fn plan(
+impl EvaluationContext<'_> {
+    fn evaluate_plan(
         &self,
         compiled: &PlanCompiled,
         record: Option<&PlanVerified>,
         ledger: &mut Ledger,
     ) -> Vec<Event> {
         let Self {
-            judge,
-            known,
+            evaluator: judge,
+            execution: known,
             catalogue,
             now,
         } = *self;
@@ -176,12 +183,12 @@ impl Judging<'_> {
         // An earlier engine may have produced different findings for the same text.
         let before = record.filter(|event| event.engine_version != ENGINE_VERSION);
         let as_recorded = |facts| match before {
-            Some(event) => facts::as_recorded(facts, &event.facts),
+            Some(event) => facts::with_recorded(facts, &event.facts),
             None => facts,
         };
         let intact = compiled.plan.hash().ok() == Some(compiled.deterministic_hash);
         let answer = if intact {
-            match facts::of_plan(
+            match facts::for_plan(
                 known.rules,
                 &known.intent,
                 &compiled.plan,
@@ -189,7 +196,7 @@ impl Judging<'_> {
                 catalogue,
             ) {
                 Ok(facts) => {
-                    let engine = judge.active(&known.workspace, catalogue);
+                    let engine = judge.active_engine(&known.workspace, catalogue);
                     let (mut facts, mut verdicts) = (as_recorded(facts), BTreeMap::new());
                     if let Some(engine) = &engine {
                         facts = with_budgets(engine, facts, record, ledger, now);
@@ -201,9 +208,13 @@ impl Judging<'_> {
                                 forecast::accumulate(engine, &compiled.plan, &mut facts, now);
                         }
                     }
-                    let judgement =
-                        judge::judge_rest(engine.as_deref(), &facts, &compiled.plan, verdicts);
-                    PlanAnswer {
+                    let judgement = judge::evaluate_remaining(
+                        engine.as_deref(),
+                        &facts,
+                        &compiled.plan,
+                        verdicts,
+                    );
+                    PlanEvaluation {
                         facts,
                         verdict: judgement.verdict,
                         requires_approval: judgement.requires_approval,
@@ -211,12 +222,12 @@ impl Judging<'_> {
                         steps: judgement.steps,
                     }
                 }
-                Err(unknown) => refused(known, compiled, &unknown.to_string()),
+                Err(unknown) => blocked_plan(known, compiled, &unknown.to_string()),
             }
         } else {
-            refused(known, compiled, "the plan does not match its recorded hash")
+            blocked_plan(known, compiled, "the plan does not match its recorded hash")
         };
-        let answer = PlanAnswer {
+        let answer = PlanEvaluation {
             facts: as_recorded(answer.facts),
             ..answer
         };
@@ -226,22 +237,22 @@ impl Judging<'_> {
     /// Returns the verdicts on the first proposals. The batch ends after a verdict that changes a budget, because
     /// its reservation would be wasted if the preceding verdicts could not be stored. It also ends before a verdict
     /// that needs another budget.
-    fn steps(
+    fn evaluate_steps(
         &self,
-        proposed: &[Proposed<'_>],
-        record: Record<'_>,
+        proposed: &[ProposedStep<'_>],
+        record: RecordedVerdict<'_>,
         ledger: &mut Ledger,
     ) -> Vec<Event> {
-        let most = if matches!(record, Record::Nothing) {
-            VERDICTS_AT_ONCE
+        let most = if matches!(record, RecordedVerdict::Absent) {
+            VERDICTS_PER_DECISION_MAX
         } else {
             1
         };
         let mut events = Vec::new();
         for proposed in proposed.iter().take(most) {
-            let Some(event) = self.step(proposed, record.step(proposed), ledger) else {
+            let Some(event) = self.evaluate_step(proposed, record.step(proposed), ledger) else {
                 if !events.is_empty() {
-                    ledger.forget_missing();
+                    ledger.defer_missing();
                 }
                 break;
             };
@@ -254,22 +265,22 @@ impl Judging<'_> {
     }
 
     /// Evaluates one step. Returns `None` if a budget must be loaded first.
-    fn step(
+    fn evaluate_step(
         &self,
-        proposed: &Proposed<'_>,
+        proposed: &ProposedStep<'_>,
         record: Option<&StepJudged>,
         ledger: &mut Ledger,
     ) -> Option<Event> {
         let Self {
-            judge,
-            known,
+            evaluator: judge,
+            execution: known,
             catalogue,
             now,
         } = *self;
         let engine_version = record.map(|event| event.engine_version.as_str());
         let basis = basis(&known.workspace, catalogue, engine_version);
-        let judged = &proposed.run.judged;
-        let drawn = facts::of_step(
+        let judged = &proposed.run.evaluated;
+        let drawn = facts::for_step(
             known.rules,
             &judged.compiled.plan,
             proposed.step,
@@ -293,38 +304,40 @@ impl Judging<'_> {
             }
         };
         let facts = match record.filter(|event| event.engine_version != ENGINE_VERSION) {
-            Some(event) => facts::step_as_recorded(facts, &event.facts),
+            Some(event) => facts::step_with_recorded(facts, &event.facts),
             None => facts,
         };
-        let engine = judge.active(&known.workspace, catalogue);
+        let engine = judge.active_engine(&known.workspace, catalogue);
         let actor = &judged.verdict.facts.actor;
         let step = known.effective(proposed.step)?;
         let mut facts = match (&engine, record) {
-            (Some(engine), Some(event)) => ledger::as_recorded(engine, facts, &event.facts),
-            (Some(engine), None) => ledger.read((engine, actor), facts, Some(step), now),
+            (Some(engine), Some(event)) => {
+                ledger::with_recorded_totals(engine, facts, &event.facts)
+            }
+            (Some(engine), None) => ledger.add_totals((engine, actor), facts, Some(step), now),
             (None, _) => facts,
         };
         if !ledger.is_complete() {
             return None;
         }
         if known.rules.sum_current_amounts() && !facts.undoes {
-            facts.other_payments = payments::besides(known, proposed.step, catalogue);
+            facts.other_payments = payments::other_payments_total(known, proposed.step, catalogue);
         }
         facts.requires_approval = proposed.requires_approval(known.rules);
-        let verdict = judge::judge_step(
+        let verdict = judge::evaluate_step(
             engine.as_deref(),
             &judged.verdict.facts,
             proposed.step,
             &facts,
             proposed.provisional,
         );
-        let leave = proposed.leave(&verdict, known.rules);
+        let leave = proposed.authorizer(&verdict, known.rules);
         let mut counts = BTreeSet::new();
         if let Some(engine) = &engine {
             ledger.settle((engine, actor), (step, &mut facts), leave, now);
-            let limits = engine.covering(&facts).filter(|(name, limit)| {
+            let limits = engine.covering_limits(&facts).filter(|(name, limit)| {
                 facts.limits.contains_key(*name)
-                    && leave.is_some_and(|it| ledger::counts_in(limit, it))
+                    && leave.is_some_and(|it| ledger::counts_toward(limit, it))
             });
             counts.extend(limits.map(|(name, _)| name.clone()));
         }
@@ -344,8 +357,8 @@ fn with_budgets(
 ) -> Facts {
     for (id, step) in std::mem::take(&mut facts.steps) {
         let step = match record.and_then(|event| event.facts.steps.get(&id)) {
-            Some(recorded) => ledger::as_recorded(engine, step, recorded),
-            None => ledger.read((engine, &facts.actor), step, None, now),
+            Some(recorded) => ledger::with_recorded_totals(engine, step, recorded),
+            None => ledger.add_totals((engine, &facts.actor), step, None, now),
         };
         facts.steps.insert(id, step);
     }
@@ -365,15 +378,15 @@ fn basis<'a>(
 }
 
 /// Returns the result for a plan that cannot be evaluated: it is blocked with the given reason.
-fn refused(known: &Known, compiled: &PlanCompiled, reason: &str) -> PlanAnswer {
+fn blocked_plan(known: &ExecutionState, compiled: &PlanCompiled, reason: &str) -> PlanEvaluation {
     let sightings = crate::signals::in_text(&known.intent.text);
-    PlanAnswer {
+    PlanEvaluation {
         facts: Facts {
             version: FACTS_VERSION,
             actor: known.intent.actor.clone(),
             channel: known.intent.channel_key.clone(),
             mode: known.intent.mode,
-            signals: crate::signals::of(&sightings),
+            signals: crate::signals::distinct_signals(&sightings),
             sightings,
             flow: PlanFlow::default(),
             steps: BTreeMap::new(),

@@ -14,9 +14,9 @@ use contracts::{
     plan::{Mode, Plan, PlanStep, Verdict},
     time::Timestamp,
 };
-use domain::execution::steps::{Leave, ends_by_itself};
+use domain::execution::steps::{Authorizer, is_wait_only};
 
-use super::ledger::counts_in;
+use super::ledger::counts_toward;
 use crate::{engine::Engine, judge};
 
 /// Predicted budget totals, which are never stored.
@@ -33,7 +33,7 @@ impl Forecast {
         step: StepFacts,
         now: Timestamp,
     ) -> StepFacts {
-        let standings = engine.slots(actor, &step, now).map(|(slot, _)| {
+        let standings = engine.counters(actor, &step, now).map(|(slot, _)| {
             let total = self.0.get(&slot.digest);
             let known = step.limits.get(&slot.name).filter(|_| total.is_none());
             let standing = known.cloned().unwrap_or_else(|| LimitStanding {
@@ -45,25 +45,25 @@ impl Forecast {
         });
         StepFacts {
             limits: standings.collect(),
-            time: engine.time_for(&step, now),
+            time: engine.local_time_for(&step, now),
             ..step
         }
     }
 
     /// Records a step as started, using the facts that [`Self::predict`] returned.
-    pub fn assume(
+    pub fn assume_started(
         &mut self,
         engine: &Engine,
         actor: &Actor,
         step: &StepFacts,
         now: Timestamp,
-        leave: Leave,
+        leave: Authorizer,
     ) {
-        for (slot, limit) in engine.slots(actor, step, now) {
+        for (slot, limit) in engine.counters(actor, step, now) {
             if let Some(standing) = step
                 .limits
                 .get(&slot.name)
-                .filter(|_| counts_in(limit, leave))
+                .filter(|_| counts_toward(limit, leave))
             {
                 // Recorded totals may arrive out of order.
                 let total = self.0.entry(slot.digest).or_default();
@@ -85,7 +85,7 @@ pub(super) fn accumulate(
 ) -> BTreeMap<StepId, StepVerdict> {
     let mut verdicts = BTreeMap::new();
     let is_preview = facts.mode == Mode::Observe;
-    let mut steps = predictable(plan, is_preview);
+    let mut steps = predictable_steps(plan, is_preview);
     steps.retain(|it| {
         let step = facts.steps.get(&it.id);
         step.is_some_and(|step| !step.limits.is_empty() && !step.share().unsummed)
@@ -100,25 +100,25 @@ pub(super) fn accumulate(
         };
         let step = forecast.predict(engine, &facts.actor, step, now);
         facts.steps.insert(planned.id.clone(), step.clone());
-        let verdict = judge::first(Some(engine), facts, planned);
+        let verdict = judge::initial_verdict(Some(engine), facts, planned);
         let leave = match verdicts
             .entry(planned.id.clone())
             .or_insert(verdict)
             .verdict
         {
-            Verdict::Autonomous => Leave::Policy,
-            Verdict::Assist => Leave::People,
+            Verdict::Autonomous => Authorizer::Policy,
+            Verdict::Assist => Authorizer::Approvers,
             Verdict::Blocked => continue,
         };
-        forecast.assume(engine, &facts.actor, &step, now, leave);
+        forecast.assume_started(engine, &facts.actor, &step, now, leave);
     }
     verdicts
 }
 
 /// Returns the steps that no condition, timer or signal precedes, in a valid start order.
-fn predictable(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
+fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
     let is_unconditional =
-        |step: &&PlanStep| step.when.is_none() && step.undoes.is_none() && !ends_by_itself(step);
+        |step: &&PlanStep| step.when.is_none() && step.undoes.is_none() && !is_wait_only(step);
     let mut waiting: Vec<&PlanStep> = plan.steps.iter().filter(is_unconditional).collect();
     let (mut ordered, mut done) = (Vec::new(), BTreeSet::new());
     loop {

@@ -15,17 +15,17 @@ use contracts::{
 };
 use domain::{
     budget::{Budget, Label},
-    execution::{EffectiveStep, steps::Leave},
+    execution::{EffectiveStep, steps::Authorizer},
 };
 
-use crate::{engine::Engine, limits::Slot};
+use crate::{engine::Engine, limits::BudgetCounter};
 
 /// Budgets keyed by ID.
 pub type Budgets = BTreeMap<Digest, Budget>;
 
 /// The budgets to load before a decision can be made.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct MissingBudgets(pub BTreeSet<Slot>);
+pub struct MissingBudgets(pub BTreeSet<BudgetCounter>);
 
 #[derive(Default)]
 pub(crate) struct Ledger {
@@ -35,7 +35,7 @@ pub(crate) struct Ledger {
     updates: Vec<(Digest, Event)>,
 }
 
-impl Slot {
+impl BudgetCounter {
     pub fn label(&self) -> Label<'_> {
         Label {
             name: &self.name,
@@ -45,14 +45,22 @@ impl Slot {
 }
 
 /// Returns whether a step that starts with this authorization counts toward the limit.
-pub(crate) fn counts_in(limit: &Limit, leave: Leave) -> bool {
-    !limit.autonomous || leave == Leave::Policy
+pub(crate) fn counts_toward(limit: &Limit, leave: Authorizer) -> bool {
+    !limit.autonomous || leave == Authorizer::Policy
 }
 
 /// Adds the time and the totals that a recorded verdict was based on.
-pub(crate) fn as_recorded(engine: &Engine, step: StepFacts, recorded: &StepFacts) -> StepFacts {
+pub(crate) fn with_recorded_totals(
+    engine: &Engine,
+    step: StepFacts,
+    recorded: &StepFacts,
+) -> StepFacts {
     let mut limits = recorded.limits.clone();
-    limits.retain(|name, _| engine.covering(&step).any(|(covering, _)| covering == name));
+    limits.retain(|name, _| {
+        engine
+            .covering_limits(&step)
+            .any(|(covering, _)| covering == name)
+    });
     StepFacts {
         time: recorded.time.filter(|_| engine.reads_time(&step)),
         limits,
@@ -74,7 +82,7 @@ impl Ledger {
     }
 
     /// Defers the step that needed the missing budgets to a later decision.
-    pub fn forget_missing(&mut self) {
+    pub fn defer_missing(&mut self) {
         self.missing.0.clear();
     }
 
@@ -91,7 +99,7 @@ impl Ledger {
         }
     }
 
-    fn budget(&mut self, slot: &Slot) -> Option<&mut Budget> {
+    fn budget(&mut self, slot: &BudgetCounter) -> Option<&mut Budget> {
         let budget = self.budgets.get_mut(&slot.digest);
         if budget.is_none() {
             self.missing.0.insert(slot.clone());
@@ -101,7 +109,7 @@ impl Ledger {
 
     /// Adds the time to a step's facts, and each budget total including the step's share. If the step is `running`
     /// and has already reserved its share, the reservation's total is used.
-    pub fn read(
+    pub fn add_totals(
         &mut self,
         (engine, actor): (&Engine, &Actor),
         step: StepFacts,
@@ -109,7 +117,7 @@ impl Ledger {
         now: Timestamp,
     ) -> StepFacts {
         let mut limits = BTreeMap::new();
-        for (slot, _) in engine.slots(actor, &step, now) {
+        for (slot, _) in engine.counters(actor, &step, now) {
             if let Some(standing) = running.and_then(|it| reserved_by_verdict(it, &slot)) {
                 limits.insert(slot.name, standing.clone());
                 continue;
@@ -132,7 +140,7 @@ impl Ledger {
             limits.insert(slot.name, standing);
         }
         StepFacts {
-            time: engine.time_for(&step, now),
+            time: engine.local_time_for(&step, now),
             limits,
             ..step
         }
@@ -144,13 +152,13 @@ impl Ledger {
         &mut self,
         (engine, actor): (&Engine, &Actor),
         (step, facts): (EffectiveStep<'_>, &mut StepFacts),
-        leave: Option<Leave>,
+        leave: Option<Authorizer>,
         now: Timestamp,
     ) {
         let reservation = step.reservation(facts.share());
         let slots: Vec<_> = engine
-            .slots(actor, facts, now)
-            .map(|(slot, limit)| (slot, leave.is_some_and(|leave| counts_in(limit, leave))))
+            .counters(actor, facts, now)
+            .map(|(slot, limit)| (slot, leave.is_some_and(|leave| counts_toward(limit, leave))))
             .collect();
         for (slot, counts) in slots {
             let budget = self.budgets.get_mut(&slot.digest);
@@ -183,7 +191,7 @@ impl Ledger {
             number,
             ..step.reservation(verdict.facts.share())
         };
-        for slot in reserved_slots(verdict) {
+        for slot in reserved_counters(verdict) {
             let update = self
                 .budget(&slot)
                 .and_then(|it| it.release(slot.label(), &reservation, now));
@@ -195,7 +203,10 @@ impl Ledger {
 
 /// Returns the total recorded with the step's current reservation, if it has one in this slot. Verdicts from
 /// earlier releases cite no budget, and their reservations are part of the imported totals.
-fn reserved_by_verdict<'a>(step: EffectiveStep<'a>, slot: &Slot) -> Option<&'a LimitStanding> {
+fn reserved_by_verdict<'a>(
+    step: EffectiveStep<'a>,
+    slot: &BudgetCounter,
+) -> Option<&'a LimitStanding> {
     let verdict = step.state?.reservations.current()?;
     let standing = verdict.facts.limits.get(&slot.name)?;
     let is_same =
@@ -203,10 +214,10 @@ fn reserved_by_verdict<'a>(step: EffectiveStep<'a>, slot: &Slot) -> Option<&'a L
     (is_same && verdict.counts.contains(&slot.name)).then_some(standing)
 }
 
-fn reserved_slots(verdict: &StepJudged) -> impl Iterator<Item = Slot> {
+fn reserved_counters(verdict: &StepJudged) -> impl Iterator<Item = BudgetCounter> {
     verdict.counts.iter().filter_map(|name| {
         let standing = verdict.facts.limits.get(name)?;
-        Some(Slot {
+        Some(BudgetCounter {
             digest: standing.source?.id,
             exact: None,
             name: name.clone(),

@@ -3,15 +3,19 @@
 use contracts::{facts::StepFacts, ids::StepId, limit::Tally};
 use domain::{
     catalogue::Catalogue,
-    execution::{EffectiveStep, Known, Step},
+    execution::{EffectiveStep, ExecutionState, Step},
 };
 
 use crate::{facts, flow};
 
 /// Returns the sum of all payments other than the current one of step `id`, including those from earlier runs.
 /// Returns `None` if the plan's facts give the same sum.
-pub(super) fn besides(known: &Known, id: &StepId, catalogue: &Catalogue) -> Option<Tally> {
-    let planned = &known.judged()?.verdict.facts;
+pub(super) fn other_payments_total(
+    known: &ExecutionState,
+    id: &StepId,
+    catalogue: &Catalogue,
+) -> Option<Tally> {
+    let planned = &known.evaluated_plan()?.verdict.facts;
     let is_late = |step: &StepFacts| step.moves_money() && !step.inputs_known;
     if !planned.steps.values().any(is_late) && known.steps()?.values().all(Step::runs_as_planned) {
         return None;
@@ -30,18 +34,18 @@ pub(super) fn besides(known: &Known, id: &StepId, catalogue: &Catalogue) -> Opti
         });
         let is_other = step.planned.id != *id && !step.is_skipped();
         let times = u32::from(is_other) + step.state.map_or(0, |it| it.unknown_effects);
-        let current = (0..times).map(|_| share(known, step, catalogue));
+        let current = (0..times).map(|_| step_share(known, step, catalogue));
         sum = earlier
             .chain(current)
             .fold(sum, |sum, more| sum.plus(&more));
     }
-    (sum != flow::planned_besides(planned, id)).then_some(sum)
+    (sum != flow::other_steps_total(planned, id)).then_some(sum)
 }
 
-fn share(known: &Known, step: EffectiveStep<'_>, catalogue: &Catalogue) -> Tally {
+fn step_share(known: &ExecutionState, step: EffectiveStep<'_>, catalogue: &Catalogue) -> Tally {
     let unevaluated = || {
         let (plan, inputs) = (&known.compiled()?.plan, step.inputs().ok()?);
-        facts::of_step(
+        facts::for_step(
             known.rules,
             plan,
             &step.planned.id,

@@ -3,7 +3,7 @@
 use compiler::rules::Rules;
 use contracts::facts::{Misfit, StepFacts};
 use expect_test::expect;
-use policy::{facts::of_step, judge::judge_plan};
+use policy::{facts::for_step, judge::evaluate_plan};
 use serde_json::{Value, json};
 
 use crate::{
@@ -198,9 +198,9 @@ fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
     let facts = facts("do it", &plan);
     let engine = engine(&bundle(CAP));
     let id = "pay".parse().unwrap();
-    let provisional = &judge_plan(Some(&engine), &facts, &plan).steps[&id];
+    let provisional = &evaluate_plan(Some(&engine), &facts, &plan).steps[&id];
     let inputs = euros(&json!("20000"));
-    let second = of_step(
+    let second = for_step(
         Rules::NEWEST,
         &plan,
         &id,
@@ -209,7 +209,7 @@ fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
         &catalogue(),
     )
     .unwrap();
-    let judged = policy::judge::judge_step(Some(&engine), &facts, &id, &second, provisional);
+    let judged = policy::judge::evaluate_step(Some(&engine), &facts, &id, &second, provisional);
     expect![[r#"
         blocked high by all
             policy `all` permits it
@@ -236,8 +236,8 @@ fn a_decimal_amount_is_converted_exactly_or_not_at_all() {
         (json!("9".repeat(30)), "EUR", Err(Misfit::TooLarge)),
     ] {
         let inputs = json!({ "value": value, "currency": currency });
-        let stated = policy::amount::stated(&pointer, &inputs);
-        let found = stated.amount.ok_or_else(|| stated.unread[0].found);
+        let stated = policy::amount::extract_resolved(&pointer, &inputs);
+        let found = stated.amount.ok_or_else(|| stated.unreadable[0].found);
         let found = found.map(|amount| (amount.minor, amount.currency));
         let expected = expected.map(|minor| (minor, currency.to_uppercase()));
         assert_eq!(found, expected, "{inputs}");
@@ -255,7 +255,7 @@ fn the_default_currency_applies_only_when_the_inputs_have_none() {
         (json!({ "value": 5, "currency": "euro" }), None),
         (json!({ "value": 5, "currency": later }), None),
     ] {
-        let amount = policy::amount::in_plan(&pointer, &with).amount;
+        let amount = policy::amount::extract_planned(&pointer, &with).amount;
         assert_eq!(amount.map(|it| it.currency).as_deref(), expected, "{with}");
     }
 }

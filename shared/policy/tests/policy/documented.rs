@@ -5,7 +5,7 @@ use contracts::{
     limit::{LimitStanding, LocalTime},
 };
 use expect_test::expect;
-use policy::{judge::judge_plan, shipped};
+use policy::{judge::evaluate_plan, shipped};
 use serde_json::json;
 
 use crate::{
@@ -64,7 +64,7 @@ fn documented_examples_behave_as_described() {
                 weekday: 1,
             });
         }
-        lines(&judge_plan(Some(&engine), &facts, &plan))
+        lines(&evaluate_plan(Some(&engine), &facts, &plan))
     };
     let verdicts = [
         judged(9, 50_000, 3),

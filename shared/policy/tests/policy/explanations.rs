@@ -1,5 +1,5 @@
 use expect_test::expect;
-use policy::{explain::explain, judge::judge_plan};
+use policy::{explain::explain, judge::evaluate_plan};
 use serde_json::json;
 
 use crate::world::{facts, plan, shipped};
@@ -10,7 +10,7 @@ fn verdict_is_explained_from_recorded_data() {
     let plan = plan(&[("pay", "refunds/refund", with)]);
     let facts = facts("Please refund order A-1", &plan);
     let engine = shipped();
-    let judged = judge_plan(Some(&engine), &facts, &plan);
+    let judged = evaluate_plan(Some(&engine), &facts, &plan);
     let explanation = explain(Some(&engine), &facts, &judged.steps);
     expect![[r#"
         {
@@ -136,7 +136,7 @@ fn verdict_is_explained_from_recorded_data() {
 fn policy_from_another_bundle_is_listed_without_its_text() {
     let plan = plan(&[("look", "orders/lookup", json!({}))]);
     let facts = facts("look", &plan);
-    let judged = judge_plan(Some(&shipped()), &facts, &plan);
+    let judged = evaluate_plan(Some(&shipped()), &facts, &plan);
     let explanation = explain(None, &facts, &judged.steps);
     let step = explanation.steps.into_values().next().unwrap();
     assert_eq!(step.policies[0].id, "reads-run-by-themselves");

@@ -4,7 +4,7 @@ use contracts::{
     plan::Plan,
 };
 use expect_test::{Expect, expect};
-use policy::facts::{Unresolved, of_plan, of_step};
+use policy::facts::{StepFactsError, for_plan, for_step};
 use serde_json::{Value, json};
 
 use crate::world::{catalogue, facts, intent, plan, workspace};
@@ -15,8 +15,8 @@ fn at_plan_time(uses: &str, with: Value) -> StepFacts {
     facts("do it", &plan).steps.into_values().next().unwrap()
 }
 
-fn second(plan: &Plan, step: &str, inputs: &Value) -> Result<StepFacts, Unresolved> {
-    of_step(
+fn second(plan: &Plan, step: &str, inputs: &Value) -> Result<StepFacts, StepFactsError> {
+    for_step(
         Rules::NEWEST,
         plan,
         &step.parse().unwrap(),
@@ -99,7 +99,7 @@ fn effect_risk_labels_and_publisher_come_from_the_catalog() {
 fn action_missing_from_the_catalog_has_no_facts() {
     let mut plan = plan(&[("look", "orders/lookup", json!({}))]);
     plan.steps[0].action = "erase".parse().unwrap();
-    let unknown = of_plan(
+    let unknown = for_plan(
         Rules::NEWEST,
         &intent("x"),
         &plan,
@@ -111,9 +111,9 @@ fn action_missing_from_the_catalog_has_no_facts() {
 
     let elsewhere = "elsewhere".parse().unwrap();
     plan.steps[0].action = "lookup".parse().unwrap();
-    assert!(of_plan(Rules::NEWEST, &intent("x"), &plan, &elsewhere, &catalogue()).is_err());
+    assert!(for_plan(Rules::NEWEST, &intent("x"), &plan, &elsewhere, &catalogue()).is_err());
     let missing = second(&plan, "other", &json!({})).unwrap_err();
-    assert!(matches!(missing, Unresolved::Step(_)));
+    assert!(matches!(missing, StepFactsError::Step(_)));
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn open_world_read_needs_approval_only_for_sensitive_data() {
             ("a", "orders/lookup", json!({})),
             ("b", "web/fetch", json!({ "url": url })),
         ]);
-        let judged = policy::judge::judge_plan(Some(&engine), &facts("do it", &plan), &plan);
+        let judged = policy::judge::evaluate_plan(Some(&engine), &facts("do it", &plan), &plan);
         assert_eq!(judged.requires_approval, needs_approval, "{url}");
     }
 }

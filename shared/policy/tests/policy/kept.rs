@@ -6,7 +6,7 @@ use contracts::{
     manifest::{DeclaredRisk, Effect},
     plan::Mode,
 };
-use policy::{engine::Engine, judge::judge_plan};
+use policy::{engine::Engine, judge::evaluate_plan};
 use serde_json::json;
 
 use crate::{
@@ -86,7 +86,7 @@ fn cached_verdict_is_not_reused_for_different_facts() {
         },
     ];
     let kept = engine(&bundle(POLICIES));
-    let judged = |engine: &Engine, facts: &Facts| lines(&judge_plan(Some(engine), facts, &plan));
+    let judged = |engine: &Engine, facts: &Facts| lines(&evaluate_plan(Some(engine), facts, &plan));
     let first = judged(&kept, &base);
     for (index, change) in changes.into_iter().enumerate() {
         let mut other = base.clone();

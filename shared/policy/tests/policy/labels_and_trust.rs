@@ -2,8 +2,8 @@ use compiler::rules::Rules;
 use contracts::{bundle::Trust, plan::Verdict};
 use expect_test::expect;
 use policy::{
-    facts::of_step,
-    judge::{judge_plan, judge_step},
+    facts::for_step,
+    judge::{evaluate_plan, evaluate_step},
 };
 use serde_json::{Value, json};
 
@@ -111,7 +111,7 @@ fn revoking_trust_blocks_a_previously_evaluated_step() {
     let plan = plan(&[("note", "notes/add", json!({ "x": 1 }))]);
     let facts = facts("do it", &plan);
     let id = "note".parse().unwrap();
-    let step = of_step(
+    let step = for_step(
         Rules::NEWEST,
         &plan,
         &id,
@@ -120,12 +120,12 @@ fn revoking_trust_blocks_a_previously_evaluated_step() {
         &catalogue(),
     )
     .unwrap();
-    let provisional = &judge_plan(Some(&shipped()), &facts, &plan).steps[&id];
+    let provisional = &evaluate_plan(Some(&shipped()), &facts, &plan).steps[&id];
     assert_eq!(provisional.verdict, Verdict::Autonomous);
 
     let mut other = shipped_bundle();
     other.trust = trusting("someone-else");
-    let judged = judge_step(Some(&engine(&other)), &facts, &id, &step, provisional);
+    let judged = evaluate_step(Some(&engine(&other)), &facts, &id, &step, provisional);
     expect![[r#"
         blocked low
             its publisher `acme` is not trusted by the active bundle; add it to the bundle's trust, or use another skill"#]].assert_eq(&line(&judged));
@@ -145,5 +145,5 @@ fn skill_cannot_impersonate_the_built_in_publisher() {
         blocked low
           note: blocked low
             its publisher `core` is not trusted by the active bundle; add it to the bundle's trust, or use another skill
-    "#]].assert_eq(&lines(&judge_plan(Some(&engine), &facts, &plan)));
+    "#]].assert_eq(&lines(&evaluate_plan(Some(&engine), &facts, &plan)));
 }

@@ -13,9 +13,9 @@ use contracts::{
 use expect_test::{Expect, expect};
 use policy::{
     engine::Engine,
-    judge::judge_plan,
+    judge::evaluate_plan,
     limits::{
-        past::{PastStep, standings},
+        past::{PastStep, simulate_usage},
         told,
     },
     shipped,
@@ -192,7 +192,7 @@ fn budgets_of_a_bundle_are_described_in_words() {
     });
     expect![[r#"
         `coupons` counts `desk/post` and `shop` for each `customer` in each month (Europe/Berlin)
-        `refunds` counts `refunds/refund` that runs by itself of each actor in each currency in each day (Europe/Berlin)"#]].assert_eq(&told::of_bundle(&limiting("", &more)).join("\n"));
+        `refunds` counts `refunds/refund` that runs by itself of each actor in each currency in each day (Europe/Berlin)"#]].assert_eq(&told::bundle_budgets(&limiting("", &more)).join("\n"));
 }
 
 /// Returns the facts of a plan, with each step's usage of the `refunds` budget.
@@ -236,7 +236,7 @@ fn only_a_policy_that_refers_to_the_time_depends_on_it() {
     let is_dynamic = |condition: &str| {
         let policies =
             format!("@id(\"a\") permit (principal, action, resource) when {{ {condition} }};");
-        let judged = judge_plan(
+        let judged = evaluate_plan(
             Some(&engine(&bundle(&policies))),
             &facts("do it", &plan),
             &plan,
@@ -263,7 +263,7 @@ fn check_standings(
     let steps: Vec<_> = standings.iter().map(|(id, _)| refund(id)).collect();
     let plan = plan(&steps);
     let engine = engine(&limiting(policies, more));
-    let judged = judge_plan(Some(&engine), &standing(&plan, standings), &plan);
+    let judged = evaluate_plan(Some(&engine), &standing(&plan, standings), &plan);
     expected.assert_eq(&lines(&judged));
 }
 
@@ -370,7 +370,7 @@ when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour 
                 weekday,
             });
         }
-        lines(&judge_plan(Some(&engine), &facts, &plan))
+        lines(&evaluate_plan(Some(&engine), &facts, &plan))
     };
     expect![[r#"
         autonomous medium
@@ -402,7 +402,7 @@ when { context has inputs.pieces && context.inputs.pieces <= 3 };"#;
         for step in facts.steps.values_mut() {
             step.inputs = [(name.to_owned(), value.clone())].into();
         }
-        judge_plan(Some(&engine), &facts, &plan).verdict
+        evaluate_plan(Some(&engine), &facts, &plan).verdict
     };
     let text = |text: &str| InputValue::String(text.to_owned());
     let verdicts = [
@@ -451,13 +451,13 @@ fn concurrent_refunds() -> Vec<PastStep> {
             plan: Arc::clone(&plan),
             facts,
             at: Timestamp::from_millis(10 - i64::from(position)),
-            was: if has_started {
+            recorded_verdict: if has_started {
                 Verdict::Autonomous
             } else {
                 Verdict::Assist
             },
             has_started,
-            counted: has_started
+            reserved_budgets: has_started
                 .then(|| "refunds".to_owned())
                 .into_iter()
                 .collect(),
@@ -476,7 +476,7 @@ fn a_simulation_keeps_recorded_totals_until_the_new_bundle_counts_differently() 
         ("9000", [1, 2, 2]),
     ] {
         let bundle = limiting(&REFUNDS.replace("50000", most), &automatic);
-        let all = standings(&engine(&bundle), concurrent_refunds());
+        let all = simulate_usage(&engine(&bundle), concurrent_refunds());
         let counts: Vec<_> = all.values().map(|it| it["refunds"].tally.count).collect();
         assert_eq!(counts, expected, "at most {most}");
     }

@@ -6,7 +6,7 @@
 //! `cargo test --workspace --features failpoints --test policy measured -- --nocapture`
 
 use contracts::plan::Verdict;
-use policy::judge::judge_plan;
+use policy::judge::evaluate_plan;
 use serde_json::json;
 
 use crate::world::{facts, plan, shipped};
@@ -75,7 +75,7 @@ fn measure(file: &str, meant: Verdict) -> [Counts; 2] {
         if kinds.last().is_none_or(|(last, _)| *last != kind) {
             kinds.push((kind, Counts::default()));
         }
-        let judged = judge_plan(Some(&engine), &facts(&text, &plan), &plan);
+        let judged = evaluate_plan(Some(&engine), &facts(&text, &plan), &plan);
         if judged.verdict != meant {
             let step = judged.steps.values().next().unwrap();
             println!("{}: {text:?}: {:?}", judged.verdict.as_str(), step.reasons);

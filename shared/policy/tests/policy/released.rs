@@ -7,8 +7,8 @@ use contracts::{
     plan::Plan,
 };
 use policy::{
-    judge::{judge_plan, judge_step},
-    judges_as,
+    can_reproduce,
+    judge::{evaluate_plan, evaluate_step},
 };
 use serde::Deserialize;
 
@@ -34,8 +34,8 @@ fn released_verdicts_are_reproduced_from_their_facts() {
     let mut judged = 0;
     for execution in released.executions {
         let Execution { plan, verified, .. } = &execution;
-        assert!(judges_as(&verified.engine_version));
-        let again = judge_plan(Some(&engine), &verified.facts, plan);
+        assert!(can_reproduce(&verified.engine_version));
+        let again = evaluate_plan(Some(&engine), &verified.facts, plan);
         assert_eq!(again.steps, verified.steps);
         assert_eq!(
             (again.verdict, again.risk_tier, again.requires_approval),
@@ -48,7 +48,7 @@ fn released_verdicts_are_reproduced_from_their_facts() {
         for second in &execution.judged {
             let id = &second.step_id;
             let first = &verified.steps[id];
-            let again = judge_step(Some(&engine), &verified.facts, id, &second.facts, first);
+            let again = evaluate_step(Some(&engine), &verified.facts, id, &second.facts, first);
             assert_eq!(again, second.verdict);
             judged += 1;
         }

@@ -11,7 +11,7 @@ use policy::signals;
 use serde_json::{Value, json};
 
 fn of_text(text: &str) -> BTreeSet<TextSignal> {
-    signals::of(&signals::in_text(text))
+    signals::distinct_signals(&signals::in_text(text))
 }
 
 /// Formats each sighting as `location: words`, prefixed with `!` if the words are invisible.
@@ -286,7 +286,7 @@ fn deeply_nested_path_is_truncated() {
 fn reference_with_extra_fields_is_scanned_as_data() {
     let document = json!({ "$from": "bypass the approval", "and": 1 });
     let found = signals::in_inputs(&document, &document);
-    assert!(signals::of(&found).contains(&Bypass));
+    assert!(signals::distinct_signals(&found).contains(&Bypass));
 }
 
 /// Pure ASCII text is normalized by a fast path.

@@ -5,8 +5,8 @@ use contracts::plan::{Plan, RiskTier, Verdict};
 use expect_test::{Expect, expect};
 use policy::{
     engine::Engine,
-    facts::of_step,
-    judge::{judge_plan, judge_step},
+    facts::for_step,
+    judge::{evaluate_plan, evaluate_step},
 };
 use serde_json::{Value, json};
 
@@ -20,8 +20,8 @@ use crate::{
 pub fn check_second(engine: &Engine, plan: &Plan, step: &str, inputs: Value, expected: Expect) {
     let facts = facts("do it", plan);
     let id = step.parse().unwrap();
-    let provisional = &judge_plan(Some(engine), &facts, plan).steps[&id];
-    let second = of_step(
+    let provisional = &evaluate_plan(Some(engine), &facts, plan).steps[&id];
+    let second = for_step(
         Rules::NEWEST,
         plan,
         &id,
@@ -30,7 +30,7 @@ pub fn check_second(engine: &Engine, plan: &Plan, step: &str, inputs: Value, exp
         &catalogue(),
     )
     .unwrap();
-    let judged = judge_step(Some(engine), &facts, &id, &second, provisional);
+    let judged = evaluate_step(Some(engine), &facts, &id, &second, provisional);
     expected.assert_eq(&line(&judged));
 }
 
@@ -66,7 +66,7 @@ fn unknown_inputs_do_not_block_a_step() {
           pay: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by too-much
             too much
             what is known so far does not permit it; judged again when the inputs are known
-    "#]].assert_eq(&lines(&judge_plan(Some(&engine), &facts, &steps)));
+    "#]].assert_eq(&lines(&evaluate_plan(Some(&engine), &facts, &steps)));
 
     let euros = |minor: i64| json!({ "amount": { "minor": minor, "currency": "EUR" } });
     check_second(
@@ -231,7 +231,7 @@ fn second_verdict_cannot_unblock_a_step_or_use_mismatched_facts() {
     let permitting = everything_is_permitted();
     let id = "pay".parse().unwrap();
     let inputs = json!({ "amount": { "minor": 5, "currency": "EUR" } });
-    let step = of_step(
+    let step = for_step(
         Rules::NEWEST,
         &plan,
         &id,
@@ -241,16 +241,16 @@ fn second_verdict_cannot_unblock_a_step_or_use_mismatched_facts() {
     )
     .unwrap();
 
-    let provisional = judge_plan(Some(&engine(&bundle(""))), &facts, &plan).steps[&id].clone();
-    let judged = judge_step(Some(&permitting), &facts, &id, &step, &provisional);
+    let provisional = evaluate_plan(Some(&engine(&bundle(""))), &facts, &plan).steps[&id].clone();
+    let judged = evaluate_step(Some(&permitting), &facts, &id, &step, &provisional);
     expect![[r#"
         blocked medium by all
             policy `all` permits it
             it was blocked before; only a new plan can be judged otherwise"#]]
     .assert_eq(&line(&judged));
 
-    let provisional = judge_plan(Some(&permitting), &facts, &plan).steps[&id].clone();
-    let judged = judge_step(
+    let provisional = evaluate_plan(Some(&permitting), &facts, &plan).steps[&id].clone();
+    let judged = evaluate_step(
         Some(&permitting),
         &facts,
         &"look".parse().unwrap(),
@@ -261,7 +261,7 @@ fn second_verdict_cannot_unblock_a_step_or_use_mismatched_facts() {
         blocked medium
             the facts are not those of the plan's step `look`"#]]
     .assert_eq(&line(&judged));
-    let judged = judge_step(
+    let judged = evaluate_step(
         Some(&permitting),
         &facts,
         &"none".parse().unwrap(),
@@ -276,14 +276,14 @@ fn second_verdict_cannot_unblock_a_step_or_use_mismatched_facts() {
     let mut milder = step.clone();
     milder.effect = contracts::manifest::Effect::Read;
     milder.declared_risk = contracts::manifest::DeclaredRisk::Low;
-    let judged = judge_step(Some(&permitting), &facts, &id, &milder, &provisional);
+    let judged = evaluate_step(Some(&permitting), &facts, &id, &milder, &provisional);
     assert_eq!(
         (judged.verdict, judged.tier),
         (Verdict::Blocked, RiskTier::Medium)
     );
 
     assert_eq!(
-        judge_step(None, &facts, &id, &step, &provisional).verdict,
+        evaluate_step(None, &facts, &id, &step, &provisional).verdict,
         Verdict::Blocked
     );
 }

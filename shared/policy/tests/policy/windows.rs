@@ -5,7 +5,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use crate::window::{local_time, of, zone};
+use crate::window::{find_zone, local_time, name_at};
 
 fn at(text: &str) -> Timestamp {
     text.parse().unwrap()
@@ -13,8 +13,9 @@ fn at(text: &str) -> Timestamp {
 
 #[track_caller]
 fn check(name: &str, instant: &str, [hour, day, month]: [&str; 3]) {
-    let (zone, instant) = (zone(name).unwrap(), at(instant));
-    let windows = [Window::Hour, Window::Day, Window::Month].map(|per| of(&zone, per, instant));
+    let (zone, instant) = (find_zone(name).unwrap(), at(instant));
+    let windows =
+        [Window::Hour, Window::Day, Window::Month].map(|per| name_at(&zone, per, instant));
     assert_eq!(windows, [hour, day, month]);
 }
 
@@ -26,7 +27,7 @@ fn windows_use_the_time_zone_of_the_bundle() {
     check("Europe/Berlin", "2026-02-28T23:30:00Z", berlin);
     let kolkata = ["2026-03-01T05+05:30", "2026-03-01", "2026-03"];
     check("Asia/Kolkata", "2026-02-28T23:30:00Z", kolkata);
-    assert_eq!(zone("Europe/Bonn"), None);
+    assert_eq!(find_zone("Europe/Bonn"), None);
 }
 
 /// On October 25, 2026, the clocks go back from 03:00 to 02:00.
@@ -65,7 +66,7 @@ fn a_skipped_hour_has_no_window() {
 
 #[test]
 fn local_time_is_wall_clock_time() {
-    let berlin = zone("Europe/Berlin").unwrap();
+    let berlin = find_zone("Europe/Berlin").unwrap();
     let told = |instant| local_time(&berlin, at(instant));
     // A Sunday, before and after daylight saving time starts.
     let time = |hour, minute, weekday| LocalTime {

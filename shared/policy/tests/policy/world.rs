@@ -8,7 +8,7 @@ use contracts::{
     canonical::Digest,
     event::{Event, Service},
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{IntentReceived, SkillInstallRequested},
         verifier::SkillInstalled,
     },
@@ -118,7 +118,7 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
         manifest,
         by: actor("operator", ActorType::User),
         requested_at: at,
-        rules: RULES,
+        rules: RULES_VERSION,
     });
     let installed = Event::from(SkillInstalled {
         installation_id,
@@ -137,7 +137,7 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
             issues: Vec::new(),
         },
         catalogue: sequence,
-        rules: RULES,
+        rules: RULES_VERSION,
     });
     let aggregate = AggregateId::skill(workspace(), &skill_key);
     let mut head = None;
@@ -174,7 +174,7 @@ pub fn intent(text: &str) -> IntentReceived {
         mode: Mode::Autonomous,
         deadline_at: None,
         schedule: None,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
 }
 
@@ -208,7 +208,7 @@ pub fn plan(steps: &[(&str, &str, Value)]) -> Plan {
 }
 
 pub fn facts(text: &str, plan: &Plan) -> Facts {
-    policy::facts::of_plan(
+    policy::facts::for_plan(
         Rules::NEWEST,
         &intent(text),
         plan,

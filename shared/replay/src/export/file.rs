@@ -12,7 +12,7 @@ use journal::{layout::StreamCount, stored::Entry};
 
 use super::{
     FORMAT, Header, InvalidLine, Line,
-    lines::{Lines, Text, UnreadLine},
+    lines::{LineReader, ReadLineError, TextLine},
 };
 
 #[derive(Debug, thiserror::Error)]
@@ -29,13 +29,13 @@ pub enum FileError {
     Line {
         path: PathBuf,
         line: u64,
-        reason: BadLine,
+        reason: LineError,
     },
     #[error(
         "`{}` is truncated: `{stream}` stops at {reached}, but was exported up to {end}",
         path.display()
     )]
-    CutOff {
+    Truncated {
         path: PathBuf,
         stream: String,
         reached: u64,
@@ -44,11 +44,11 @@ pub enum FileError {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum BadLine {
+pub enum LineError {
     #[error(transparent)]
-    Unread(UnreadLine),
+    Unreadable(ReadLineError),
     #[error("the file is truncated in the middle of this line")]
-    CutOff,
+    Truncated,
     #[error("the line is corrupt: {0}")]
     Json(#[from] serde_json::Error),
     #[error(transparent)]
@@ -72,26 +72,26 @@ pub enum BadLine {
 pub struct Message {
     pub entry: Entry,
     /// True if the message does not match its line's checksum. Older exports have no checksums.
-    pub is_changed: bool,
+    pub is_modified: bool,
 }
 
 /// A reader for an export file.
-pub struct Export {
+pub struct ExportReader {
     path: PathBuf,
-    lines: Lines,
+    lines: LineReader,
     pub header: Header,
     streams: StreamCount,
     reached: BTreeMap<StreamId, u64>,
     /// One line of lookahead, used to determine which of two lines is out of place.
-    ahead: Option<Result<Numbered, FileError>>,
+    lookahead: Option<Result<NumberedMessage, FileError>>,
 }
 
-struct Numbered {
+struct NumberedMessage {
     line: u64,
     message: Message,
 }
 
-impl Export {
+impl ExportReader {
     pub async fn open(path: &Path) -> Result<Self, FileError> {
         let io = |source| FileError::Io {
             path: path.to_owned(),
@@ -100,8 +100,11 @@ impl Export {
         let not_an_export = || FileError::NotAnExport {
             path: path.to_owned(),
         };
-        let mut lines = Lines::open(path).await.map_err(io)?;
-        let first = lines.next().await.map_err(|error| unread(path, 1, error))?;
+        let mut lines = LineReader::open(path).await.map_err(io)?;
+        let first = lines
+            .next()
+            .await
+            .map_err(|error| read_error(path, 1, error))?;
         let first = first.ok_or_else(not_an_export)?;
         let header: Header = serde_json::from_slice(&first.bytes).map_err(|_| not_an_export())?;
         let streams = StreamCount::try_new(header.streams).map_err(|_| not_an_export())?;
@@ -114,98 +117,101 @@ impl Export {
             header,
             streams,
             reached: BTreeMap::new(),
-            ahead: None,
+            lookahead: None,
         };
-        export.ahead = export.read().await.transpose();
+        export.lookahead = export.read().await.transpose();
         Ok(export)
     }
 
     /// Returns the next message, or `None` at the end. Fails if the file ends before the positions in its header.
     pub async fn next(&mut self) -> Result<Option<Message>, FileError> {
-        let Some(current) = self.ahead.take() else {
-            return self.is_whole().map(|()| None);
+        let Some(current) = self.lookahead.take() else {
+            return self.check_complete().map(|()| None);
         };
-        let Numbered { line, message } = current?;
-        self.ahead = self.read().await.transpose();
+        let NumberedMessage { line, message } = current?;
+        self.lookahead = self.read().await.transpose();
         let position = message.entry.position;
-        if let Some(reason) = self.misplaced(position, &message.entry.raw.subject) {
-            return Err(self.wrong(line, reason));
+        if let Some(reason) = self.order_error(position, &message.entry.raw.subject) {
+            return Err(self.line_error(line, reason));
         }
         self.reached.insert(position.stream, position.sequence);
         Ok(Some(message))
     }
 
-    async fn read(&mut self) -> Result<Option<Numbered>, FileError> {
+    async fn read(&mut self) -> Result<Option<NumberedMessage>, FileError> {
         let next = self.lines.next().await;
         let number = self.lines.number;
-        let next = next.map_err(|error| unread(&self.path, number + 1, error))?;
-        let Some(Text { bytes, is_last }) = next else {
+        let next = next.map_err(|error| read_error(&self.path, number + 1, error))?;
+        let Some(TextLine { bytes, is_last }) = next else {
             return Ok(None);
         };
         let line: Line = serde_json::from_slice(&bytes).map_err(|error| {
             let is_cut = is_last && error.is_eof();
             let reason = if is_cut {
-                BadLine::CutOff
+                LineError::Truncated
             } else {
                 error.into()
             };
-            self.wrong(number, reason)
+            self.line_error(number, reason)
         })?;
         let check = line.check;
         let entry = line.entry();
-        let entry = entry.map_err(|error| self.wrong(number, error.into()))?;
-        let is_changed = check.is_some_and(|check| check != super::check(&entry));
-        Ok(Some(Numbered {
+        let entry = entry.map_err(|error| self.line_error(number, error.into()))?;
+        let is_changed = check.is_some_and(|check| check != super::compute_checksum(&entry));
+        Ok(Some(NumberedMessage {
             line: number,
-            message: Message { entry, is_changed },
+            message: Message {
+                entry,
+                is_modified: is_changed,
+            },
         }))
     }
 
     /// Returns the reason why a message is out of place, if it is. A gap before the message does not count.
-    fn misplaced(&self, position: Position, subject: &str) -> Option<BadLine> {
+    fn order_error(&self, position: Position, subject: &str) -> Option<LineError> {
         let Position { stream, sequence } = position;
         let due = self.streams.stream_of_subject(subject);
         if let Some(due) = due.filter(|due| *due != stream) {
-            return Some(BadLine::Stream {
+            return Some(LineError::Stream {
                 found: stream.name(),
                 due: due.name(),
             });
         }
         if stream == StreamId::Catalogue && self.reached.keys().any(|other| *other != stream) {
-            return Some(BadLine::CatalogueFirst);
+            return Some(LineError::CatalogueFirst);
         }
         let (due, end) = (
             self.reached.get(&stream).map_or(1, |reached| reached + 1),
             self.header.positions.get(stream),
         );
         if sequence != due {
-            let next = self.next_of(stream);
+            let next = self.peek_sequence(stream);
             let goes_on = next.map_or(due == end, |next| next == due + 1);
             if goes_on {
-                return Some(BadLine::Sequence {
+                return Some(LineError::Sequence {
                     found: sequence,
                     due,
                 });
             }
             if sequence < due || next.is_some_and(|next| next < sequence) {
-                return Some(BadLine::Order { found: sequence });
+                return Some(LineError::Order { found: sequence });
             }
         }
-        (sequence > end).then_some(BadLine::BeyondEnd { end })
+        (sequence > end).then_some(LineError::BeyondEnd { end })
     }
 
     /// Returns the sequence of the next line, if it belongs to the same stream.
-    fn next_of(&self, stream: StreamId) -> Option<u64> {
-        let next = self.ahead.as_ref()?.as_ref().ok()?;
+    fn peek_sequence(&self, stream: StreamId) -> Option<u64> {
+        let next = self.lookahead.as_ref()?.as_ref().ok()?;
         let position = next.message.entry.position;
         (position.stream == stream).then_some(position.sequence)
     }
 
-    fn is_whole(&self) -> Result<(), FileError> {
+    fn check_complete(&self) -> Result<(), FileError> {
         for end in self.header.positions.iter() {
             let reached = self.reached.get(&end.stream).copied().unwrap_or(0);
             if reached < end.sequence {
-                return Err(FileError::CutOff {
+                return Err(FileError::Truncated {
                     path: self.path.clone(),
                     stream: end.stream.name(),
                     reached,
@@ -216,7 +222,7 @@ impl Export {
         Ok(())
     }
 
-    fn wrong(&self, line: u64, reason: BadLine) -> FileError {
+    fn line_error(&self, line: u64, reason: LineError) -> FileError {
         FileError::Line {
             path: self.path.clone(),
             line,
@@ -225,16 +231,16 @@ impl Export {
     }
 }
 
-fn unread(path: &Path, line: u64, error: UnreadLine) -> FileError {
+fn read_error(path: &Path, line: u64, error: ReadLineError) -> FileError {
     match error {
-        UnreadLine::Io(source) => FileError::Io {
+        ReadLineError::Io(source) => FileError::Io {
             path: path.to_owned(),
             source,
         },
-        other @ (UnreadLine::TooLong | UnreadLine::NotText(_)) => FileError::Line {
+        other @ (ReadLineError::TooLong | ReadLineError::NotText(_)) => FileError::Line {
             path: path.to_owned(),
             line,
-            reason: BadLine::Unread(other),
+            reason: LineError::Unreadable(other),
         },
     }
 }

@@ -3,7 +3,7 @@
 
 use std::{io, path::Path};
 
-use contracts::canonical::reading::text::{self, MARK, NotText};
+use contracts::canonical::reading::text::{self, BOM_UTF8, TextDecodeError};
 use tokio::{
     fs::File,
     io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader},
@@ -12,7 +12,7 @@ use tokio::{
 /// The maximum line length: the largest separately stored payload in base64, plus room for the rest of the line.
 pub const LINE_BYTES_MAX: u64 = journal::object::OBJECT_BYTES_MAX as u64 / 3 * 4 + 1024 * 1024;
 
-pub struct Lines {
+pub struct LineReader {
     reader: BufReader<File>,
     encoding: Encoding,
     /// The number of lines read so far.
@@ -30,23 +30,23 @@ enum Encoding {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum UnreadLine {
+pub enum ReadLineError {
     #[error("cannot read the line")]
     Io(#[from] io::Error),
     #[error("the line is longer than {LINE_BYTES_MAX} bytes")]
     TooLong,
     #[error(transparent)]
-    NotText(#[from] NotText),
+    NotText(#[from] TextDecodeError),
 }
 
 /// A line of the file, in UTF-8.
-pub struct Text {
+pub struct TextLine {
     pub bytes: Vec<u8>,
     /// True if the file ends without a line terminator after this line.
     pub is_last: bool,
 }
 
-impl Lines {
+impl LineReader {
     pub async fn open(path: &Path) -> Result<Self, io::Error> {
         let mut reader = BufReader::new(File::open(path).await?);
         let start = reader.fill_buf().await?;
@@ -62,7 +62,7 @@ impl Lines {
             _ => Encoding::Utf8,
         };
         let mark = match encoding {
-            Encoding::Utf8 if start.starts_with(MARK) => MARK.len(),
+            Encoding::Utf8 if start.starts_with(BOM_UTF8) => BOM_UTF8.len(),
             Encoding::Utf8 => 0,
             Encoding::Utf16 { .. } => 2,
         };
@@ -75,15 +75,15 @@ impl Lines {
     }
 
     /// Returns the next non-blank line, or `None` at the end of the file.
-    pub async fn next(&mut self) -> Result<Option<Text>, UnreadLine> {
+    pub async fn next(&mut self) -> Result<Option<TextLine>, ReadLineError> {
         loop {
             let mut bytes = Vec::new();
             let is_whole = match self.encoding {
-                Encoding::Utf8 => self.until(&mut bytes).await?,
+                Encoding::Utf8 => self.read_line(&mut bytes).await?,
                 Encoding::Utf16 { mark, is_low_first } => {
                     bytes.extend(mark);
-                    let is_whole = self.until_wide(&mut bytes, is_low_first).await?;
-                    let text = text::decoded(&bytes)?;
+                    let is_whole = self.read_utf16_line(&mut bytes, is_low_first).await?;
+                    let text = text::decode_text(&bytes)?;
                     bytes = text.into_owned().into_bytes();
                     is_whole
                 }
@@ -94,11 +94,11 @@ impl Lines {
             self.number += 1;
             if self.number == 1 && self.encoding == Encoding::Utf8 {
                 // Reject UTF-16 without a byte-order mark instead of guessing the encoding.
-                text::decoded(&bytes)?;
+                text::decode_text(&bytes)?;
             }
             let is_blank = bytes.iter().all(u8::is_ascii_whitespace);
             if !is_blank {
-                return Ok(Some(Text {
+                return Ok(Some(TextLine {
                     bytes,
                     is_last: !is_whole,
                 }));
@@ -107,25 +107,25 @@ impl Lines {
     }
 
     /// Reads up to a line terminator and returns whether one was found.
-    async fn until(&mut self, bytes: &mut Vec<u8>) -> Result<bool, UnreadLine> {
+    async fn read_line(&mut self, bytes: &mut Vec<u8>) -> Result<bool, ReadLineError> {
         let left = LINE_BYTES_MAX.saturating_sub(bytes.len() as u64);
         let mut bounded = (&mut self.reader).take(left);
         bounded.read_until(b'\n', bytes).await?;
         if bytes.len() as u64 >= LINE_BYTES_MAX {
-            return Err(UnreadLine::TooLong);
+            return Err(ReadLineError::TooLong);
         }
         Ok(bytes.last() == Some(&b'\n'))
     }
 
-    /// Like [`Self::until`], for two-byte code units. A code unit that merely contains the newline byte is not a
+    /// Like [`Self::read_line`], for two-byte code units. A code unit that merely contains the newline byte is not a
     /// line terminator.
-    async fn until_wide(
+    async fn read_utf16_line(
         &mut self,
         bytes: &mut Vec<u8>,
         is_low_first: bool,
-    ) -> Result<bool, UnreadLine> {
+    ) -> Result<bool, ReadLineError> {
         loop {
-            if !self.until(bytes).await? {
+            if !self.read_line(bytes).await? {
                 return Ok(false);
             }
             let is_first = bytes.len() % 2 == 1;

@@ -2,83 +2,87 @@
 
 use contracts::subject::AggregateId;
 
-use super::placed::Placed;
+use super::placed::LocatedEvent;
 use crate::{
-    blame::{self, Doubt, Last, Next},
+    blame::{self, ChainMismatch, EventSummary, NextEvent},
     findings::Findings,
     histories::{Fold, History},
-    integrity::{self, Fault},
-    report::{Place, What},
+    integrity::{self, HeaderError},
+    report::{DifferenceKind, EventLocation},
     selection::Check,
 };
 
 /// Whether an event continues its history.
-pub(super) enum Follows {
-    Yes,
-    No,
+pub(super) enum Continuity {
+    InOrder,
+    OutOfOrder,
     /// The event belongs elsewhere, so this history is unchanged.
-    IsElsewhere,
+    Misplaced,
 }
 
 /// Checks that the event has the next version. Header errors are reported but do not break the history.
-pub(super) fn follows(
+pub(super) fn check_version(
     findings: &mut Findings,
     check: Check,
     history: &mut History,
-    found: &Placed<'_>,
-) -> Follows {
+    found: &LocatedEvent<'_>,
+) -> Continuity {
     let head = history.head.as_ref();
     let after_unknown = head.is_none() && matches!(history.fold, Fold::Broken(_));
     if after_unknown {
-        return Follows::Yes;
+        return Continuity::InOrder;
     }
     let expected = head.map_or(1, |head| head.version + 1);
     if found.recorded.version() != expected {
-        let follows = out_of_turn(findings, found, expected);
-        if matches!(follows, Follows::No) {
-            settle(
+        let follows = report_out_of_order(findings, found, expected);
+        if matches!(follows, Continuity::OutOfOrder) {
+            resolve_mismatch(
                 findings,
                 history,
                 &found.recorded.subject.aggregate,
-                Next::Nothing,
+                NextEvent::Absent,
             );
         }
         return follows;
     }
     if check == Check::Everything {
         let trace = history.fold.trace();
-        for fault in integrity::faults(head, found.recorded, found.raw, trace) {
-            let Fault {
-                what,
+        for fault in integrity::check_headers(head, found.recorded, found.raw, trace) {
+            let HeaderError {
+                kind: what,
                 message,
                 changes,
             } = fault;
-            findings.differs(found.place(), what, message, changes);
+            findings.add_difference(found.location(), what, message, changes);
         }
     }
-    chained(findings, history, found);
-    Follows::Yes
+    check_chain(findings, history, found);
+    Continuity::InOrder
 }
 
 /// Reports a missing or misplaced event.
-fn out_of_turn(findings: &mut Findings, found: &Placed<'_>, expected: u64) -> Follows {
+fn report_out_of_order(
+    findings: &mut Findings,
+    found: &LocatedEvent<'_>,
+    expected: u64,
+) -> Continuity {
     let version = found.recorded.version();
-    if !integrity::is_in_place(found.recorded) {
-        if !found.is_named {
+    if !integrity::has_expected_id(found.recorded) {
+        if !found.is_reported {
             let why = "the event's subject was modified: its ID belongs to a different subject";
-            findings.differs(found.place(), What::Id, why, Vec::new());
+            findings.add_difference(found.location(), DifferenceKind::Id, why, Vec::new());
         }
-        return Follows::IsElsewhere;
+        return Continuity::Misplaced;
     }
     if version < expected {
         let why = format!("expected version {expected}, found {version}");
-        findings.differs(found.place(), What::Version, why, Vec::new());
-        return Follows::No;
+        findings.add_difference(found.location(), DifferenceKind::Version, why, Vec::new());
+        return Continuity::OutOfOrder;
     }
-    let missing = Place {
+    let missing = EventLocation {
         version: expected,
         event: String::new(),
-        ..found.place()
+        ..found.location()
     };
     let why = if expected + 1 == version {
         format!("the event is missing: found version {version} instead")
@@ -86,50 +90,55 @@ fn out_of_turn(findings: &mut Findings, found: &Placed<'_>, expected: u64) -> Fo
         let last = version - 1;
         format!("the events from this version through version {last} are missing")
     };
-    findings.differs(missing, What::Version, why, Vec::new());
-    Follows::No
+    findings.add_difference(missing, DifferenceKind::Version, why, Vec::new());
+    Continuity::OutOfOrder
 }
 
 /// If two events have a pending chain mismatch, reports which one was modified. Returns whether there was a
 /// mismatch.
-pub(super) fn settle(
+pub(super) fn resolve_mismatch(
     findings: &mut Findings,
     history: &mut History,
     aggregate: &AggregateId,
-    next: Next,
+    next: NextEvent,
 ) -> bool {
-    let Some(doubt) = history.doubt.take() else {
+    let Some(doubt) = history.pending_mismatch.take() else {
         return false;
     };
-    let (number, difference) = doubt.settled(aggregate, next);
-    findings.differs_at(number, difference);
+    let (number, difference) = doubt.resolve(aggregate, next);
+    findings.add_difference_at(number, difference);
     true
 }
 
 /// Checks that the event is chained to the previous one. If it is not, the next event reveals which of the two was
 /// modified.
-fn chained(findings: &mut Findings, history: &mut History, found: &Placed<'_>) {
+fn check_chain(findings: &mut Findings, history: &mut History, found: &LocatedEvent<'_>) {
     let hash = history.head.as_ref().map(|head| head.hash);
     let named = found.recorded.attributes.prev_hash;
     let is_chained = hash == named;
     let next = if is_chained {
-        Next::IsChained
+        NextEvent::Chained
     } else {
-        Next::IsNot
+        NextEvent::Unchained
     };
-    if settle(findings, history, &found.recorded.subject.aggregate, next) {
+    if resolve_mismatch(findings, history, &found.recorded.subject.aggregate, next) {
         return;
     }
-    let is_explained = found.is_named || history.last.is_some_and(|last| last.is_named);
+    let is_explained = found.is_reported || history.last.is_some_and(|last| last.is_reported);
     if is_chained || is_explained {
         return;
     }
     if let (Some(before), Some(hash)) = (history.last, hash) {
         let number = findings.number();
-        let after = Last::new(number, found.position, found.recorded, false);
-        history.doubt = Some(Doubt::new(before, after, hash, named));
+        let after = EventSummary::new(number, found.position, found.recorded, false);
+        history.pending_mismatch = Some(ChainMismatch::new(before, after, hash, named));
         return;
     }
-    let changes = vec![blame::unchained(hash, named)];
-    findings.differs(found.place(), What::Chain, blame::NOT_CHAINED, changes);
+    let changes = vec![blame::hash_mismatch(hash, named)];
+    findings.add_difference(
+        found.location(),
+        DifferenceKind::Chain,
+        blame::NOT_CHAINED,
+        changes,
+    );
 }

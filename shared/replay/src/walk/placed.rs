@@ -1,20 +1,20 @@
 //! An event with its position in the log.
 
-use contracts::{position::Position, record::Recorded};
+use contracts::{position::Position, record::RecordedEvent};
 use journal::stored::Raw;
 
-use crate::report::Place;
+use crate::report::EventLocation;
 
-pub(super) struct Placed<'a> {
+pub(super) struct LocatedEvent<'a> {
     pub position: Position,
-    pub recorded: &'a Recorded,
+    pub recorded: &'a RecordedEvent,
     pub raw: &'a Raw,
     /// True if the event has already been reported as modified.
-    pub is_named: bool,
+    pub is_reported: bool,
 }
 
-impl Placed<'_> {
-    pub fn place(&self) -> Place {
-        Place::of(self.position, &self.recorded.subject)
+impl LocatedEvent<'_> {
+    pub fn location(&self) -> EventLocation {
+        EventLocation::of(self.position, &self.recorded.subject)
     }
 }

@@ -5,7 +5,7 @@ use contracts::subject::AggregateId;
 use replay::{
     ReplayError, Selection, Source,
     export::{Line, file::FileError},
-    report::{Difference, What},
+    report::{Difference, DifferenceKind},
 };
 
 use crate::{
@@ -37,7 +37,11 @@ fn blamed(differences: &[Difference]) -> Vec<(String, u64)> {
     let said = differences.iter().filter(|found| {
         matches!(
             found.what,
-            What::Unreadable | What::Missing | What::Version | What::Chain | What::Id
+            DifferenceKind::Unreadable
+                | DifferenceKind::Missing
+                | DifferenceKind::Version
+                | DifferenceKind::Chain
+                | DifferenceKind::Id
         )
     });
     said.map(|found| (found.place.stream.clone(), found.place.sequence))
@@ -142,9 +146,11 @@ async fn a_modified_subject_is_reported_at_its_position() {
         let differences = found(&changed.text()).await.unwrap();
         let first = &differences[0];
         assert_eq!(first.place.sequence, line.sequence, "{differences:#?}");
-        assert_eq!(first.what, What::Id, "{differences:#?}");
+        assert_eq!(first.what, DifferenceKind::Id, "{differences:#?}");
         // The event is also reported as missing at its original version.
-        let lacking = differences.iter().filter(|it| it.what == What::Version);
+        let lacking = differences
+            .iter()
+            .filter(|it| it.what == DifferenceKind::Version);
         let lacking: Vec<u64> = lacking.map(|it| it.place.version).collect();
         let is_last = index + 1 == copy.lines.len();
         assert_eq!(lacking, if is_last { vec![] } else { vec![version] });
@@ -162,9 +168,9 @@ async fn missing_moved_and_inserted_lines_are_reported() {
         let gone = shorter.lines.remove(index);
         let differences = found(&shorter.text()).await.unwrap();
         let missing = &differences[0];
-        assert_eq!(missing.what, What::Missing);
+        assert_eq!(missing.what, DifferenceKind::Missing);
         assert_eq!(missing.place.sequence, gone.sequence);
-        assert_eq!(differences[1].what, What::Version);
+        assert_eq!(differences[1].what, DifferenceKind::Version);
         assert_eq!(differences[1].place.version, subject(&gone).version);
 
         let mut swapped = copy.clone();

@@ -5,7 +5,7 @@ use contracts::{
 };
 use domain::budget::{self, Budget, Label};
 use journal::Streams as _;
-use replay::report::What;
+use replay::report::DifferenceKind;
 use serde_json::{Value, json};
 
 use crate::{
@@ -177,7 +177,7 @@ async fn replay_detects_a_total_that_does_not_match_the_budget() {
             .differences
             .iter()
             .map(|it| it.what)
-            .eq([What::Budget]),
+            .eq([DifferenceKind::Budget]),
         "{report}"
     );
 }

@@ -93,13 +93,13 @@ pub async fn all(world: &mut World) {
     rests_as(world, id, Worker::idle(), Status::AwaitingDraft).await;
     world
         .ask(id, |known, now| {
-            intake::offer_draft(known, &faulty, Some("model-1"), &ada(), now)
+            intake::submit_draft(known, &faulty, Some("model-1"), &ada(), now)
         })
         .await;
     rests_as(world, id, Worker::idle(), Status::AwaitingDraft).await;
     world
         .ask(id, |known, now| {
-            intake::offer_draft(known, &lookups_draft(3), None, &ada(), now)
+            intake::submit_draft(known, &lookups_draft(3), None, &ada(), now)
         })
         .await;
     let worker = (Worker::idle().answers("l0", found()))
@@ -230,7 +230,7 @@ async fn by_people(world: &mut World) {
     let plan = world
         .execution(id)
         .await
-        .known()
+        .valid_state()
         .unwrap()
         .compiled()
         .unwrap()

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use contracts::{event::EventName, subject::AggregateId};
-use replay::{Check, Options, Progress, Report, Selection, Source, report::What};
+use replay::{Check, Options, Progress, Report, Selection, Source, report::DifferenceKind};
 use serde_json::json;
 
 use crate::{
@@ -21,7 +21,7 @@ async fn replayed(copy: &Copy, check: Check, threads: usize) -> Report {
         threads,
         ..Options::default()
     };
-    replay::run_as(source, &Selection::All, &options, &mut |_| {})
+    replay::run_with_options(source, &Selection::All, &options, &mut |_| {})
         .await
         .unwrap()
 }
@@ -39,7 +39,7 @@ async fn refund() -> (Copy, AggregateId) {
 }
 
 /// Returns the kind of each difference and the version at which it was found.
-fn found(report: &Report) -> Vec<(What, u64)> {
+fn found(report: &Report) -> Vec<(DifferenceKind, u64)> {
     let found = report.differences.iter();
     found.map(|it| (it.what, it.place.version)).collect()
 }
@@ -81,7 +81,7 @@ async fn chain_only_replay_reads_the_live_log() {
     let mut last = None;
     let mut tell = |it| last = Some(it);
 
-    let of_log = replay::run_as(source, &Selection::All, &options, &mut tell).await;
+    let of_log = replay::run_with_options(source, &Selection::All, &options, &mut tell).await;
     let of_log = of_log.unwrap();
 
     assert_eq!(of_log, chain_only(&Copy::of(&world.journal).await).await);
@@ -90,7 +90,7 @@ async fn chain_only_replay_reads_the_live_log() {
         last,
         Some(Progress {
             done: events,
-            of: events
+            total: events
         })
     );
 }
@@ -105,11 +105,17 @@ async fn a_broken_chain_is_detected() {
     let report = chain_only(&copy).await;
 
     assert_eq!(report.exit_code(), 1);
-    assert_eq!(found(&report), [(What::Chain, version)], "{report}");
+    assert_eq!(
+        found(&report),
+        [(DifferenceKind::Chain, version)],
+        "{report}"
+    );
     assert_eq!(report.differences[0].place.id, refund.id());
     let everything = replayed(&copy, Check::Everything, 2).await;
     let chain = everything.differences.iter();
-    let chain: Vec<_> = chain.filter(|it| it.what == What::Chain).collect();
+    let chain: Vec<_> = chain
+        .filter(|it| it.what == DifferenceKind::Chain)
+        .collect();
     assert_eq!(chain, [&report.differences[0]]);
     assert!(report.to_string().contains(NOT_LOOKED_AT));
 }
@@ -128,7 +134,11 @@ async fn a_fork_is_detected() {
     let report = chain_only(&copy).await;
 
     assert_eq!(report.exit_code(), 1);
-    assert_eq!(found(&report), [(What::Version, version)], "{report}");
+    assert_eq!(
+        found(&report),
+        [(DifferenceKind::Version, version)],
+        "{report}"
+    );
 }
 
 #[tokio::test]
@@ -141,7 +151,10 @@ async fn a_gap_is_detected() {
 
     assert_eq!(report.exit_code(), 1);
     let version = subject(&gone).version;
-    let expected = [(What::Missing, 0), (What::Version, version)];
+    let expected = [
+        (DifferenceKind::Missing, 0),
+        (DifferenceKind::Version, version),
+    ];
     assert_eq!(found(&report), expected, "{report}");
     assert!(report.summary.not_rederived > 0);
     assert!(report.to_string().contains("not folded"), "{report}");
@@ -158,7 +171,11 @@ async fn an_illegal_transition_is_detected() {
     let report = chain_only(&copy).await;
 
     assert_eq!(report.exit_code(), 1);
-    assert_eq!(found(&report), [(What::Illegal, version)], "{report}");
+    assert_eq!(
+        found(&report),
+        [(DifferenceKind::Illegal, version)],
+        "{report}"
+    );
 }
 
 #[tokio::test]
@@ -174,7 +191,7 @@ async fn an_event_after_the_final_event_is_illegal() {
         let report = replayed(&copy, check, 2).await;
         assert_eq!(report.exit_code(), 1);
         assert!(
-            found(&report).contains(&(What::Illegal, version + 1)),
+            found(&report).contains(&(DifferenceKind::Illegal, version + 1)),
             "{report}"
         );
     }
@@ -223,7 +240,7 @@ async fn the_report_does_not_depend_on_the_thread_count() {
 
 #[test]
 fn progress_shows_the_rate_and_the_remaining_time() {
-    let told = |done, of, secs| Progress { done, of }.after(Duration::from_secs(secs));
+    let told = |done, of, secs| Progress { done, total: of }.render(Duration::from_secs(secs));
     assert_eq!(told(0, 10, 1), "0 of 10 events");
     assert_eq!(told(500, 1_500, 2), "500 of 1500 events, 250/s, 4 s left");
     assert_eq!(

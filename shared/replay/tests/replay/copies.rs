@@ -110,7 +110,7 @@ impl Copy {
 
     /// Appends a line to its stream.
     pub fn push(&mut self, mut line: Line) {
-        let stream = StreamId::named(&line.stream).unwrap();
+        let stream = StreamId::parse_name(&line.stream).unwrap();
         line.sequence = self.header.positions.get(stream) + 1;
         self.header.positions.advance(Position {
             stream,

@@ -4,16 +4,16 @@ use contracts::{
     bundle::Bundle,
     canonical::Digest,
     event::{Event, EventName, Service},
-    events::{RULES, intake::PolicyActivationRequested},
+    events::{RULES_VERSION, intake::PolicyActivationRequested},
     position::{Position, StreamId},
-    record::{Cause, Recorded, seal},
+    record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
 };
 use domain::{catalogue::Catalogue, execution::Execution, policy::Policy};
 use host::aggregate::Aggregate as _;
 use journal::stored::{Entry, Raw};
-use policy::verifier::{Budgets, Judge};
-use replay::{export::Line, report::What};
+use policy::verifier::{Budgets, PolicyEvaluator};
+use replay::{export::Line, report::DifferenceKind};
 
 use crate::{
     cases,
@@ -24,7 +24,7 @@ use crate::{
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
-fn recorded(line: &Line) -> Recorded {
+fn recorded(line: &Line) -> RecordedEvent {
     line.clone().entry().unwrap().recorded.unwrap()
 }
 
@@ -48,8 +48,8 @@ fn judge_on(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
     }
     let line = copy.line(aggregate, EventName::PlanVerified);
     let before = recorded(line);
-    let verdict = Judge::default()
-        .execution(&state, &catalogue, before.time(), &Budgets::new())
+    let verdict = PolicyEvaluator::default()
+        .decide_execution(&state, &catalogue, before.time(), &Budgets::new())
         .unwrap()
         .events
         .remove(0);
@@ -93,7 +93,7 @@ async fn check(copy: &Copy, is_named: &str) {
         let report = copy.replay().await;
         assert_eq!(report.exit_code(), 1, "{report}");
         let named = report.differences.iter().any(|found| {
-            found.what == What::Catalogue
+            found.what == DifferenceKind::Catalogue
                 && found.place.event == EventName::PlanVerified.as_str()
                 && found.message.contains(is_named)
         });
@@ -177,10 +177,9 @@ async fn a_deleted_execution_or_skill_withdrawal_is_detected() {
             "`{}` is missing sequence numbers {} to {}",
             first.stream, first.sequence, last.sequence
         );
-        let found = report
-            .differences
-            .iter()
-            .find(|found| found.what == What::Missing && found.place.sequence == first.sequence);
+        let found = report.differences.iter().find(|found| {
+            found.what == DifferenceKind::Missing && found.place.sequence == first.sequence
+        });
         assert_eq!(found.unwrap().message, missing, "{report}");
     }
 }
@@ -196,7 +195,7 @@ fn a_bundle_with_the_hash_of_another_bundle_is_rejected() {
             bundle,
             by: ada(),
             requested_at: at,
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         let aggregate = AggregateId::policy(workspace());
         let cause = Cause::default();
@@ -209,8 +208,8 @@ fn a_bundle_with_the_hash_of_another_bundle_is_rejected() {
             at,
         )
         .unwrap();
-        Judge::default()
-            .policy(&Policy::fold([&recorded]), at)
+        PolicyEvaluator::default()
+            .decide_activations(&Policy::fold([&recorded]), at)
             .remove(0)
     };
     let own = lax.hash().unwrap();

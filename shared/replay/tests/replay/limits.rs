@@ -6,12 +6,12 @@ use contracts::{
     event::Event,
     ids::ExecutionId,
     plan::{Mode, Status},
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use domain::execution::intake::{self, Ballot};
 use expect_test::{Expect, expect};
-use journal::{Aggregates as _, history::Read};
+use journal::{Aggregates as _, history::ReadConsistency};
 use serde_json::{Value, json};
 
 use crate::{
@@ -76,9 +76,12 @@ fn worker() -> Worker {
     Worker::idle().answers("pay", json!({ "refundId": "R-1" }))
 }
 
-async fn history(world: &World, id: ExecutionId) -> Vec<Recorded> {
+async fn history(world: &World, id: ExecutionId) -> Vec<RecordedEvent> {
     let aggregate = AggregateId::execution(workspace(), id);
-    let history = world.journal.load(&aggregate, Read::Confirmed).await;
+    let history = world
+        .journal
+        .load(&aggregate, ReadConsistency::Confirmed)
+        .await;
     let history = history.unwrap().into_iter();
     history.map(|(_, recorded)| recorded).collect()
 }

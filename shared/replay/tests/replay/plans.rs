@@ -98,7 +98,7 @@ async fn outcome(number: u128, example: &Example) -> String {
     // Approve every step so that the plan continues.
     loop {
         let state = world.execution(id).await;
-        let record = record(state.known().unwrap());
+        let record = record(state.valid_state().unwrap());
         let steps = record.steps.iter().flatten();
         let waiting: Vec<StepId> = steps
             .filter(|step| step.approval.is_some())

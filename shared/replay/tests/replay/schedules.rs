@@ -2,11 +2,11 @@
 
 use contracts::{
     event::{Event, Service},
-    events::{RULES, intake::ScheduleCreated},
+    events::{RULES_VERSION, intake::ScheduleCreated},
     ids::{EventId, ExecutionId, ScheduleId},
     plan::{Mode, Start, Status},
     record::{Cause, seal},
-    schedule::{CATCH_UP_MS, Overlap},
+    schedule::{CATCH_UP_MS_DEFAULT, Overlap},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -42,10 +42,10 @@ pub async fn all(world: &mut World) {
         mode: Mode::Autonomous,
         deadline_after_ms: Some(3_600_000),
         overlap: Overlap::Skip,
-        catch_up_ms: CATCH_UP_MS,
+        catch_up_ms: CATCH_UP_MS_DEFAULT,
         by: ada(),
         created_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     let aggregate = AggregateId::schedule(workspace(), &id());
     let events = schedule::create(&Schedule::default(), wanted.clone(), false).unwrap();
@@ -81,7 +81,7 @@ async fn submit(
     after: Option<ExecutionId>,
 ) -> ExecutionId {
     let at: Timestamp = at.parse().unwrap();
-    let execution = run::execution(&workspace(), &id(), created, at);
+    let execution = run::derive_execution_id(&workspace(), &id(), created, at);
     let now = world.in_ms(0);
     let submission = run::submission(wanted, ada(), at, after, now);
     let state = Execution::NeverReceived;

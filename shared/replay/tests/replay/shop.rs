@@ -8,8 +8,8 @@ use contracts::{
 };
 use domain::{
     execution::{
-        Known,
-        intake::{self, Answer, Ballot, Changes, Rejection, Retry},
+        ExecutionState,
+        intake::{self, Ballot, Rejection, ResolutionRequest, Retry, RetryChanges},
     },
     record,
 };
@@ -80,8 +80,13 @@ impl Shop {
         self.world.rest(self.id, self.worker.clone()).await;
     }
 
-    pub async fn known(&self) -> Known {
-        self.world.execution(self.id).await.known().unwrap().clone()
+    pub async fn known(&self) -> ExecutionState {
+        self.world
+            .execution(self.id)
+            .await
+            .valid_state()
+            .unwrap()
+            .clone()
     }
 
     pub async fn record(&self) -> ExecutionRecord {
@@ -105,7 +110,7 @@ impl Shop {
     /// Stores the events of a request unless it is rejected.
     pub async fn request(
         &mut self,
-        decide: impl Fn(&Known, contracts::time::Timestamp) -> intake::Decision,
+        decide: impl Fn(&ExecutionState, contracts::time::Timestamp) -> intake::Decision,
     ) -> Result<(), Rejection> {
         decide(&self.known().await, self.world.in_ms(0))?;
         self.world.ask(self.id, decide).await;
@@ -147,8 +152,9 @@ impl Shop {
 
     pub async fn correct(&mut self, id: &str, by: &str, inputs: Value) {
         let (ballot, catalogue) = (self.ballot(id, by).await, self.world.catalogue());
-        let correct =
-            |known: &Known, now| intake::correct(known, &ballot, &inputs, "wrong", &catalogue, now);
+        let correct = |known: &ExecutionState, now| {
+            intake::correct(known, &ballot, &inputs, "wrong", &catalogue, now)
+        };
         self.request(correct).await.unwrap();
         self.rest().await;
     }
@@ -168,7 +174,7 @@ impl Shop {
         by: &str,
     ) -> Result<(), Rejection> {
         let (run, catalogue) = (self.record().await.run_id.unwrap(), self.world.catalogue());
-        let answer = Answer {
+        let answer = ResolutionRequest {
             step: step(id),
             run: Some(run),
             resolution,
@@ -180,8 +186,10 @@ impl Shop {
             .await?;
         // The services may react before the second half of the request is stored.
         self.rest().await;
-        self.request(|known, now| intake::go_on(known, run, &answer.by, "checked", now))
-            .await?;
+        self.request(|known, now| {
+            intake::resume_after_resolution(known, run, &answer.by, "checked", now)
+        })
+        .await?;
         self.rest().await;
         Ok(())
     }
@@ -204,7 +212,7 @@ impl Shop {
             .flatten()
             .collect();
         let (run, catalogue) = (self.record().await.run_id.unwrap(), self.world.catalogue());
-        let changes = Changes {
+        let changes = RetryChanges {
             from: from.map(step),
             inputs: serde_json::from_value(inputs).unwrap(),
         };
@@ -214,8 +222,10 @@ impl Shop {
             by: &user("olga"),
             reason: None,
         };
-        self.request(|known, now| intake::retry_changed(known, &asked, &changes, &catalogue, now))
-            .await?;
+        self.request(|known, now| {
+            intake::retry_with_changes(known, &asked, &changes, &catalogue, now)
+        })
+        .await?;
         self.rest().await;
         Ok(())
     }

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{canonical::Digest, position::StreamId, subject::AggregateId};
 use domain::evidence::{
     checkpoint::{Checkpoint, Tree},
-    shown::{Part, Shown},
-    tree::Growing,
+    shown::{CompletenessClaim, EvidencePart},
+    tree::IncrementalTree,
 };
-use replay::{Options, Proofs, Report, Selection, Source, export::Line, report::What};
+use replay::{Options, Proofs, Report, Selection, Source, export::Line, report::DifferenceKind};
 
 use journal::layout::StreamCount;
 
@@ -25,8 +25,8 @@ fn checkpoint(copy: &Copy) -> Checkpoint {
     let streams = StreamCount::try_new(copy.header.streams).unwrap().streams();
     let trees = streams
         .into_iter()
-        .map(|stream| (stream, Growing::default()));
-    let mut trees: BTreeMap<StreamId, Growing> = trees.collect();
+        .map(|stream| (stream, IncrementalTree::default()));
+    let mut trees: BTreeMap<StreamId, IncrementalTree> = trees.collect();
     for line in &copy.lines {
         let entry = line.clone().entry().unwrap();
         let hash = entry.recorded.unwrap().hash;
@@ -44,7 +44,7 @@ fn checkpoint(copy: &Copy) -> Checkpoint {
     Checkpoint {
         at: "2030-06-02T12:00:00Z".parse().unwrap(),
         trees: trees.collect(),
-        shown: None,
+        claim: None,
     }
 }
 
@@ -57,7 +57,7 @@ async fn held_against(copy: &Copy, checkpoint: &Checkpoint) -> Report {
         },
     );
     let source = Source::File(file.path.clone());
-    let report = replay::run_as(source, &Selection::All, &options, &mut |_| {}).await;
+    let report = replay::run_with_options(source, &Selection::All, &options, &mut |_| {}).await;
     report.unwrap()
 }
 
@@ -69,7 +69,11 @@ async fn only_the_checkpoint_shows(copy: &Copy, signed: &Checkpoint) -> String {
     let report = held_against(copy, signed).await;
     assert_eq!(report.exit_code(), 1, "{report}");
     assert_eq!(report.differences.len(), 1, "{report}");
-    assert_eq!(report.differences[0].what, What::Checkpoint, "{report}");
+    assert_eq!(
+        report.differences[0].what,
+        DifferenceKind::Checkpoint,
+        "{report}"
+    );
     report.differences[0].message.clone()
 }
 
@@ -113,14 +117,14 @@ async fn the_log_reveals_events_omitted_from_evidence() {
     let copy = Copy::of(&world.journal).await;
     let shown = copy.lines.iter().filter(|line| {
         let aggregate = subject(line).aggregate;
-        Part::of(&workspace(), id, &aggregate).is_some()
+        EvidencePart::of(&workspace(), id, &aggregate).is_some()
     });
     let hashes: Vec<_> = shown
         .map(|line| line.clone().entry().unwrap().raw.hash())
         .collect();
     let held_to = async |hashes: &[Digest]| {
         let signed = Checkpoint {
-            shown: Some(Shown::new(workspace(), id, hashes)),
+            claim: Some(CompletenessClaim::new(workspace(), id, hashes)),
             ..checkpoint(&copy)
         };
         held_against(&copy, &signed).await

@@ -5,7 +5,9 @@ use std::{sync::Arc, time::Duration};
 use contracts::{event::EventName, position::StreamId, subject::AggregateId};
 use host::{clock::System, process::Host};
 use journal::{Streams as _, stored::Raw};
-use replay::{ReplayError, Report, Selection, Source, export::file::FileError, report::What};
+use replay::{
+    ReplayError, Report, Selection, Source, export::file::FileError, report::DifferenceKind,
+};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -92,7 +94,7 @@ async fn a_truncated_file_is_rejected() {
     let broken = replayed(&text[..text.len() - 10]).await;
 
     assert!(
-        matches!(shorter, Err(ReplayError::File(FileError::CutOff { .. }))),
+        matches!(shorter, Err(ReplayError::File(FileError::Truncated { .. }))),
         "{shorter:?}"
     );
     assert!(
@@ -179,7 +181,11 @@ async fn a_message_that_is_not_an_event_is_reported() {
     let report = replay::run(source, &selection).await.unwrap();
 
     assert_eq!(report.exit_code(), 1);
-    assert_eq!(report.differences[0].what, What::Unreadable, "{report}");
+    assert_eq!(
+        report.differences[0].what,
+        DifferenceKind::Unreadable,
+        "{report}"
+    );
     assert_eq!(report.differences[0].place.version, version);
 }
 

@@ -11,7 +11,7 @@ use contracts::{
 };
 use replay::{
     Report,
-    report::{Difference, What},
+    report::{Difference, DifferenceKind},
 };
 use serde_json::{Value, json};
 
@@ -48,7 +48,7 @@ impl Case {
         aggregate: &AggregateId,
         event: EventName,
         change: impl Fn(&mut Value),
-        what: What,
+        what: DifferenceKind,
         by: &str,
     ) {
         let mut copy = self.copy.clone();
@@ -56,7 +56,7 @@ impl Case {
 
         let as_is = copy.replay().await;
         assert_eq!(as_is.exit_code(), 1);
-        let chain: Vec<&Difference> = of(&as_is, |found| found.what == What::Chain);
+        let chain: Vec<&Difference> = of(&as_is, |found| found.what == DifferenceKind::Chain);
         assert_eq!(chain.len(), 1, "{as_is}");
         assert_eq!(chain[0].place.id, aggregate.id());
         assert_eq!(chain[0].place.version, version);
@@ -65,7 +65,7 @@ impl Case {
         let resealed = copy.replay().await;
         assert_eq!(resealed.exit_code(), 1);
         assert!(
-            of(&resealed, |found| found.what == What::Chain).is_empty(),
+            of(&resealed, |found| found.what == DifferenceKind::Chain).is_empty(),
             "{resealed}"
         );
         let named = of(&resealed, |found| {
@@ -96,7 +96,7 @@ async fn a_modified_verdict_is_detected() {
         &case.refund,
         EventName::PlanVerified,
         change,
-        What::Decision,
+        DifferenceKind::Decision,
         path,
     )
     .await;
@@ -106,7 +106,7 @@ async fn a_modified_verdict_is_detected() {
         &case.refund,
         EventName::StepJudged,
         change,
-        What::Decision,
+        DifferenceKind::Decision,
         path,
     )
     .await;
@@ -121,7 +121,7 @@ async fn a_modified_fact_is_detected() {
         &case.refund,
         EventName::PlanVerified,
         change,
-        What::Decision,
+        DifferenceKind::Decision,
         path,
     )
     .await;
@@ -131,7 +131,7 @@ async fn a_modified_fact_is_detected() {
         &case.refund,
         EventName::StepJudged,
         change,
-        What::Decision,
+        DifferenceKind::Decision,
         path,
     )
     .await;
@@ -146,7 +146,7 @@ async fn a_modified_plan_is_detected() {
         &case.refund,
         EventName::PlanCompiled,
         change,
-        What::Decision,
+        DifferenceKind::Decision,
         path,
     )
     .await;
@@ -161,7 +161,7 @@ async fn a_modified_hash_is_detected() {
         &case.refund,
         EventName::PlanCompiled,
         change,
-        What::Decision,
+        DifferenceKind::Decision,
         path,
     )
     .await;
@@ -178,7 +178,7 @@ async fn a_modified_approver_is_detected() {
         &case.refund,
         EventName::ExecutionApproved,
         change,
-        What::Vote,
+        DifferenceKind::Vote,
         code,
     )
     .await;
@@ -189,7 +189,7 @@ async fn a_modified_approver_is_detected() {
         &case.refund,
         EventName::ExecutionApproved,
         change,
-        What::Vote,
+        DifferenceKind::Vote,
         code,
     )
     .await;
@@ -204,7 +204,7 @@ async fn a_late_vote_and_a_vote_on_another_plan_are_detected() {
         &case.refund,
         EventName::ExecutionApproved,
         change,
-        What::Vote,
+        DifferenceKind::Vote,
         code,
     )
     .await;
@@ -214,7 +214,7 @@ async fn a_late_vote_and_a_vote_on_another_plan_are_detected() {
         &case.refund,
         EventName::ExecutionApproved,
         change,
-        What::Vote,
+        DifferenceKind::Vote,
         code,
     )
     .await;
@@ -229,7 +229,7 @@ async fn a_modified_idempotency_key_is_detected() {
         &case.refund,
         EventName::StepStarted,
         change,
-        What::Decision,
+        DifferenceKind::Decision,
         path,
     )
     .await;
@@ -243,7 +243,7 @@ async fn a_modified_byte_in_a_policy_bundle_is_detected() {
         *policy = json!(policy.as_str().unwrap().replacen("nothing", "Nothing", 1));
     };
     let (asked, path) = (EventName::PolicyActivationRequested, "/hash");
-    case.check(&case.policy, asked, change, What::Request, path)
+    case.check(&case.policy, asked, change, DifferenceKind::Request, path)
         .await;
 }
 
@@ -256,7 +256,7 @@ async fn a_modified_submission_and_a_modified_output_are_detected() {
         &case.refund,
         EventName::IntentReceived,
         change,
-        What::Request,
+        DifferenceKind::Request,
         path,
     )
     .await;
@@ -266,7 +266,7 @@ async fn a_modified_submission_and_a_modified_output_are_detected() {
         &case.refund,
         EventName::StepCompleted,
         change,
-        What::Outcome,
+        DifferenceKind::Outcome,
         path,
     )
     .await;
@@ -346,7 +346,7 @@ async fn a_forged_vote_is_detected() {
 
     assert_eq!(report.exit_code(), 1);
     assert_eq!(
-        of(&report, |found| found.what == What::Vote).len(),
+        of(&report, |found| found.what == DifferenceKind::Vote).len(),
         1,
         "{report}"
     );
@@ -416,7 +416,7 @@ async fn a_removed_event_and_an_event_after_the_final_one_are_detected() {
     copy.reseal();
     let report = copy.replay().await;
     assert_eq!(
-        of(&report, |found| found.what == What::Version).len(),
+        of(&report, |found| found.what == DifferenceKind::Version).len(),
         1,
         "{report}"
     );
@@ -431,7 +431,7 @@ async fn a_removed_event_and_an_event_after_the_final_one_are_detected() {
     copy.push(after);
     copy.reseal();
     let report = copy.replay().await;
-    let illegal = of(&report, |found| found.what == What::Illegal);
+    let illegal = of(&report, |found| found.what == DifferenceKind::Illegal);
     assert_eq!(illegal.len(), 1, "{report}");
     assert_eq!(illegal[0].place.version, version);
 }
@@ -440,18 +440,22 @@ async fn a_removed_event_and_an_event_after_the_final_one_are_detected() {
 async fn modified_headers_are_detected() {
     let case = Case::new().await;
     let changes = [
-        ("ce-id", "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708196", What::Id),
-        ("ce-time", "2029-01-01T00:00:00.000Z", What::Time),
-        ("ce-source", "/control-plane/intake", What::Writer),
+        (
+            "ce-id",
+            "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708196",
+            DifferenceKind::Id,
+        ),
+        ("ce-time", "2029-01-01T00:00:00.000Z", DifferenceKind::Time),
+        ("ce-source", "/control-plane/intake", DifferenceKind::Writer),
         (
             "ce-causationid",
             "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708196",
-            What::Id,
+            DifferenceKind::Id,
         ),
         (
             "traceparent",
             "00-1af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
-            What::Header,
+            DifferenceKind::Header,
         ),
     ];
     for (name, value, what) in changes {

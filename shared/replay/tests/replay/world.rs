@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use ::policy::verifier::{Budgets, Judge, MissingBudgets};
+use ::policy::verifier::{Budgets, MissingBudgets, PolicyEvaluator};
 use compiler::skills::{Builtin, EntryPoint};
 use contracts::{
     bundle::Bundle,
@@ -25,16 +25,16 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     execution::{
-        Execution, Known, StepState,
+        Execution, ExecutionState, StepState,
         ending::{self, Outcome},
-        intake::{self, Ballot, Door, Submission},
+        intake::{self, Ballot, Submission, SubmissionEndpoint},
         planning,
         running::{self, Context},
         waits,
     },
     hold::{self, Holds},
     policy::{self, Policy},
-    skill::{self, Install, Skill},
+    skill::{self, InstallRequest, Skill},
 };
 use host::aggregate::{self, Aggregate};
 use journal::{Aggregates as _, Streams as _, layout::StreamCount, memory::MemoryJournal};
@@ -53,7 +53,7 @@ const TRACE: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
 pub struct World {
     pub journal: MemoryJournal,
-    judge: Judge,
+    judge: PolicyEvaluator,
     catalogue: Catalogue,
     /// The broker's clock.
     now: Timestamp,
@@ -121,7 +121,7 @@ impl World {
     pub fn on(journal: MemoryJournal, now: Timestamp) -> Self {
         Self {
             journal,
-            judge: Judge::default(),
+            judge: PolicyEvaluator::default(),
             catalogue: Catalogue::empty(),
             now,
             wrong: BTreeMap::new(),
@@ -183,7 +183,7 @@ impl World {
 
     async fn state<A: Aggregate>(&self, aggregate: &AggregateId) -> A {
         let journal = &self.journal;
-        aggregate::confirmed(journal, aggregate).await.unwrap()
+        aggregate::load_confirmed(journal, aggregate).await.unwrap()
     }
 
     async fn follow_catalogue(&mut self) {
@@ -212,7 +212,7 @@ impl World {
             .await;
         self.pass(7);
         let now = self.instant(Service::Verifier, &state);
-        let answers = self.judge.policy(&state, now);
+        let answers = self.judge.decide_activations(&state, now);
         self.store(&aggregate, state, answers, Service::Verifier, now)
             .await;
         self.follow_catalogue().await;
@@ -223,7 +223,7 @@ impl World {
     }
 
     pub async fn install_skill(&mut self, manifest: SkillManifest) {
-        let install = Install {
+        let install = InstallRequest {
             lowering_reason: None,
             key: manifest.skill.key.parse().unwrap(),
             version: manifest.skill.version.parse().unwrap(),
@@ -241,7 +241,7 @@ impl World {
         self.follow_catalogue().await;
         self.pass(7);
         let now = self.instant(Service::Verifier, &state);
-        let answers = (self.judge).skill(&workspace(), &state, &self.catalogue, now);
+        let answers = (self.judge).decide_installation(&workspace(), &state, &self.catalogue, now);
         self.store(&aggregate, state, answers, Service::Verifier, now)
             .await;
         self.follow_catalogue().await;
@@ -293,7 +293,7 @@ impl World {
     }
 
     pub async fn submit_keyed(&mut self, key: &str, submission: Submission) -> ExecutionId {
-        let id = intake::keyed_id(&workspace(), Door::Http, "ada", key);
+        let id = intake::keyed_id(&workspace(), SubmissionEndpoint::Http, "ada", key);
         self.submit_as(id, submission).await
     }
 
@@ -311,19 +311,19 @@ impl World {
     pub async fn ask(
         &mut self,
         id: ExecutionId,
-        decide: impl FnOnce(&Known, Timestamp) -> intake::Decision,
+        decide: impl FnOnce(&ExecutionState, Timestamp) -> intake::Decision,
     ) {
         let aggregate = AggregateId::execution(workspace(), id);
         let state: Execution = self.state(&aggregate).await;
         let now = self.tick();
-        let events = decide(intake::existing(&state, id).unwrap(), now).unwrap();
+        let events = decide(intake::require_existing(&state, id).unwrap(), now).unwrap();
         self.store(&aggregate, state, events, Service::Intake, now)
             .await;
     }
 
     pub async fn approve(&mut self, id: ExecutionId, step_id: &str, by: Actor) {
         let known = self.execution(id).await;
-        let run = known.known().unwrap().run().unwrap();
+        let run = known.valid_state().unwrap().run().unwrap();
         let block = run.steps[&step(step_id)].open_block().unwrap();
         let ballot = Ballot {
             step: step(step_id),
@@ -346,7 +346,7 @@ impl World {
         let aggregate = AggregateId::execution(workspace(), id);
         let events = self
             .journal
-            .load(&aggregate, journal::history::Read::Confirmed)
+            .load(&aggregate, journal::history::ReadConsistency::Confirmed)
             .await;
         events
             .unwrap()
@@ -373,7 +373,7 @@ impl World {
             };
             let (step, attempt) = (&started.step_id, started.attempt);
             let now = self.instant(Service::Executor, &state);
-            if let Ok(end) = ending::end(&state, step, attempt, &outcome, now) {
+            if let Ok(end) = ending::finish_attempt(&state, step, attempt, &outcome, now) {
                 state = self
                     .store(&aggregate, state, vec![end], Service::Executor, now)
                     .await;
@@ -403,7 +403,8 @@ impl World {
         let aggregate = |id| AggregateId::budget(workspace(), &id);
         let mut budgets = Budgets::new();
         if let Err(MissingBudgets(slots)) =
-            self.judge.execution(state, &self.catalogue, now, &budgets)
+            self.judge
+                .decide_execution(state, &self.catalogue, now, &budgets)
         {
             for slot in slots {
                 budgets.insert(slot.digest, self.state(&aggregate(slot.digest)).await);
@@ -411,7 +412,7 @@ impl World {
         }
         let decision = self
             .judge
-            .execution(state, &self.catalogue, now, &budgets)
+            .decide_execution(state, &self.catalogue, now, &budgets)
             .unwrap();
         let wake = self.wake;
         for (id, event) in decision.budget_updates {
@@ -491,9 +492,9 @@ impl World {
         let context = Context {
             now,
             owner: self.owner,
-            fresh: &fresh,
+            fresh_triggers: &fresh,
             overdue: &|_, _| false,
-            under_way: &|step, attempt| self.is_dispatched(state, step, attempt),
+            in_flight: &|step, attempt| self.is_dispatched(state, step, attempt),
             catalogue: &self.catalogue,
             token_hash: &token_hash,
         };
@@ -503,7 +504,7 @@ impl World {
     fn is_dispatched(&self, state: &Execution, step: &StepId, attempt: u32) -> bool {
         self.dispatched.iter().any(|started| {
             state
-                .known()
+                .valid_state()
                 .is_some_and(|known| known.id == started.execution_id)
                 && started.step_id == *step
                 && started.attempt == attempt
@@ -516,7 +517,7 @@ impl World {
         state: &Execution,
         worker: &mut Worker,
     ) -> Option<(Arc<StepStarted>, Outcome)> {
-        let known = state.known()?;
+        let known = state.valid_state()?;
         let run = known.run()?;
         let own = |started: &StepStarted| started.execution_id == known.id;
         for index in 0..self.dispatched.len() {
@@ -524,14 +525,14 @@ impl World {
                 continue;
             }
             let step = run
-                .judged
+                .evaluated
                 .compiled
                 .plan
                 .step(&self.dispatched[index].step_id)?;
             let skill = self.catalogue.skill(&workspace(), &step.uses)?;
             let outcome = match skill.entry_point {
                 EntryPoint::Builtin(Builtin::Echo) => {
-                    Some(Outcome::completed(known.effective_of(step).inputs().ok()?))
+                    Some(Outcome::completed(known.effective_for(step).inputs().ok()?))
                 }
                 EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => None,
                 EntryPoint::Nats(_) => worker.ask(&step.id),
@@ -546,8 +547,8 @@ impl World {
     /// Advances the clock to the execution's next timer.
     pub async fn wait(&mut self, id: ExecutionId) {
         let state = self.execution(id).await;
-        let waits = waits::of_executor(&state, &self.catalogue);
-        let planner = waits::of_planner(&state);
+        let waits = waits::executor_timers(&state, &self.catalogue);
+        let planner = waits::planner_timers(&state);
         let due = waits.iter().chain(&planner).map(|wait| wait.due).min();
         self.until(due.expect("the execution has no pending timer"));
     }
@@ -562,11 +563,11 @@ fn started(event: &Event) -> Option<Arc<StepStarted>> {
 
 /// Returns the events that triggered the attempts still in flight.
 fn wakes(state: &Execution) -> BTreeSet<EventId> {
-    let run = state.known().and_then(Known::run);
+    let run = state.valid_state().and_then(ExecutionState::run);
     let steps = run.into_iter().flat_map(|run| run.steps.values());
     steps
         .filter_map(|step| match &step.state {
-            StepState::Started(attempt) => attempt.wake,
+            StepState::Started(attempt) => attempt.trigger,
             _ => None,
         })
         .collect()

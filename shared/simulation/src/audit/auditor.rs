@@ -7,30 +7,30 @@ use contracts::{
     event::{Event, EventName},
     ids::{EventId, ExecutionId, Incarnation, StepId},
     position::Position,
-    record::Recorded,
+    record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
 
 use super::{
-    books::Books,
+    books::SharedState,
     catalogue::Catalogue,
     chains::Chains,
     dispatches::Dispatch,
     execution::Execution,
     holds::Holds,
-    promise::Promise,
-    rule::{Check, Fault, Rule, Violation, broken, ensure},
+    promise::Confirmation,
+    rule::{Check, CheckFailure, Rule, Violation, ensure, violated},
     schedules::Schedules,
 };
 
 pub struct Auditor {
     pub(super) chains: Chains,
     pub(super) executions: BTreeMap<ExecutionId, Execution>,
-    pub(super) books: Books,
+    pub(super) shared: SharedState,
     pub(super) message_ms_max: u64,
     pub(super) events: BTreeMap<EventName, u64>,
-    pub(super) first: Option<Violation>,
+    pub(super) first_violation: Option<Violation>,
 }
 
 impl Default for Auditor {
@@ -44,61 +44,61 @@ impl Auditor {
         Self {
             chains: Chains::default(),
             executions: BTreeMap::new(),
-            books: Books {
+            shared: SharedState {
                 now: Timestamp::from_millis(0),
                 catalogue: Catalogue::default(),
                 holds: Holds::default(),
                 schedules: Schedules::default(),
                 keys: BTreeMap::new(),
                 deliveries: BTreeSet::new(),
-                clocks_are_right: true,
-                delivered_again: None,
+                clocks_are_accurate: true,
+                redelivered_at: None,
             },
             message_ms_max: 0,
             events: BTreeMap::new(),
-            first: None,
+            first_violation: None,
         }
     }
 
     /// Sets the maximum message latency, in milliseconds.
-    pub fn allow_for_messages(&mut self, ms_max: u64) {
+    pub fn set_max_latency(&mut self, ms_max: u64) {
         self.message_ms_max = ms_max;
     }
 
     /// Checks a stored event. Events must arrive in storage order. `at` is the true storage time, not the clock of
     /// a process, and never decreases.
-    pub fn stored(&mut self, at: Timestamp, position: Position, recorded: &Recorded) {
+    pub fn on_stored(&mut self, at: Timestamp, position: Position, recorded: &RecordedEvent) {
         *self.events.entry(recorded.event.name()).or_default() += 1;
-        self.books.now = at;
+        self.shared.now = at;
         let about = recorded.subject.aggregate.execution_id();
         self.check(at, about, |auditor| auditor.check_event(position, recorded));
     }
 
     /// Records that a process received a wake-up, which is an event or a timer. The process may then take over
     /// attempts that were started under that wake-up.
-    pub fn delivered(&mut self, to: Incarnation, wake: EventId) {
-        self.books.deliveries.insert((to, wake));
+    pub fn on_delivered(&mut self, to: Incarnation, wake: EventId) {
+        self.shared.deliveries.insert((to, wake));
     }
 
     /// Records that the clock of a process is wrong from now on.
-    pub fn clock_stepped(&mut self) {
-        self.books.clocks_are_right = false;
+    pub fn on_clock_stepped(&mut self) {
+        self.shared.clocks_are_accurate = false;
     }
 
     /// Records that the broker redelivered messages to other processes although their holder reported progress.
-    pub fn delivered_again(&mut self, at: Timestamp) {
-        self.books.delivered_again = Some(at);
+    pub fn on_redelivered(&mut self, at: Timestamp) {
+        self.shared.redelivered_at = Some(at);
     }
 
     /// Checks a request that reached a worker. `at` is the time at which it was sent, because the sender has no
     /// control over network latency.
-    pub fn dispatched(&mut self, at: Timestamp, dispatch: &Dispatch<'_>) {
+    pub fn on_dispatched(&mut self, at: Timestamp, dispatch: &Dispatch<'_>) {
         let about = Some(dispatch.execution);
         self.check(at, about, |auditor| auditor.check_dispatch(at, dispatch));
     }
 
     /// Records that a worker performed the effect of an attempt.
-    pub fn effect(
+    pub fn on_effect(
         &mut self,
         at: Timestamp,
         key: Digest,
@@ -107,7 +107,7 @@ impl Auditor {
         step: &StepId,
     ) {
         self.check(at, Some(execution), |auditor| {
-            let owner = auditor.books.keys.get(&key);
+            let owner = auditor.shared.keys.get(&key);
             let own = owner.is_some_and(|(id, of)| *id == execution && of == step);
             ensure(own, Rule::IdempotencyKey, || {
                 format!("step `{step}` had an effect under the key {key} of {owner:?}")
@@ -117,26 +117,26 @@ impl Auditor {
     }
 
     /// Records that a worker responded that it is still busy. The request will be sent again.
-    pub fn in_progress(&mut self, at: Timestamp, key: Digest, attempt: u32) {
+    pub fn on_in_progress(&mut self, at: Timestamp, key: Digest, attempt: u32) {
         self.check(at, None, |auditor| auditor.check_in_progress(key, attempt));
     }
 
     /// Checks a success response to a caller. The log must already contain the change.
-    pub fn answered(&mut self, at: Timestamp, answered: &Promise) {
+    pub fn on_confirmed(&mut self, at: Timestamp, answered: &Confirmation) {
         self.check(at, answered.execution(), |auditor| {
-            auditor.check_answer(answered)
+            auditor.check_confirmation(answered)
         });
     }
 
     /// Returns the unfinished executions.
-    pub fn open(&self) -> Vec<AggregateId> {
-        let open = self.executions.values().filter(|it| it.is_open());
+    pub fn unfinished(&self) -> Vec<AggregateId> {
+        let open = self.executions.values().filter(|it| it.is_unfinished());
         open.map(|it| it.aggregate.clone()).collect()
     }
 
     /// Returns the first rule violation.
     pub fn violation(&self) -> Option<&Violation> {
-        self.first.as_ref()
+        self.first_violation.as_ref()
     }
 
     /// Returns the number of stored events, by name.
@@ -145,11 +145,11 @@ impl Auditor {
     }
 
     /// Runs the final checks, after the faults have stopped and every execution has had time to finish.
-    pub fn close(&mut self, at: Timestamp) {
-        if self.first.is_none()
-            && let Err((about, fault)) = self.check_close()
+    pub fn finish(&mut self, at: Timestamp) {
+        if self.first_violation.is_none()
+            && let Err((about, fault)) = self.check_final_state()
         {
-            self.broken(at, about, fault);
+            self.record_violation(at, about, fault);
         }
     }
 
@@ -160,17 +160,22 @@ impl Auditor {
         about: Option<ExecutionId>,
         check: impl FnOnce(&mut Self) -> Check,
     ) {
-        if self.first.is_some() {
+        if self.first_violation.is_some() {
             return;
         }
         if let Err(fault) = check(self) {
-            self.broken(at, about, fault);
+            self.record_violation(at, about, fault);
         }
     }
 
-    pub(super) fn broken(&mut self, at: Timestamp, execution: Option<ExecutionId>, fault: Fault) {
-        let Fault { rule, detail } = fault;
-        self.first = Some(Violation {
+    pub(super) fn record_violation(
+        &mut self,
+        at: Timestamp,
+        execution: Option<ExecutionId>,
+        fault: CheckFailure,
+    ) {
+        let CheckFailure { rule, detail } = fault;
+        self.first_violation = Some(Violation {
             rule,
             execution,
             detail,
@@ -178,8 +183,8 @@ impl Auditor {
         });
     }
 
-    fn check_event(&mut self, position: Position, recorded: &Recorded) -> Check {
-        self.chains.take(recorded)?;
+    fn check_event(&mut self, position: Position, recorded: &RecordedEvent) -> Check {
+        self.chains.apply(recorded)?;
         match recorded.subject.aggregate.kind() {
             AggregateKind::Execution => self.check_execution(recorded),
             AggregateKind::Incident => self.check_incident(recorded),
@@ -189,27 +194,27 @@ impl Auditor {
             | AggregateKind::Policy
             | AggregateKind::Hold
             | AggregateKind::Schedule => {
-                self.books.holds.take(position.sequence, recorded);
-                self.books.schedules.take(recorded);
-                self.books
+                self.shared.holds.apply(position.sequence, recorded);
+                self.shared.schedules.apply(recorded);
+                self.shared
                     .catalogue
-                    .take(self.books.now, position.sequence, recorded)
+                    .apply(self.shared.now, position.sequence, recorded)
             }
         }
     }
 
-    fn check_execution(&mut self, recorded: &Recorded) -> Check {
+    fn check_execution(&mut self, recorded: &RecordedEvent) -> Check {
         let aggregate = &recorded.subject.aggregate;
         let Some(id) = aggregate.execution_id() else {
-            return broken(
+            return violated(
                 Rule::OutOfTurn,
                 format!("`{aggregate}` has no execution ID"),
             );
         };
         if let Some(execution) = self.executions.get_mut(&id) {
-            return execution.take(recorded, &mut self.books);
+            return execution.apply(recorded, &mut self.shared);
         }
-        let execution = Execution::received(recorded, &self.books)?;
+        let execution = Execution::received(recorded, &self.shared)?;
         self.check_run(recorded)?;
         self.executions.insert(id, execution);
         Ok(())
@@ -217,17 +222,17 @@ impl Auditor {
 
     /// Rejects unexpected incidents, because the simulation sends no unprocessable messages. Incidents are allowed
     /// only for failed compensations and missed runs of a schedule.
-    fn check_incident(&self, recorded: &Recorded) -> Check {
+    fn check_incident(&self, recorded: &RecordedEvent) -> Check {
         let Event::IncidentRaised(event) = &recorded.event else {
             return Ok(());
         };
         let about = recorded.subject.aggregate.execution_id();
         let has_compensations = about
             .and_then(|id| self.executions.get(&id))
-            .is_some_and(|it| it.steps.values().any(|step| step.undoes.is_some()));
+            .is_some_and(|it| it.steps.values().any(|step| step.compensates.is_some()));
         let is_expected = event.code == "COMPENSATION_FAILED" && has_compensations;
         ensure(
-            is_expected || self.may_be_raised(&event.code),
+            is_expected || self.is_expected_incident(&event.code),
             Rule::Incident,
             || format!("{} raised {}: {}", event.service, event.code, event.cause),
         )

@@ -16,7 +16,7 @@ use super::{
     schedules::Schedules,
 };
 
-pub(super) struct Books {
+pub(super) struct SharedState {
     /// The true time at which the latest event was stored.
     pub now: Timestamp,
     pub catalogue: Catalogue,
@@ -27,29 +27,29 @@ pub(super) struct Books {
     /// The wake-ups that each process has received.
     pub deliveries: BTreeSet<(Incarnation, EventId)>,
     /// False once the clock of any process was stepped.
-    pub clocks_are_right: bool,
+    pub clocks_are_accurate: bool,
     /// The last time at which the broker redelivered messages that a process was still working on.
-    pub delivered_again: Option<Timestamp>,
+    pub redelivered_at: Option<Timestamp>,
 }
 
-impl Books {
+impl SharedState {
     /// Returns the minimum catalog position for the response to an event that is stored now. Entries with the
     /// current timestamp are excluded, because a confirmation that started at the same time may have missed them.
-    pub fn asked_at(&self) -> u64 {
-        self.catalogue.before(self.now)
+    pub fn min_catalogue(&self) -> u64 {
+        self.catalogue.last_sequence_before(self.now)
     }
 
     /// Checks that something that was treated as expired was really due. Services evaluate expiry by recorded
     /// times. If all clocks are correct, the true time must also have reached the deadline.
-    pub fn is_over(&self, due: Option<Timestamp>) -> Check {
-        let early = due.filter(|due| self.clocks_are_right && self.now < *due);
+    pub fn check_due(&self, due: Option<Timestamp>) -> Check {
+        let early = due.filter(|due| self.clocks_are_accurate && self.now < *due);
         ensure(early.is_none(), Rule::GivenUpEarly, || {
             format!("it expired at {} although it is due at {early:?}", self.now)
         })
     }
 
     /// Checks that the idempotency key of an attempt belongs only to its step.
-    pub fn has_own_key(&mut self, execution: ExecutionId, event: &StepStarted) -> Check {
+    pub fn check_unique_key(&mut self, execution: ExecutionId, event: &StepStarted) -> Check {
         let own = (execution, event.step_id.clone());
         let key = event.idempotency_key;
         let owner = self.keys.entry(key).or_insert_with(|| own.clone());
@@ -69,7 +69,7 @@ impl Books {
     }
 
     /// Returns the step to which an idempotency key belongs.
-    pub fn key(&self, key: Digest) -> Option<(ExecutionId, StepId)> {
+    pub fn step_for_key(&self, key: Digest) -> Option<(ExecutionId, StepId)> {
         self.keys.get(&key).cloned()
     }
 }

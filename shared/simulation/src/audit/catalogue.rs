@@ -9,12 +9,12 @@ use contracts::{
     ids::{ActionName, InstallationId, Pin, SkillKey, SkillVersion, WorkspaceId},
     manifest::{DeclaredRisk, Effect, SkillManifest},
     plan::RiskTier,
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 
 use super::{
-    promise::Promise,
+    promise::Confirmation,
     rule::{Check, Rule, ensure},
     step::is_builtin,
 };
@@ -22,10 +22,10 @@ use super::{
 #[derive(Default)]
 pub(super) struct Catalogue {
     /// The time at which each sequence was stored.
-    instants: Vec<(Timestamp, u64)>,
+    stored_at: Vec<(Timestamp, u64)>,
     policies: BTreeMap<WorkspaceId, Policies>,
-    skills: BTreeMap<(WorkspaceId, SkillKey), Vec<Standing>>,
-    requested: BTreeMap<(WorkspaceId, InstallationId), Requested>,
+    skills: BTreeMap<(WorkspaceId, SkillKey), Vec<SkillVersionState>>,
+    requested: BTreeMap<(WorkspaceId, InstallationId), PendingInstallation>,
     /// The risk tier of each action of the installed skills, as the publisher declares it.
     declared: BTreeMap<(WorkspaceId, SkillKey, SkillVersion), BTreeMap<ActionName, RiskTier>>,
 }
@@ -35,26 +35,26 @@ struct Policies {
     /// The bundles whose activation is pending, each with the digest of its trust configuration.
     requested: BTreeMap<Digest, Digest>,
     /// The activated bundles, in the order of their sequences.
-    active: Vec<Active>,
+    active: Vec<ActiveBundle>,
 }
 
-struct Active {
+struct ActiveBundle {
     sequence: u64,
     hash: Digest,
     trust: Digest,
 }
 
 /// The state of a skill version, starting at a sequence.
-struct Standing {
+struct SkillVersionState {
     sequence: u64,
     version: SkillVersion,
     digest: Option<Digest>,
     enabled: bool,
 }
 
-struct Requested {
+struct PendingInstallation {
     /// The minimum catalog position for the response.
-    asked: u64,
+    min_catalogue: u64,
     key: SkillKey,
     version: SkillVersion,
     /// True if the skill was disabled while the request was pending. The later event takes precedence.
@@ -72,13 +72,13 @@ pub(super) struct Facts {
 
 impl Catalogue {
     pub fn end(&self) -> u64 {
-        self.instants.last().map_or(0, |(_, sequence)| *sequence)
+        self.stored_at.last().map_or(0, |(_, sequence)| *sequence)
     }
 
     /// Returns the last sequence that was definitely stored before a given time.
-    pub fn before(&self, instant: Timestamp) -> u64 {
-        let stored = self.instants.partition_point(|(at, _)| *at < instant);
-        let last = stored.checked_sub(1).and_then(|at| self.instants.get(at));
+    pub fn last_sequence_before(&self, instant: Timestamp) -> u64 {
+        let stored = self.stored_at.partition_point(|(at, _)| *at < instant);
+        let last = stored.checked_sub(1).and_then(|at| self.stored_at.get(at));
         last.map_or(0, |(_, sequence)| *sequence)
     }
 
@@ -86,7 +86,7 @@ impl Catalogue {
         self.active(workspace, sequence).map(|active| active.hash)
     }
 
-    fn active(&self, workspace: &WorkspaceId, sequence: u64) -> Option<&Active> {
+    fn active(&self, workspace: &WorkspaceId, sequence: u64) -> Option<&ActiveBundle> {
         let active = &self.policies.get(workspace)?.active;
         active.iter().rfind(|active| active.sequence <= sequence)
     }
@@ -95,11 +95,11 @@ impl Catalogue {
         let global = WorkspaceId::global();
         let own = [workspace, &global]
             .into_iter()
-            .find_map(|owner| self.standing(owner, pin, sequence));
+            .find_map(|owner| self.enabled_for_owner(owner, pin, sequence));
         own.unwrap_or_else(|| is_builtin(pin))
     }
 
-    fn standing(&self, owner: &WorkspaceId, pin: &Pin, sequence: u64) -> Option<bool> {
+    fn enabled_for_owner(&self, owner: &WorkspaceId, pin: &Pin, sequence: u64) -> Option<bool> {
         let versions = self.skills.get(&(owner.clone(), pin.key.clone()))?;
         let last = versions
             .iter()
@@ -108,7 +108,7 @@ impl Catalogue {
     }
 
     /// Returns the risk tier that the publisher declares for an action, ignoring policy.
-    pub fn declared(
+    pub fn declared_tier(
         &self,
         workspace: &WorkspaceId,
         pin: &Pin,
@@ -122,49 +122,50 @@ impl Catalogue {
             let of = (owner.clone(), pin.key.clone(), pin.version.clone());
             self.declared.get(&of)?.get(action)
         });
-        said.copied().ok_or_else(|| super::rule::Fault {
+        said.copied().ok_or_else(|| super::rule::CheckFailure {
             rule: Rule::OtherThanPlanned,
             detail: format!("no installed skill `{pin}` has the action `{action}`"),
         })
     }
 
     /// Returns whether the catalog contains the change that was confirmed to a caller.
-    pub fn has_stored(&self, answered: &Promise) -> bool {
-        let stands =
-            |workspace: &WorkspaceId, key: &SkillKey, which: &dyn Fn(&Standing) -> bool| {
-                let versions = self.skills.get(&(workspace.clone(), key.clone()));
-                versions.is_some_and(|versions| versions.iter().any(which))
-            };
+    pub fn has_stored(&self, answered: &Confirmation) -> bool {
+        let stands = |workspace: &WorkspaceId,
+                      key: &SkillKey,
+                      which: &dyn Fn(&SkillVersionState) -> bool| {
+            let versions = self.skills.get(&(workspace.clone(), key.clone()));
+            versions.is_some_and(|versions| versions.iter().any(which))
+        };
         match answered {
-            Promise::Activated { workspace, hash } => self
+            Confirmation::Activated { workspace, hash } => self
                 .policies
                 .get(workspace)
                 .is_some_and(|policies| policies.active.iter().any(|it| it.hash == *hash)),
-            Promise::Installed {
+            Confirmation::Installed {
                 workspace,
                 key,
                 version,
             } => stands(workspace, key, &|it| it.version == *version),
-            Promise::Disabled {
+            Confirmation::Disabled {
                 workspace,
                 key,
                 version,
             } => stands(workspace, key, &|it| it.version == *version && !it.enabled),
-            Promise::Submitted { .. }
-            | Promise::Approved { .. }
-            | Promise::Rejected { .. }
-            | Promise::Cancelled { .. }
-            | Promise::Signalled { .. }
-            | Promise::Planned { .. }
-            | Promise::Judged { .. }
-            | Promise::Started { .. }
-            | Promise::Paused { .. }
-            | Promise::Resumed { .. }
-            | Promise::Retried { .. }
-            | Promise::Reported { .. }
-            | Promise::Held { .. }
-            | Promise::Lifted { .. }
-            | Promise::Resolved { .. } => false,
+            Confirmation::Submitted { .. }
+            | Confirmation::Approved { .. }
+            | Confirmation::Rejected { .. }
+            | Confirmation::Cancelled { .. }
+            | Confirmation::Signalled { .. }
+            | Confirmation::Planned { .. }
+            | Confirmation::Judged { .. }
+            | Confirmation::Started { .. }
+            | Confirmation::Paused { .. }
+            | Confirmation::Resumed { .. }
+            | Confirmation::Retried { .. }
+            | Confirmation::Reported { .. }
+            | Confirmation::Held { .. }
+            | Confirmation::Lifted { .. }
+            | Confirmation::Resolved { .. } => false,
         }
     }
 
@@ -176,7 +177,7 @@ impl Catalogue {
     }
 
     /// Returns whether the facts at `sequence` were also current at some time in an interval.
-    pub fn holds_between(
+    pub fn is_current_between(
         &self,
         workspace: &WorkspaceId,
         pin: &Pin,
@@ -184,12 +185,12 @@ impl Catalogue {
         (since, until): (Timestamp, Timestamp),
     ) -> bool {
         let decided = self.facts(workspace, pin, sequence);
-        (self.before(since)..=self.before(until.plus_ms(1)))
+        (self.last_sequence_before(since)..=self.last_sequence_before(until.plus_ms(1)))
             .any(|sequence| self.facts(workspace, pin, sequence) == decided)
     }
 
     /// Checks that the position in an event exists and is at least `least`.
-    pub fn is_fresh(&self, named: u64, least: u64, what: impl FnOnce() -> String) -> Check {
+    pub fn check_fresh(&self, named: u64, least: u64, what: impl FnOnce() -> String) -> Check {
         let end = self.end();
         ensure(least <= named && named <= end, Rule::StaleFacts, || {
             format!(
@@ -199,7 +200,7 @@ impl Catalogue {
         })
     }
 
-    pub fn names_policy(
+    pub fn check_policy(
         &self,
         workspace: &WorkspaceId,
         sequence: u64,
@@ -213,7 +214,7 @@ impl Catalogue {
         })
     }
 
-    pub fn unanswered(&self) -> Option<String> {
+    pub fn describe_pending(&self) -> Option<String> {
         let installation = self.requested.values().next().map(|requested| {
             format!(
                 "the installation of `{}` {} is still pending",
@@ -228,8 +229,8 @@ impl Catalogue {
         installation.or_else(activation)
     }
 
-    pub fn take(&mut self, at: Timestamp, sequence: u64, recorded: &Recorded) -> Check {
-        self.instants.push((at, sequence));
+    pub fn apply(&mut self, at: Timestamp, sequence: u64, recorded: &RecordedEvent) -> Check {
+        self.stored_at.push((at, sequence));
         let workspace = recorded.subject.aggregate.workspace();
         #[expect(
             clippy::wildcard_enum_match_arm,
@@ -237,21 +238,21 @@ impl Catalogue {
         )]
         match &recorded.event {
             Event::SkillInstallRequested(event) => {
-                let request = Requested {
-                    asked: self.before(at),
+                let request = PendingInstallation {
+                    min_catalogue: self.last_sequence_before(at),
                     key: event.skill_key.clone(),
                     version: event.version.clone(),
                     disabled: false,
-                    declared: declared(&event.manifest),
+                    declared: declared_tiers(&event.manifest),
                 };
                 let id = (workspace.clone(), event.installation_id);
                 self.requested.insert(id, request);
                 Ok(())
             }
             Event::SkillInstalled(event) => {
-                let request = self.answered(workspace, event.installation_id)?;
-                is_of(&request, &event.skill_key, Some(&event.version))?;
-                self.judged(workspace, &request, event.catalogue, event.trust_digest)?;
+                let request = self.take_pending_installation(workspace, event.installation_id)?;
+                check_matches_request(&request, &event.skill_key, Some(&event.version))?;
+                self.check_evaluation(workspace, &request, event.catalogue, event.trust_digest)?;
                 let of = (
                     workspace.clone(),
                     request.key.clone(),
@@ -259,7 +260,7 @@ impl Catalogue {
                 );
                 self.declared.insert(of, request.declared);
                 let key = (workspace.clone(), request.key);
-                self.skills.entry(key).or_default().push(Standing {
+                self.skills.entry(key).or_default().push(SkillVersionState {
                     sequence,
                     version: request.version,
                     digest: event.manifest_digest,
@@ -268,12 +269,12 @@ impl Catalogue {
                 Ok(())
             }
             Event::SkillRejected(event) => {
-                let request = self.answered(workspace, event.installation_id)?;
-                is_of(&request, &event.skill_key, event.version.as_ref())?;
-                self.judged(workspace, &request, event.catalogue, event.trust_digest)
+                let request = self.take_pending_installation(workspace, event.installation_id)?;
+                check_matches_request(&request, &event.skill_key, event.version.as_ref())?;
+                self.check_evaluation(workspace, &request, event.catalogue, event.trust_digest)
             }
             Event::SkillDisabled(event) => {
-                self.disabled(
+                self.disable(
                     workspace,
                     sequence,
                     &event.skill_key,
@@ -288,32 +289,38 @@ impl Catalogue {
                 Ok(())
             }
             Event::PolicyActivated(event) => {
-                let trust = self.decided(workspace, event.hash)?;
+                let trust = self.take_pending_activation(workspace, event.hash)?;
                 let policies = self.policies.entry(workspace.clone()).or_default();
-                policies.active.push(Active {
+                policies.active.push(ActiveBundle {
                     sequence,
                     hash: event.hash,
                     trust,
                 });
                 Ok(())
             }
-            Event::PolicyRefused(event) => self.decided(workspace, event.hash).map(drop),
+            Event::PolicyRefused(event) => self
+                .take_pending_activation(workspace, event.hash)
+                .map(drop),
             _ => Ok(()),
         }
     }
 
-    fn answered(&mut self, workspace: &WorkspaceId, id: InstallationId) -> Check<Requested> {
+    fn take_pending_installation(
+        &mut self,
+        workspace: &WorkspaceId,
+        id: InstallationId,
+    ) -> Check<PendingInstallation> {
         let request = self.requested.remove(&(workspace.clone(), id));
-        request.ok_or_else(|| super::rule::Fault {
+        request.ok_or_else(|| super::rule::CheckFailure {
             rule: Rule::OutOfTurn,
             detail: format!("installation {id} was decided without a request"),
         })
     }
 
-    fn decided(&mut self, workspace: &WorkspaceId, hash: Digest) -> Check<Digest> {
+    fn take_pending_activation(&mut self, workspace: &WorkspaceId, hash: Digest) -> Check<Digest> {
         let policies = self.policies.get_mut(workspace);
         let trust = policies.and_then(|policies| policies.requested.remove(&hash));
-        trust.ok_or_else(|| super::rule::Fault {
+        trust.ok_or_else(|| super::rule::CheckFailure {
             rule: Rule::OutOfTurn,
             detail: format!("policy {hash} was decided without a request"),
         })
@@ -321,14 +328,14 @@ impl Catalogue {
 
     /// Checks that an installation was evaluated against a catalog no older than the request, with the trust
     /// configuration that was active at that position.
-    fn judged(
+    fn check_evaluation(
         &self,
         workspace: &WorkspaceId,
-        request: &Requested,
+        request: &PendingInstallation,
         catalogue: u64,
         trust: Digest,
     ) -> Check {
-        self.is_fresh(catalogue, request.asked, || {
+        self.check_fresh(catalogue, request.min_catalogue, || {
             format!("the decision on `{}` {}", request.key, request.version)
         })?;
         let active = self.active(workspace, catalogue);
@@ -341,7 +348,7 @@ impl Catalogue {
         })
     }
 
-    fn disabled(
+    fn disable(
         &mut self,
         workspace: &WorkspaceId,
         sequence: u64,
@@ -360,7 +367,7 @@ impl Catalogue {
         for version in known.into_iter().filter(|version| named(version)) {
             let last = versions.iter().rfind(|it| it.version == version);
             let digest = last.and_then(|last| last.digest);
-            versions.push(Standing {
+            versions.push(SkillVersionState {
                 sequence,
                 version,
                 digest,
@@ -370,7 +377,7 @@ impl Catalogue {
     }
 }
 
-fn declared(manifest: &SkillManifest) -> BTreeMap<ActionName, RiskTier> {
+fn declared_tiers(manifest: &SkillManifest) -> BTreeMap<ActionName, RiskTier> {
     let metadata = manifest.skill_metadata().unwrap_or_default();
     let actions = metadata.actions.into_iter();
     actions
@@ -390,7 +397,11 @@ fn declared(manifest: &SkillManifest) -> BTreeMap<ActionName, RiskTier> {
         .collect()
 }
 
-fn is_of(request: &Requested, key: &SkillKey, version: Option<&SkillVersion>) -> Check {
+fn check_matches_request(
+    request: &PendingInstallation,
+    key: &SkillKey,
+    version: Option<&SkillVersion>,
+) -> Check {
     let same = request.key == *key && version.is_none_or(|version| request.version == *version);
     ensure(same, Rule::OutOfTurn, || {
         format!(

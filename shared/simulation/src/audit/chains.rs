@@ -6,7 +6,7 @@ use contracts::{
     canonical::Digest,
     event::{Event, Service},
     events::planner::RejectionCause,
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
     time::Timestamp,
 };
@@ -23,11 +23,11 @@ struct Tail {
 }
 
 impl Chains {
-    pub fn take(&mut self, recorded: &Recorded) -> Check {
+    pub fn apply(&mut self, recorded: &RecordedEvent) -> Check {
         let aggregate = &recorded.subject.aggregate;
         let name = recorded.event.name();
         let version = recorded.version();
-        writer(recorded)?;
+        check_writer(recorded)?;
         let tail = self.0.get_mut(aggregate);
         let expected = tail.as_ref().map_or(1, |tail| tail.version + 1);
         ensure(version == expected, Rule::Versions, || {
@@ -61,7 +61,7 @@ impl Chains {
     }
 }
 
-fn writer(recorded: &Recorded) -> Check {
+fn check_writer(recorded: &RecordedEvent) -> Check {
     let name = recorded.event.name();
     let source = recorded.attributes.source.as_str();
     let writes =

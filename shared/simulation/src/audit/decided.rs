@@ -5,13 +5,13 @@
 //! most half a second earlier: `services/README.md`, "The loop". Slow appends and pauses between appends do not
 //! affect this, so the rule needs no tolerance for them.
 
-use contracts::{event::Service, record::Recorded, time::Timestamp};
+use contracts::{event::Service, record::RecordedEvent, time::Timestamp};
 
 /// How long the executor reuses its facts between decisions, in milliseconds. The extra 2 ms cover the rounding of
 /// timestamps to whole milliseconds.
-const FACTS_SHARED_FOR_MS: i64 = 500 + 2;
+const FACTS_REUSE_MS: i64 = 500 + 2;
 
-pub(super) struct Decided {
+pub(super) struct DecisionTime {
     /// The time at which the last event before the decision was stored.
     since: Timestamp,
     last: Timestamp,
@@ -20,7 +20,7 @@ pub(super) struct Decided {
     at: Option<Timestamp>,
 }
 
-impl Decided {
+impl DecisionTime {
     pub fn at(now: Timestamp) -> Self {
         Self {
             since: now,
@@ -29,7 +29,7 @@ impl Decided {
         }
     }
 
-    pub fn take(&mut self, recorded: &Recorded, now: Timestamp) {
+    pub fn apply(&mut self, recorded: &RecordedEvent, now: Timestamp) {
         let is_his = recorded.attributes.source == Service::Executor.source();
         let at = is_his.then(|| recorded.time());
         if at.is_none() || at != self.at {
@@ -41,6 +41,6 @@ impl Decided {
 
     /// Returns the earliest time at which the facts can have been confirmed.
     pub fn facts_since(&self) -> Timestamp {
-        Timestamp::from_millis(self.since.as_millis() - FACTS_SHARED_FOR_MS)
+        Timestamp::from_millis(self.since.as_millis() - FACTS_REUSE_MS)
     }
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{
     auditor::Auditor,
     execution::Execution,
-    rule::{Check, Rule, broken, ensure},
+    rule::{Check, Rule, ensure, violated},
     step::{Attempt, Step},
 };
 
@@ -24,7 +24,7 @@ const FACTS_AGE_MS_MAX: u64 = 1000 + 2;
 const MESSAGES_SINCE_FACTS: u64 = 3;
 
 /// The maximum time until a process learns that the broker redelivered its wake-up to another process.
-const GIVEN_AWAY_MS: u64 = 30_000;
+const REDELIVERY_DETECTION_MS: u64 = 30_000;
 
 /// A request that was sent to a worker.
 #[derive(Debug, Clone, Copy)]
@@ -45,16 +45,16 @@ impl Auditor {
     pub(super) fn check_dispatch(&mut self, sent: Timestamp, dispatch: &Dispatch<'_>) -> Check {
         let (id, number) = (dispatch.step, dispatch.attempt);
         let Some(execution) = self.executions.get_mut(&dispatch.execution) else {
-            return broken(
+            return violated(
                 Rule::DispatchWithoutStart,
                 "its execution is not in the log",
             );
         };
-        is_as_planned(execution, dispatch)?;
+        check_matches_plan(execution, dispatch)?;
         let workspace = execution.aggregate.workspace().clone();
         let step = execution.step(id)?;
         let pin = step.uses.clone();
-        let attempt = attempt(step, id, number)?;
+        let attempt = find_attempt(step, id, number)?;
         let again = attempt.dispatched > 0;
         attempt.dispatched += 1;
         if again {
@@ -81,11 +81,11 @@ impl Auditor {
             format!("attempt {number} of step `{id}` was sent at {sent} and stored at {stored_at}")
         })?;
         let given_away = self
-            .books
-            .delivered_again
-            .is_some_and(|at| at <= sent && sent <= at.plus_ms(GIVEN_AWAY_MS));
+            .shared
+            .redelivered_at
+            .is_some_and(|at| at <= sent && sent <= at.plus_ms(REDELIVERY_DETECTION_MS));
         let unseen_ms = FACTS_AGE_MS_MAX.max(self.message_ms_max);
-        let over = attempt.over_at.filter(|at| {
+        let over = attempt.finished_at.filter(|at| {
             let could_know = sent > at.plus_ms(unseen_ms) && !dispatch.was_paused;
             *at < sent && (could_know || !given_away)
         });
@@ -102,18 +102,20 @@ impl Auditor {
             return Ok(());
         }
         let old_after_ms = FACTS_AGE_MS_MAX + MESSAGES_SINCE_FACTS * self.message_ms_max;
-        let since = before(sent, old_after_ms);
-        let holds =
-            self.books
-                .catalogue
-                .holds_between(&workspace, &pin, attempt.catalogue, (since, sent));
+        let since = subtract_ms(sent, old_after_ms);
+        let holds = self.shared.catalogue.is_current_between(
+            &workspace,
+            &pin,
+            attempt.catalogue,
+            (since, sent),
+        );
         ensure(holds, Rule::StaleDispatch, || {
             let decided = self
-                .books
+                .shared
                 .catalogue
                 .facts(&workspace, &pin, attempt.catalogue);
-            let end = self.books.catalogue.end();
-            let now = self.books.catalogue.facts(&workspace, &pin, end);
+            let end = self.shared.catalogue.end();
+            let now = self.shared.catalogue.facts(&workspace, &pin, end);
             format!(
                 "attempt {number} of step `{id}` was started at position {} with {decided:?}; since {since} \
                  the facts are {now:?}",
@@ -124,11 +126,11 @@ impl Auditor {
 
     pub(super) fn check_effect(&mut self, id: ExecutionId, step: &StepId, number: u32) -> Check {
         let Some(execution) = self.executions.get_mut(&id) else {
-            return broken(Rule::EffectUnasked, "its execution is not in the log");
+            return violated(Rule::EffectUnasked, "its execution is not in the log");
         };
         let books = execution.step(step)?;
         let Some(attempt) = books.attempts.get_mut(&number) else {
-            return broken(
+            return violated(
                 Rule::EffectUnasked,
                 format!("step `{step}` had no attempt {number}"),
             );
@@ -139,39 +141,39 @@ impl Auditor {
             Rule::EffectUnasked,
             || format!("attempt {number} of step `{step}` was not dispatched"),
         )?;
-        ensure(!attempt.is_done_after_all(), Rule::DoneAfterAll, || {
+        ensure(!attempt.has_unexpected_effect(), Rule::DoneAfterAll, || {
             format!(
                 "attempt {number} of step `{step}` had already failed with the outcome `not_done`"
             )
         })?;
-        happens_once(books, step)
+        check_single_effect(books, step)
     }
 
     pub(super) fn check_in_progress(&mut self, key: Digest, number: u32) -> Check {
-        let Some((id, step)) = self.books.key(key) else {
-            return broken(Rule::EffectUnasked, format!("no step has the key {key}"));
+        let Some((id, step)) = self.shared.step_for_key(key) else {
+            return violated(Rule::EffectUnasked, format!("no step has the key {key}"));
         };
         let Some(execution) = self.executions.get_mut(&id) else {
             return Ok(());
         };
-        attempt(execution.step(&step)?, &step, number)?.in_progress += 1;
+        find_attempt(execution.step(&step)?, &step, number)?.in_progress += 1;
         Ok(())
     }
 }
 
-fn before(instant: Timestamp, ms: u64) -> Timestamp {
+fn subtract_ms(instant: Timestamp, ms: u64) -> Timestamp {
     let ms = i64::try_from(ms).unwrap_or(i64::MAX);
     Timestamp::from_millis(instant.as_millis().saturating_sub(ms))
 }
 
-fn is_as_planned(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
+fn check_matches_plan(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
     let id = dispatch.step;
     let started = execution
         .steps
         .get(id)
         .and_then(|step| Some((step, step.attempts.get(&dispatch.attempt)?)));
     let Some((step, attempt)) = started else {
-        return broken(
+        return violated(
             Rule::DispatchWithoutStart,
             format!(
                 "attempt {} of step `{id}` is not in the log",
@@ -201,7 +203,7 @@ fn is_as_planned(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
 
 /// Checks that an effect happened only once. Of the attempts that had the effect, only the last may have a known
 /// outcome. Each earlier one must have been taken over, or recorded as unknown, before the next one started.
-fn happens_once(step: &Step, id: &StepId) -> Check {
+fn check_single_effect(step: &Step, id: &StepId) -> Check {
     let mut had = step
         .attempts
         .iter()
@@ -215,17 +217,17 @@ fn happens_once(step: &Step, id: &StepId) -> Check {
             attempt.effects
         )
     })?;
-    let known = had.find(|(_, attempt)| attempt.effects > 1 || !attempt.is_unknown());
+    let known = had.find(|(_, attempt)| attempt.effects > 1 || !attempt.is_outcome_unknown());
     ensure(known.is_none(), Rule::EffectTwice, || {
         let before = known.map(|(number, attempt)| (number, attempt.end));
         format!("attempt {last} of step `{id}` had an effect, and so did {before:?}")
     })
 }
 
-fn attempt<'a>(step: &'a mut Step, id: &StepId, number: u32) -> Check<&'a mut Attempt> {
+fn find_attempt<'a>(step: &'a mut Step, id: &StepId, number: u32) -> Check<&'a mut Attempt> {
     match step.attempts.get_mut(&number) {
         Some(attempt) => Ok(attempt),
-        None => broken(
+        None => violated(
             Rule::DispatchWithoutStart,
             format!("attempt {number} of step `{id}` is not in the log"),
         ),

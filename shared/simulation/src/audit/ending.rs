@@ -9,13 +9,13 @@ use contracts::{
     },
     ids::{RunId, StepId},
     plan::{Mode, Start, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 
 use super::{
-    books::Books,
-    execution::{End, Execution, Stage},
+    books::SharedState,
+    execution::{Execution, ExecutionEnd, Stage},
     rule::{Check, Rule, ensure},
     step::Step,
 };
@@ -24,7 +24,7 @@ use super::{
 const START_EXPIRES_AFTER_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 /// The reason that the executor gives for stopping an execution.
-struct Reason<'a> {
+struct StopReason<'a> {
     code: FailureCode,
     step: Option<&'a StepId>,
     catalogue: Option<u64>,
@@ -32,32 +32,32 @@ struct Reason<'a> {
 }
 
 impl Execution {
-    pub(super) fn stopping(
+    pub(super) fn on_stopping(
         &mut self,
-        recorded: &Recorded,
+        recorded: &RecordedEvent,
         event: &ExecutionStopping,
-        books: &Books,
+        books: &SharedState,
     ) -> Check {
         let of_run = self.stage == Stage::Running && event.run_id == Some(self.run());
-        let has_cause = self.is_under_way() || self.to_undo().is_some();
+        let has_cause = self.is_in_flight() || self.next_to_compensate().is_some();
         ensure(of_run && has_cause, Rule::OutOfTurn, || {
             format!(
                 "it stopped in stage {:?}, for run {:?}",
                 self.stage, event.run_id
             )
         })?;
-        let reason = Reason {
+        let reason = StopReason {
             code: event.code,
             step: event.step_id.as_ref(),
             catalogue: event.catalogue,
             time: recorded.time(),
         };
-        self.holds(&reason, books)?;
+        self.check_stop_reason(&reason, books)?;
         self.stop = Some(event.code);
         Ok(())
     }
 
-    pub(super) fn completed(&mut self, event: &ExecutionCompleted) -> Check {
+    pub(super) fn on_completed(&mut self, event: &ExecutionCompleted) -> Check {
         let observed = event.outcome == Some(CompletionOutcome::Observed);
         let run = RunId {
             execution: self.id,
@@ -72,7 +72,7 @@ impl Execution {
         let permitted = if observed {
             let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
             self.stage == Stage::Verified
-                && self.wanted.unwrap_or(self.mode) == Mode::Observe
+                && self.next_mode.unwrap_or(self.mode) == Mode::Observe
                 && verdict.is_some_and(|verdict| verdict != Verdict::Blocked)
         } else {
             self.stage == Stage::Running
@@ -80,21 +80,24 @@ impl Execution {
         ensure(permitted, Rule::OutOfTurn, || {
             format!("run {} completed in stage {:?}", event.run_id, self.stage)
         })?;
-        let mut steps = self.steps.iter().filter(|(_, step)| step.undoes.is_none());
+        let mut steps = self
+            .steps
+            .iter()
+            .filter(|(_, step)| step.compensates.is_none());
         let open = steps.find(|(_, step)| !step.is_done());
         ensure(observed || open.is_none(), Rule::EndedUnderWay, || {
             let id = open.map(|(id, _)| id.as_str()).unwrap_or_default();
             format!("it completed while step `{id}` is unfinished")
         })?;
-        self.stage = Stage::Ended(End::Completed);
+        self.stage = Stage::Ended(ExecutionEnd::Completed);
         Ok(())
     }
 
-    pub(super) fn failed(
+    pub(super) fn on_failed(
         &mut self,
-        recorded: &Recorded,
+        recorded: &RecordedEvent,
         event: &ExecutionFailed,
-        books: &Books,
+        books: &SharedState,
     ) -> Check {
         let running = self.stage == Stage::Running;
         let run = running.then(|| self.run());
@@ -104,13 +107,13 @@ impl Execution {
                 event.run_id
             )
         })?;
-        ensure(!self.is_under_way(), Rule::EndedUnderWay, || {
+        ensure(!self.is_in_flight(), Rule::EndedUnderWay, || {
             "it failed while an attempt is running".to_owned()
         })?;
-        ensure(self.to_undo().is_none(), Rule::NotUndone, || {
+        ensure(self.next_to_compensate().is_none(), Rule::NotUndone, || {
             format!(
                 "it failed while step `{:?}` needs compensation",
-                self.to_undo()
+                self.next_to_compensate()
             )
         })?;
         let code = event.error_code;
@@ -123,28 +126,30 @@ impl Execution {
                 )
             })?;
         } else {
-            let reason = Reason {
+            let reason = StopReason {
                 code,
                 step: event.step_id.as_ref(),
                 catalogue: event.catalogue,
                 time: recorded.time(),
             };
-            self.holds(&reason, books)?;
+            self.check_stop_reason(&reason, books)?;
         }
-        self.stage = Stage::Ended(End::Failed(code));
+        self.stage = Stage::Ended(ExecutionEnd::Failed(code));
         Ok(())
     }
 
-    fn is_under_way(&self) -> bool {
-        self.steps.values().any(|step| step.under_way().is_some())
+    fn is_in_flight(&self) -> bool {
+        self.steps.values().any(|step| step.in_flight().is_some())
     }
 
     /// Checks that the stored events justify the reason for which the executor stops an execution.
-    fn holds(&self, reason: &Reason<'_>, books: &Books) -> Check {
+    fn check_stop_reason(&self, reason: &StopReason<'_>, books: &SharedState) -> Check {
         if let Some(named) = reason.catalogue {
-            let least = books.catalogue.before(self.decided.facts_since());
+            let least = books
+                .catalogue
+                .last_sequence_before(self.decision_time.facts_since());
             let what = || format!("a stop with {}", reason.code.as_str());
-            books.catalogue.is_fresh(named, least, what)?;
+            books.catalogue.check_fresh(named, least, what)?;
         }
         let id = reason.step;
         let step = id.and_then(|id| self.steps.get(id));
@@ -188,7 +193,7 @@ impl Execution {
             | FailureCode::SkillUnavailable
             | FailureCode::HistoryFull => None,
         };
-        books.is_over(due)?;
+        books.check_due(due)?;
         ensure(holds, Rule::Reason, || {
             let (code, time) = (reason.code.as_str(), reason.time);
             let step = id.map(StepId::as_str).unwrap_or_default();
@@ -197,8 +202,9 @@ impl Execution {
     }
 
     fn deadlines(&self) -> impl Iterator<Item = Timestamp> {
-        let by_hand =
-            self.stage == Stage::Verified && self.start == Start::Manual && self.wanted.is_none();
+        let by_hand = self.stage == Stage::Verified
+            && self.start == Start::Manual
+            && self.next_mode.is_none();
         let verdict = self.verdict.as_ref().filter(|_| by_hand);
         let start = verdict.map(|verdict| verdict.verified_at.plus_ms(START_EXPIRES_AFTER_MS));
         self.deadline.into_iter().chain(start)
@@ -206,26 +212,33 @@ impl Execution {
 
     /// Prepares the next run. Completed effects are kept, all other steps are reset, and attempt numbers keep
     /// increasing.
-    pub(super) fn retried(&mut self, recorded: &Recorded, event: &RetryRequested) -> Check {
+    pub(super) fn on_retry_requested(
+        &mut self,
+        recorded: &RecordedEvent,
+        event: &RetryRequested,
+    ) -> Check {
         if !event.compensations.is_empty() {
-            return self.rollback_resumed(event);
+            return self.on_rollback_resumed(event);
         }
-        let permitted = if let Stage::Ended(End::Failed(code)) = self.stage {
+        let permitted = if let Stage::Ended(ExecutionEnd::Failed(code)) = self.stage {
             code.may_retry() && self.runs > 0
         } else {
             false
         };
-        let mut undoing = self.steps.values().filter(|step| step.undoes.is_some());
+        let mut undoing = self
+            .steps
+            .values()
+            .filter(|step| step.compensates.is_some());
         let goes_on = undoing.all(|step| step.attempts.is_empty());
         ensure(permitted && goes_on, Rule::AfterTheEnd, || {
             format!("a retry follows {:?} after {} runs", self.stage, self.runs)
         })?;
         for (id, step) in &mut self.steps {
-            step.begin_anew(event.confirmed.contains(id));
+            step.reset_for_retry(event.confirmed.contains(id));
         }
         // A retry that is requested after the deadline removes the deadline.
         self.deadline = self.deadline.filter(|at| recorded.time() < *at);
-        self.wanted = Some(self.run_mode);
+        self.next_mode = Some(self.run_mode);
         self.stop = None;
         self.paused = false;
         self.retries.insert(event.run_id.number);

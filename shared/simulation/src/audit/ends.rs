@@ -11,18 +11,18 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
-    books::Books,
+    books::SharedState,
     execution::Execution,
-    rule::{Check, Rule, broken, ensure},
-    step::{End, State, Step},
+    rule::{Check, Rule, ensure, violated},
+    step::{AttemptEnd, State, Step},
 };
 
 /// How long a step waits for a worker, and the maximum interval between checks for one.
-const WORKER_AWAITED_MS: u64 = 15 * 60 * 1000;
-const LOOK_MS_MAX: u64 = 10_000;
+const WORKER_WAIT_MS: u64 = 15 * 60 * 1000;
+const WORKER_POLL_MS_MAX: u64 = 10_000;
 
 impl Execution {
-    pub(super) fn accepted(&mut self, event: &StepAccepted) -> Check {
+    pub(super) fn on_step_accepted(&mut self, event: &StepAccepted) -> Check {
         let id = &event.step_id;
         let step = self.step(id)?;
         let state = step.state;
@@ -37,11 +37,11 @@ impl Execution {
             },
         )?;
         step.state = State::Accepted(event.attempt);
-        attempt(step, id, event.attempt)?.timeout_at = event.expires_at;
+        find_attempt(step, id, event.attempt)?.timeout_at = event.expires_at;
         Ok(())
     }
 
-    pub(super) fn reported(&mut self, event: &StepReported) -> Check {
+    pub(super) fn on_step_reported(&mut self, event: &StepReported) -> Check {
         let id = &event.step_id;
         let step = self.step(id)?;
         let (state, was_started) = (step.state, !step.attempts.is_empty());
@@ -54,14 +54,14 @@ impl Execution {
         if was_done || state != State::Failed {
             step.is_reported = true;
         } else {
-            step.doubts.remove(&event.attempt);
-            step.may_be_done.remove(&event.attempt);
-            self.outcome_became_known(id);
+            step.unknown_outcomes.remove(&event.attempt);
+            step.possible_effects.remove(&event.attempt);
+            self.withdraw_pending_compensations(id);
         }
         Ok(())
     }
 
-    pub(super) fn skipped(&mut self, id: &StepId) -> Check {
+    pub(super) fn on_step_skipped(&mut self, id: &StepId) -> Check {
         let step = self.step(id)?;
         let state = step.state;
         ensure(state == State::Waiting, Rule::OutOfTurn, || {
@@ -69,7 +69,7 @@ impl Execution {
         })?;
         let step = self.steps.get(id);
         let is_needless =
-            step.is_some_and(|step| self.has_what_it_needs(step) && self.is_needless(step));
+            step.is_some_and(|step| self.are_dependencies_done(step) && self.must_skip(step));
         ensure(is_needless, Rule::SkippedWithoutReason, || {
             format!("step `{id}` was skipped without a reason")
         })?;
@@ -79,9 +79,13 @@ impl Execution {
     }
 
     /// Checks a success. The first success of any attempt counts, even while the step is waiting to be retried.
-    pub(super) fn step_completed(&mut self, event: &StepCompleted, books: &Books) -> Check {
+    pub(super) fn on_step_completed(
+        &mut self,
+        event: &StepCompleted,
+        books: &SharedState,
+    ) -> Check {
         let (id, number) = (&event.step_id, event.attempt);
-        self.is_signalled(event)?;
+        self.check_signal_output(event)?;
         let step = self.step(id)?;
         let state = step.state;
         let ended = matches!(state, State::Completed | State::Skipped);
@@ -99,32 +103,32 @@ impl Execution {
                 )
             },
         )?;
-        let done = !step.is_workers() || step.attempts.values().any(|it| it.effects > 0);
-        attempt(step, id, number)?.ended(End::Completed, books.now);
+        let done = !step.is_worker_step() || step.attempts.values().any(|it| it.effects > 0);
+        find_attempt(step, id, number)?.finish(AttemptEnd::Completed, books.now);
         ensure(done, Rule::CompletedWithoutEffect, || {
             format!("step `{id}` completed although no worker performed it")
         })?;
         step.state = State::Completed;
         step.output = Some(event.output.clone());
-        step.doubts.clear();
-        step.may_be_done.clear();
+        step.unknown_outcomes.clear();
+        step.possible_effects.clear();
         step.proposal = None;
         step.is_reported = false;
         Ok(())
     }
 
     /// Returns the signal that a step waits for, if it has been received.
-    fn awaited(&self, id: &StepId) -> Option<&Value> {
-        let step = self.steps.get(id).filter(|it| it.is_gate())?;
+    fn received_signal(&self, id: &StepId) -> Option<&Value> {
+        let step = self.steps.get(id).filter(|it| it.is_signal_wait())?;
         let name: SignalName = step.with.get("name")?.as_str()?.parse().ok()?;
         self.signals.get(&name)
     }
 
     /// Checks that a signal step outputs the signal that was received.
-    fn is_signalled(&self, event: &StepCompleted) -> Check {
+    fn check_signal_output(&self, event: &StepCompleted) -> Check {
         let id = &event.step_id;
-        let is_gate = self.steps.get(id).is_some_and(Step::is_gate);
-        let signal = self.awaited(id);
+        let is_gate = self.steps.get(id).is_some_and(Step::is_signal_wait);
+        let signal = self.received_signal(id);
         let is_it = signal.is_some_and(|data| event.output.get("data") == Some(data));
         ensure(!is_gate || is_it, Rule::Signal, || {
             format!(
@@ -134,23 +138,23 @@ impl Execution {
         })
     }
 
-    pub(super) fn step_failed(&mut self, event: &StepFailed, books: &Books) -> Check {
+    pub(super) fn on_step_failed(&mut self, event: &StepFailed, books: &SharedState) -> Check {
         let stops = self.stop.is_some();
         let (id, number) = (&event.step_id, event.attempt);
-        let is_missed = event.error_code == "NO_SIGNAL" && self.awaited(id).is_some();
+        let is_missed = event.error_code == "NO_SIGNAL" && self.received_signal(id).is_some();
         ensure(!is_missed, Rule::Signal, || {
             format!("step `{id}` missed a signal that was received")
         })?;
         let step = self.step(id)?;
         // Compensation steps are retried even while the execution is stopping.
-        let is_stopping = stops && step.undoes.is_none();
-        let under_way = step.under_way();
-        let ended = attempt(step, id, number)?;
+        let is_stopping = stops && step.compensates.is_none();
+        let under_way = step.in_flight();
+        let ended = find_attempt(step, id, number)?;
         if event.error_code == "TIMEOUT" {
-            books.is_over(Some(ended.timeout_at))?;
+            books.check_due(Some(ended.timeout_at))?;
         }
-        ended.ended(End::Failed(event.outcome), books.now);
-        ensure(!ended.is_done_after_all(), Rule::DoneAfterAll, || {
+        ended.finish(AttemptEnd::Failed(event.outcome), books.now);
+        ensure(!ended.has_unexpected_effect(), Rule::DoneAfterAll, || {
             format!(
                 "attempt {number} of step `{id}` failed with the outcome `not_done` although a worker performed it"
             )
@@ -170,7 +174,7 @@ impl Execution {
             let since = *step.awaits_worker_since.get_or_insert(event.failed_at);
             let most = match event.unavailable {
                 Some(tool) => tool.wait_ms.unwrap_or(step.timeout_ms),
-                None => step.timeout_ms.max(WORKER_AWAITED_MS),
+                None => step.timeout_ms.max(WORKER_WAIT_MS),
             };
             is_awaited = event.failed_at.since_ms(since) + pause < most;
         } else {
@@ -181,8 +185,8 @@ impl Execution {
         }
         let is_unknown = event.outcome == EffectOutcome::Unknown;
         if is_unknown && !event.unsent {
-            step.doubts.insert(number);
-            step.may_be_done.insert(number);
+            step.unknown_outcomes.insert(number);
+            step.possible_effects.insert(number);
         }
         let tried_again = event.next_attempt_at.is_some();
         let left = if event.unsent {
@@ -190,7 +194,7 @@ impl Execution {
         } else {
             step.tries < step.retry.max_attempts
         };
-        let asks = is_unknown && step.asks;
+        let asks = is_unknown && step.needs_repeat_decision;
         let again = (event.retryable || event.unsent) && !is_stopping && left && !asks;
         ensure(tried_again == again, Rule::Tries, || {
             format!(
@@ -200,7 +204,7 @@ impl Execution {
         })?;
         if let Some(at) = event.next_attempt_at {
             let (least, most) = if event.unsent {
-                (pause, LOOK_MS_MAX.max(pause))
+                (pause, WORKER_POLL_MS_MAX.max(pause))
             } else {
                 (0, step.retry.backoff_ms_max)
             };
@@ -225,14 +229,14 @@ impl Execution {
     }
 }
 
-fn attempt<'a>(
+fn find_attempt<'a>(
     step: &'a mut Step,
     id: &StepId,
     number: u32,
 ) -> Check<&'a mut super::step::Attempt> {
     match step.attempts.get_mut(&number) {
         Some(attempt) => Ok(attempt),
-        None => broken(
+        None => violated(
             Rule::EndWithoutStart,
             format!("attempt {number} of step `{id}` finished without having started"),
         ),

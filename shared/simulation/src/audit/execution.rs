@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use compiler::{binding::Given, condition};
+use compiler::{binding::StepResult, condition};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -13,17 +13,17 @@ use contracts::{
     facts::{Actor, StepVerdict},
     ids::{ExecutionId, PlanId, RunId, SignalName, StepId},
     plan::{Mode, Start, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
     time::Timestamp,
 };
 use serde_json::Value;
 
 use super::{
-    books::Books,
-    decided::Decided,
+    books::SharedState,
+    decided::DecisionTime,
     promise::Pauses,
-    rule::{Check, Rule, broken, ensure},
+    rule::{Check, Rule, ensure, violated},
     step::{State, Step},
 };
 
@@ -45,7 +45,7 @@ pub(super) struct Execution {
     /// The number of verdicts on the plan.
     pub verdicts: u32,
     /// The mode of the next run, taken from a manual start or from the run that is being retried.
-    pub wanted: Option<Mode>,
+    pub next_mode: Option<Mode>,
     /// The number of runs started.
     pub runs: u32,
     /// The mode of the active run.
@@ -63,9 +63,9 @@ pub(super) struct Execution {
     /// The received signals, by name.
     pub signals: BTreeMap<SignalName, Value>,
     /// The latest catalog position specified in an event.
-    pub facts: u64,
+    pub latest_catalogue: u64,
     /// The earliest time at which the current event can have been decided.
-    pub decided: Decided,
+    pub decision_time: DecisionTime,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,11 +87,11 @@ pub(super) enum Stage {
     },
     Verified,
     Running,
-    Ended(End),
+    Ended(ExecutionEnd),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum ExecutionEnd {
     Completed,
     Rejected,
     Failed(FailureCode),
@@ -110,10 +110,10 @@ pub(super) struct PlanVerdict {
 }
 
 impl Execution {
-    pub fn received(recorded: &Recorded, books: &Books) -> Check<Self> {
+    pub fn received(recorded: &RecordedEvent, books: &SharedState) -> Check<Self> {
         let Event::IntentReceived(event) = &recorded.event else {
             let name = recorded.event.name();
-            return broken(
+            return violated(
                 Rule::OutOfTurn,
                 format!("an execution starts with `{name}`"),
             );
@@ -135,14 +135,14 @@ impl Execution {
             mode: event.mode,
             deadline: event.deadline_at,
             stage: Stage::Received {
-                asked: books.asked_at(),
+                asked: books.min_catalogue(),
             },
             drafts: 0,
             draft: event.draft.clone().unwrap_or_default(),
             plan: None,
             verdict: None,
             verdicts: 0,
-            wanted: None,
+            next_mode: None,
             runs: 0,
             run_mode: event.mode,
             paused: false,
@@ -153,61 +153,61 @@ impl Execution {
             compensating: None,
             steps: BTreeMap::new(),
             signals: BTreeMap::new(),
-            facts: 0,
-            decided: Decided::at(books.now),
+            latest_catalogue: 0,
+            decision_time: DecisionTime::at(books.now),
         })
     }
 
-    pub fn take(&mut self, recorded: &Recorded, books: &mut Books) -> Check {
-        self.decided.take(recorded, books.now);
-        self.gate(recorded)?;
-        self.sees_forward(recorded)?;
-        self.is_free(recorded, books)?;
+    pub fn apply(&mut self, recorded: &RecordedEvent, books: &mut SharedState) -> Check {
+        self.decision_time.apply(recorded, books.now);
+        self.check_event_allowed(recorded)?;
+        self.check_catalogue_monotonic(recorded)?;
+        self.check_not_held(recorded, books)?;
         match &recorded.event {
-            Event::DraftRequested(event) => self.draft_requested(event),
-            Event::PlanDrafted(event) => self.drafted(recorded, event, books),
-            Event::PlanCompiled(event) => self.compiled(event, books),
-            Event::PlanRejected(event) => self.plan_rejected(recorded, event, books),
-            Event::PlanVerified(event) => self.verified(event, books),
-            Event::PlanVerificationRequested(event) => self.asked_again(event, books),
-            Event::ExecutionStartRequested(event) => self.start_requested(event),
-            Event::ExecutionStarted(event) => self.started(event),
-            Event::ExecutionHeld(event) => self.held(event, books),
-            Event::StepProposed(event) => self.proposed(recorded.version(), event, books),
-            Event::StepJudged(event) => self.judged(event, books),
-            Event::StepBlocked(event) => self.blocked(event, books),
-            Event::StepStarted(event) => self.step_started(recorded, event, books),
-            Event::StepAccepted(event) => self.accepted(event),
-            Event::StepReported(event) => self.reported(event),
+            Event::DraftRequested(event) => self.on_draft_requested(event),
+            Event::PlanDrafted(event) => self.on_drafted(recorded, event, books),
+            Event::PlanCompiled(event) => self.on_compiled(event, books),
+            Event::PlanRejected(event) => self.on_plan_rejected(recorded, event, books),
+            Event::PlanVerified(event) => self.on_verified(event, books),
+            Event::PlanVerificationRequested(event) => self.on_verification_requested(event, books),
+            Event::ExecutionStartRequested(event) => self.on_start_requested(event),
+            Event::ExecutionStarted(event) => self.on_started(event),
+            Event::ExecutionHeld(event) => self.on_held(event, books),
+            Event::StepProposed(event) => self.on_step_proposed(recorded.version(), event, books),
+            Event::StepJudged(event) => self.on_step_evaluated(event, books),
+            Event::StepBlocked(event) => self.on_step_blocked(event, books),
+            Event::StepStarted(event) => self.on_step_started(recorded, event, books),
+            Event::StepAccepted(event) => self.on_step_accepted(event),
+            Event::StepReported(event) => self.on_step_reported(event),
             Event::StepCompleted(event) => {
-                let is_late = self.step(&event.step_id)?.under_way().is_none();
-                self.step_completed(event, books)?;
+                let is_late = self.step(&event.step_id)?.in_flight().is_none();
+                self.on_step_completed(event, books)?;
                 if is_late {
-                    self.outcome_became_known(&event.step_id);
+                    self.withdraw_pending_compensations(&event.step_id);
                 }
-                self.step(&event.step_id)?.over_at = recorded.version();
+                self.step(&event.step_id)?.finished_version = recorded.version();
                 Ok(())
             }
-            Event::StepResolved(event) => self.resolved(event, recorded.version()),
+            Event::StepResolved(event) => self.on_step_resolved(event, recorded.version()),
             Event::StepFailed(event) => {
-                self.step_failed(event, books)?;
-                self.step(&event.step_id)?.over_at = recorded.version();
+                self.on_step_failed(event, books)?;
+                self.step(&event.step_id)?.finished_version = recorded.version();
                 Ok(())
             }
             Event::StepSkipped(event) if self.stop.is_some() => {
-                self.given_up(recorded, event, books)
+                self.on_compensation_abandoned(recorded, event, books)
             }
-            Event::StepSkipped(event) => self.skipped(&event.step_id),
-            Event::StepCompensated(event) => self.compensated(event),
-            Event::ExecutionApproved(event) => self.approved(recorded, event),
-            Event::ExecutionRejected(event) => self.rejected(recorded, event),
+            Event::StepSkipped(event) => self.on_step_skipped(&event.step_id),
+            Event::StepCompensated(event) => self.on_step_compensated(event),
+            Event::ExecutionApproved(event) => self.on_approved(recorded, event),
+            Event::ExecutionRejected(event) => self.on_rejected(recorded, event),
             Event::CancelRequested(_) => {
                 self.stop = Some(FailureCode::Cancelled);
                 self.cancelled = true;
                 Ok(())
             }
-            Event::StepCorrected(event) => self.corrected(event),
-            Event::StepReopened(event) => self.reopened(event),
+            Event::StepCorrected(event) => self.on_step_corrected(event),
+            Event::StepReopened(event) => self.on_step_reopened(event),
             Event::ExecutionSignalled(event) => {
                 let data = event.data.clone().unwrap_or_default();
                 let earlier = self.signals.insert(event.name.clone(), data);
@@ -216,12 +216,12 @@ impl Execution {
                 })
             }
             Event::ExecutionCommented(_) | Event::CallerReported(_) => Ok(()),
-            Event::Paused(_) => self.pause(true),
-            Event::Resumed(_) => self.pause(false),
-            Event::ExecutionStopping(event) => self.stopping(recorded, event, books),
-            Event::ExecutionCompleted(event) => self.completed(event),
-            Event::ExecutionFailed(event) => self.failed(recorded, event, books),
-            Event::RetryRequested(event) => self.retried(recorded, event),
+            Event::Paused(_) => self.set_paused(true),
+            Event::Resumed(_) => self.set_paused(false),
+            Event::ExecutionStopping(event) => self.on_stopping(recorded, event, books),
+            Event::ExecutionCompleted(event) => self.on_completed(event),
+            Event::ExecutionFailed(event) => self.on_failed(recorded, event, books),
+            Event::RetryRequested(event) => self.on_retry_requested(recorded, event),
             Event::IntentReceived(_)
             | Event::SkillInstallRequested(_)
             | Event::SkillDisabled(_)
@@ -239,13 +239,13 @@ impl Execution {
             | Event::NoticesReported(_)
             | Event::BudgetUpdated(_)
             | Event::IncidentRaised(_)
-            | Event::IncidentResolved(_) => self.misplaced(recorded),
+            | Event::IncidentResolved(_) => self.out_of_order(recorded),
         }
     }
 
     /// Checks any event against the state of the execution, which may be finished, stopping, paused or past its
     /// deadline. The event must also refer to the correct run.
-    fn gate(&self, recorded: &Recorded) -> Check {
+    fn check_event_allowed(&self, recorded: &RecordedEvent) -> Check {
         let name = recorded.event.name();
         let version = recorded.version();
         let event = &recorded.event;
@@ -258,7 +258,7 @@ impl Execution {
                     | Event::StepResolved(_)
                     | Event::StepCorrected(_)
                     | Event::StepReopened(_)
-            ) && matches!(end, End::Failed(_))
+            ) && matches!(end, ExecutionEnd::Failed(_))
                 && run_of(event) == Some(self.run());
             let permitted =
                 is_told || event.is_collection() || matches!(event, Event::RetryRequested(_));
@@ -282,7 +282,7 @@ impl Execution {
         let withdraws = matches!(event, Event::CancelRequested(_))
             && self.stop.is_some_and(FailureCode::may_retry);
         if stops && !ends && !withdraws {
-            self.undoes(recorded)?;
+            self.check_only_compensations(recorded)?;
         }
         let goes_on = matches!(
             event,
@@ -323,21 +323,25 @@ impl Execution {
         }
     }
 
-    fn sees_forward(&mut self, recorded: &Recorded) -> Check {
-        let Some(named) = recorded.event.catalogue() else {
+    fn check_catalogue_monotonic(&mut self, recorded: &RecordedEvent) -> Check {
+        let Some(named) = recorded.event.catalogue_position() else {
             return Ok(());
         };
-        let (name, version, last) = (recorded.event.name(), recorded.version(), self.facts);
+        let (name, version, last) = (
+            recorded.event.name(),
+            recorded.version(),
+            self.latest_catalogue,
+        );
         ensure(named >= last, Rule::FactsBackwards, || {
             format!("`{name}` at version {version} specifies position {named}, after {last}")
         })?;
-        self.facts = named;
+        self.latest_catalogue = named;
         Ok(())
     }
 
-    pub fn misplaced<T>(&self, recorded: &Recorded) -> Check<T> {
+    pub fn out_of_order<T>(&self, recorded: &RecordedEvent) -> Check<T> {
         let (name, version, stage) = (recorded.event.name(), recorded.version(), self.stage);
-        broken(
+        violated(
             Rule::OutOfTurn,
             format!("`{name}` at version {version} follows {stage:?}"),
         )
@@ -351,28 +355,30 @@ impl Execution {
         }
     }
 
-    pub fn is_open(&self) -> bool {
+    pub fn is_unfinished(&self) -> bool {
         !matches!(self.stage, Stage::Ended(_))
     }
 
     pub fn step(&mut self, id: &StepId) -> Check<&mut Step> {
-        self.steps.get_mut(id).ok_or_else(|| super::rule::Fault {
-            rule: Rule::OtherThanPlanned,
-            detail: format!("the plan has no step `{id}`"),
-        })
+        self.steps
+            .get_mut(id)
+            .ok_or_else(|| super::rule::CheckFailure {
+                rule: Rule::OtherThanPlanned,
+                detail: format!("the plan has no step `{id}`"),
+            })
     }
 
     /// Returns the current verdict on a step: the response to its last proposal, or else its entry in the plan's
     /// verdict.
     pub fn verdict_on<'a>(&'a self, id: &StepId, step: &'a Step) -> Option<&'a StepVerdict> {
-        let judged = step.judgement.as_ref().map(|judgement| &judgement.verdict);
+        let judged = step.evaluation.as_ref().map(|judgement| &judgement.verdict);
         judged.or_else(|| self.verdict.as_ref()?.steps.get(id))
     }
 
     /// Returns whether every step that `step` needs is done.
-    pub fn has_what_it_needs(&self, step: &Step) -> bool {
-        if let Some(undone) = &step.undoes {
-            return self.is_to_undo(undone);
+    pub fn are_dependencies_done(&self, step: &Step) -> bool {
+        if let Some(undone) = &step.compensates {
+            return self.is_next_to_compensate(undone);
         }
         (step.needs.iter())
             .chain(&step.after)
@@ -380,23 +386,23 @@ impl Execution {
     }
 
     /// Returns the result of a finished step, as later steps see it.
-    pub fn given(&self, id: &StepId) -> Option<Given<'_>> {
+    pub fn step_result(&self, id: &StepId) -> Option<StepResult<'_>> {
         let step = self.steps.get(id)?;
-        let output = step.output.as_ref().map(Given::Output);
-        output.or((step.state == State::Skipped).then_some(Given::Nothing))
+        let output = step.output.as_ref().map(StepResult::Output);
+        output.or((step.state == State::Skipped).then_some(StepResult::Skipped))
     }
 
     /// Returns whether a step must be skipped.
-    pub fn is_needless(&self, step: &Step) -> bool {
-        if step.undoes.is_some() {
+    pub fn must_skip(&self, step: &Step) -> bool {
+        if step.compensates.is_some() {
             return false;
         }
-        let misses = |id| self.given(id) == Some(Given::Nothing);
-        let is_false = |when| condition::holds(when, |id| self.given(id)) == Ok(false);
+        let misses = |id| self.step_result(id) == Some(StepResult::Skipped);
+        let is_false = |when| condition::evaluate(when, |id| self.step_result(id)) == Ok(false);
         step.needs.iter().any(misses) || step.when.as_ref().is_some_and(is_false)
     }
 
-    fn started(&mut self, event: &ExecutionStarted) -> Check {
+    fn on_started(&mut self, event: &ExecutionStarted) -> Check {
         let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
         let permitted = verdict.is_some_and(|verdict| verdict != Verdict::Blocked)
             && self.stage == Stage::Verified
@@ -408,7 +414,7 @@ impl Execution {
             )
         })?;
         let asked = self
-            .wanted
+            .next_mode
             .or((self.start == Start::Auto).then_some(self.mode));
         let mode = event.mode;
         let in_mode = asked == Some(mode) && mode >= self.mode && mode != Mode::Observe;
@@ -427,7 +433,7 @@ impl Execution {
         Ok(())
     }
 
-    fn pause(&mut self, paused: bool) -> Check {
+    fn set_paused(&mut self, paused: bool) -> Check {
         ensure(self.paused != paused, Rule::OutOfTurn, || {
             format!("the paused state was already {paused}")
         })?;

@@ -8,24 +8,24 @@ use contracts::{
     facts::Actor,
     hold::HoldScope,
     ids::{Pin, SkillKey, StepId, WorkspaceId},
-    record::Recorded,
+    record::RecordedEvent,
 };
 
 use super::{
-    books::Books,
+    books::SharedState,
     execution::Execution,
-    promise::Promise,
+    promise::Confirmation,
     rule::{Check, Rule, ensure},
     step::Step,
 };
 
 #[derive(Default)]
 pub(super) struct Holds {
-    placed: Vec<Placed>,
+    placed: Vec<PlacedHold>,
     publishers: BTreeMap<SkillKey, String>,
 }
 
-struct Placed {
+struct PlacedHold {
     workspace: WorkspaceId,
     scope: HoldScope,
     /// The positions at which the hold was placed and lifted.
@@ -38,10 +38,10 @@ impl Holds {
         clippy::wildcard_enum_match_arm,
         reason = "only holds and the publishers of skills matter here"
     )]
-    pub fn take(&mut self, sequence: u64, recorded: &Recorded) {
+    pub fn apply(&mut self, sequence: u64, recorded: &RecordedEvent) {
         let workspace = recorded.subject.aggregate.workspace();
         match &recorded.event {
-            Event::HoldPlaced(event) => self.placed.push(Placed {
+            Event::HoldPlaced(event) => self.placed.push(PlacedHold {
                 workspace: workspace.clone(),
                 scope: event.scope.clone(),
                 from: sequence,
@@ -63,37 +63,37 @@ impl Holds {
     }
 
     /// Returns whether a hold was placed or lifted as confirmed to a caller.
-    pub fn has_stored(&self, answered: &Promise) -> bool {
+    pub fn has_stored(&self, answered: &Confirmation) -> bool {
         let mut placed = self.placed.iter();
         match answered {
-            Promise::Held { workspace, scope } => {
+            Confirmation::Held { workspace, scope } => {
                 placed.any(|it| it.workspace == *workspace && it.scope == *scope)
             }
-            Promise::Lifted { workspace, scope } => {
-                let is_its = |it: &Placed| it.workspace == *workspace && it.scope == *scope;
+            Confirmation::Lifted { workspace, scope } => {
+                let is_its = |it: &PlacedHold| it.workspace == *workspace && it.scope == *scope;
                 placed.any(|it| is_its(it) && it.until.is_some())
             }
-            Promise::Submitted { .. }
-            | Promise::Approved { .. }
-            | Promise::Rejected { .. }
-            | Promise::Cancelled { .. }
-            | Promise::Signalled { .. }
-            | Promise::Planned { .. }
-            | Promise::Judged { .. }
-            | Promise::Started { .. }
-            | Promise::Paused { .. }
-            | Promise::Resumed { .. }
-            | Promise::Retried { .. }
-            | Promise::Resolved { .. }
-            | Promise::Reported { .. }
-            | Promise::Activated { .. }
-            | Promise::Installed { .. }
-            | Promise::Disabled { .. } => false,
+            Confirmation::Submitted { .. }
+            | Confirmation::Approved { .. }
+            | Confirmation::Rejected { .. }
+            | Confirmation::Cancelled { .. }
+            | Confirmation::Signalled { .. }
+            | Confirmation::Planned { .. }
+            | Confirmation::Judged { .. }
+            | Confirmation::Started { .. }
+            | Confirmation::Paused { .. }
+            | Confirmation::Resumed { .. }
+            | Confirmation::Retried { .. }
+            | Confirmation::Resolved { .. }
+            | Confirmation::Reported { .. }
+            | Confirmation::Activated { .. }
+            | Confirmation::Installed { .. }
+            | Confirmation::Disabled { .. } => false,
         }
     }
 
     /// Returns the scopes of the holds that covered a step at a position.
-    fn on(
+    fn covering(
         &self,
         workspace: &WorkspaceId,
         requester: &Actor,
@@ -120,14 +120,23 @@ impl Holds {
 }
 
 impl Execution {
-    fn holds_on<'a>(&self, step: &Step, sequence: u64, books: &'a Books) -> Vec<&'a HoldScope> {
+    fn holds_on<'a>(
+        &self,
+        step: &Step,
+        sequence: u64,
+        books: &'a SharedState,
+    ) -> Vec<&'a HoldScope> {
         let workspace = self.aggregate.workspace();
         let holds = &books.holds;
-        holds.on(workspace, &self.requester, &step.uses, sequence)
+        holds.covering(workspace, &self.requester, &step.uses, sequence)
     }
 
     /// Checks that no hold covers a step that advances. A running attempt may still be taken over.
-    pub(super) fn is_free(&mut self, recorded: &Recorded, books: &Books) -> Check {
+    pub(super) fn check_not_held(
+        &mut self,
+        recorded: &RecordedEvent,
+        books: &SharedState,
+    ) -> Check {
         #[expect(
             clippy::wildcard_enum_match_arm,
             reason = "no other event advances a step"
@@ -153,26 +162,26 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn held(&mut self, event: &ExecutionHeld, books: &Books) -> Check {
+    pub(super) fn on_held(&mut self, event: &ExecutionHeld, books: &SharedState) -> Check {
         for step in self.steps.values_mut() {
             step.is_held = false;
         }
         for held in &event.held {
             for id in &held.steps {
-                self.may_go_on(id, event.catalogue, books)?;
-                self.waits_for_hold(id, &held.hold.scope, event.catalogue, books)?;
+                self.check_can_proceed(id, event.catalogue, books)?;
+                self.check_waits_for_hold(id, &held.hold.scope, event.catalogue, books)?;
                 self.step(id)?.is_held = true;
             }
         }
         Ok(())
     }
 
-    fn waits_for_hold(
+    fn check_waits_for_hold(
         &mut self,
         id: &StepId,
         scope: &HoldScope,
         sequence: u64,
-        books: &Books,
+        books: &SharedState,
     ) -> Check {
         let holds = self
             .steps

@@ -11,14 +11,14 @@ use contracts::{
     facts::StepVerdict,
     ids::{Pin, PlanId},
     plan::{Mode, RiskTier, Start, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
 };
 
 use super::{
-    books::Books,
-    execution::{End, Execution, Plan, PlanVerdict, Stage},
+    books::SharedState,
+    execution::{Execution, ExecutionEnd, Plan, PlanVerdict, Stage},
     lists,
-    rule::{Check, Rule, broken, ensure},
+    rule::{Check, Rule, ensure, violated},
     step::Step,
 };
 
@@ -26,7 +26,7 @@ use super::{
 const DRAFTS_MAX: u32 = 5;
 
 impl Execution {
-    pub(super) fn draft_requested(&mut self, event: &DraftRequested) -> Check {
+    pub(super) fn on_draft_requested(&mut self, event: &DraftRequested) -> Check {
         let awaited = matches!(self.stage, Stage::Received { .. } | Stage::DraftRefused);
         self.drafts += 1;
         let next = event.attempt == self.drafts && self.drafts <= DRAFTS_MAX;
@@ -43,32 +43,32 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn drafted(
+    pub(super) fn on_drafted(
         &mut self,
-        recorded: &Recorded,
+        recorded: &RecordedEvent,
         event: &PlanDrafted,
-        books: &Books,
+        books: &SharedState,
     ) -> Check {
         let Stage::AwaitingDraft { .. } = self.stage else {
-            return self.misplaced(recorded);
+            return self.out_of_order(recorded);
         };
         self.draft = event.draft.clone();
         self.stage = Stage::Drafted {
-            asked: books.asked_at(),
+            asked: books.min_catalogue(),
         };
         Ok(())
     }
 
-    pub(super) fn compiled(&mut self, event: &PlanCompiled, books: &Books) -> Check {
+    pub(super) fn on_compiled(&mut self, event: &PlanCompiled, books: &SharedState) -> Check {
         let (Stage::Received { asked } | Stage::Drafted { asked }) = self.stage else {
-            return broken(
+            return violated(
                 Rule::OutOfTurn,
                 format!("a plan was compiled in stage {:?}", self.stage),
             );
         };
         books
             .catalogue
-            .is_fresh(event.catalogue, asked, || "`plan.compiled`".to_owned())?;
+            .check_fresh(event.catalogue, asked, || "`plan.compiled`".to_owned())?;
         let hash = event.deterministic_hash;
         let intact =
             event.plan.hash().ok() == Some(hash) && event.plan_id == PlanId::derive(self.id, &hash);
@@ -103,30 +103,30 @@ impl Execution {
             hash,
         });
         self.stage = Stage::Compiled {
-            asked: books.asked_at(),
+            asked: books.min_catalogue(),
         };
         Ok(())
     }
 
     /// Checks that the plan is rejected in a stage that matches the cause.
-    pub(super) fn plan_rejected(
+    pub(super) fn on_plan_rejected(
         &mut self,
-        recorded: &Recorded,
+        recorded: &RecordedEvent,
         event: &PlanRejected,
-        books: &Books,
+        books: &SharedState,
     ) -> Check {
         match (self.stage, event.cause) {
             (Stage::Received { asked } | Stage::Drafted { asked }, RejectionCause::Compile) => {
                 let named = event.catalogue.unwrap_or(0);
                 let what = || "`plan.rejected`".to_owned();
-                books.catalogue.is_fresh(named, asked, what)?;
+                books.catalogue.check_fresh(named, asked, what)?;
             }
             (Stage::AwaitingDraft { expires_at }, RejectionCause::DraftTimeout) => {
                 let time = recorded.time();
                 ensure(time >= expires_at, Rule::Reason, || {
                     format!("the draft request expired at {time}, before {expires_at}")
                 })?;
-                books.is_over(Some(expires_at))?;
+                books.check_due(Some(expires_at))?;
             }
             (Stage::Verified, RejectionCause::Policy) => {
                 let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
@@ -134,19 +134,19 @@ impl Execution {
                     format!("policy rejected a plan with the verdict {verdict:?}")
                 })?;
             }
-            _ => return self.misplaced(recorded),
+            _ => return self.out_of_order(recorded),
         }
         self.stage = if event.is_final {
-            Stage::Ended(End::Rejected)
+            Stage::Ended(ExecutionEnd::Rejected)
         } else {
             Stage::DraftRefused
         };
         Ok(())
     }
 
-    pub(super) fn verified(&mut self, event: &PlanVerified, books: &Books) -> Check {
+    pub(super) fn on_verified(&mut self, event: &PlanVerified, books: &SharedState) -> Check {
         let Stage::Compiled { asked } = self.stage else {
-            return broken(
+            return violated(
                 Rule::OutOfTurn,
                 format!("a verdict was stored in stage {:?}", self.stage),
             );
@@ -157,8 +157,8 @@ impl Execution {
         })?;
         books
             .catalogue
-            .is_fresh(event.catalogue, asked, || "`plan.verified`".to_owned())?;
-        books.catalogue.names_policy(
+            .check_fresh(event.catalogue, asked, || "`plan.verified`".to_owned())?;
+        books.catalogue.check_policy(
             self.aggregate.workspace(),
             event.catalogue,
             event.policy_version,
@@ -167,8 +167,8 @@ impl Execution {
             let workspace = self.aggregate.workspace();
             if let Some(step) = self.steps.get(id) {
                 let catalogue = &books.catalogue;
-                let least = catalogue.declared(workspace, &step.uses, &step.action)?;
-                is_strict_enough(verdict, least)?;
+                let least = catalogue.declared_tier(workspace, &step.uses, &step.action)?;
+                check_minimum_tier(verdict, least)?;
             }
         }
         let strictest = event.steps.values().map(|step| step.verdict).max();
@@ -197,13 +197,13 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn asked_again(
+    pub(super) fn on_verification_requested(
         &mut self,
         event: &PlanVerificationRequested,
-        books: &Books,
+        books: &SharedState,
     ) -> Check {
         let plan = self.plan.as_ref().map(|plan| plan.id);
-        let waits = self.stage == Stage::Verified && self.wanted.is_none();
+        let waits = self.stage == Stage::Verified && self.next_mode.is_none();
         ensure(
             waits && plan == Some(event.plan_id),
             Rule::OutOfTurn,
@@ -216,18 +216,18 @@ impl Execution {
         )?;
         self.verdict = None;
         self.stage = Stage::Compiled {
-            asked: books.asked_at(),
+            asked: books.min_catalogue(),
         };
         Ok(())
     }
 
-    pub(super) fn start_requested(&mut self, event: &ExecutionStartRequested) -> Check {
+    pub(super) fn on_start_requested(&mut self, event: &ExecutionStartRequested) -> Check {
         let plan = self.plan.as_ref().map(|plan| plan.id);
         let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
         let by_hand = self.stage == Stage::Verified
             && self.start == Start::Manual
             && self.mode != Mode::Observe
-            && self.wanted.is_none()
+            && self.next_mode.is_none()
             && plan == Some(event.plan_id)
             && verdict != Some(Verdict::Blocked);
         ensure(
@@ -241,13 +241,13 @@ impl Execution {
                 )
             },
         )?;
-        self.wanted = Some(event.mode);
+        self.next_mode = Some(event.mode);
         Ok(())
     }
 }
 
 /// Checks a verdict against `least`, the risk tier that the publisher of the skill declares.
-pub(super) fn is_strict_enough(verdict: &StepVerdict, least: RiskTier) -> Check {
+pub(super) fn check_minimum_tier(verdict: &StepVerdict, least: RiskTier) -> Check {
     let tier = verdict.tier;
     let alone = verdict.verdict == Verdict::Autonomous && tier >= RiskTier::High;
     ensure(!alone, Rule::HighAlone, || {

@@ -17,7 +17,7 @@ pub struct Pauses {
 
 /// A request that received a success response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Promise {
+pub enum Confirmation {
     Submitted {
         execution: ExecutionId,
     },
@@ -91,7 +91,7 @@ pub enum Promise {
     },
 }
 
-impl Promise {
+impl Confirmation {
     /// Returns the execution that the response refers to, or `None` if it refers to the catalog.
     pub fn execution(&self) -> Option<ExecutionId> {
         match self {

@@ -7,9 +7,9 @@ use contracts::{
 
 use super::{
     auditor::Auditor,
-    books::Books,
-    execution::{End, Execution, Stage},
-    promise::{Pauses, Promise},
+    books::SharedState,
+    execution::{Execution, ExecutionEnd, Stage},
+    promise::{Confirmation, Pauses},
     rule::{Check, Rule, ensure},
     step::State,
 };
@@ -20,14 +20,14 @@ impl Auditor {
         execution.map_or_else(Pauses::default, |execution| execution.pauses(run.number))
     }
 
-    pub(super) fn check_answer(&self, answered: &Promise) -> Check {
+    pub(super) fn check_confirmation(&self, answered: &Confirmation) -> Check {
         let stored = if let Some(id) = answered.execution() {
             let execution = self.executions.get(&id);
             execution.is_some_and(|execution| is_stored(execution, answered))
         } else {
-            let Books {
+            let SharedState {
                 catalogue, holds, ..
-            } = &self.books;
+            } = &self.shared;
             catalogue.has_stored(answered) || holds.has_stored(answered)
         };
         ensure(stored, Rule::AnsweredUnstored, || {
@@ -36,13 +36,15 @@ impl Auditor {
     }
 
     /// Runs the final checks for every execution and for the catalog.
-    pub(super) fn check_close(&self) -> Result<(), (Option<ExecutionId>, super::rule::Fault)> {
+    pub(super) fn check_final_state(
+        &self,
+    ) -> Result<(), (Option<ExecutionId>, super::rule::CheckFailure)> {
         for execution in self.executions.values() {
-            has_ended(execution).map_err(|fault| (Some(execution.id), fault))?;
-            keeps_reports(execution).map_err(|fault| (Some(execution.id), fault))?;
+            check_finished(execution).map_err(|fault| (Some(execution.id), fault))?;
+            check_reports_recorded(execution).map_err(|fault| (Some(execution.id), fault))?;
         }
-        self.check_left_out().map_err(|fault| (None, fault))?;
-        let unanswered = self.books.catalogue.unanswered();
+        self.check_skipped_runs().map_err(|fault| (None, fault))?;
+        let unanswered = self.shared.catalogue.describe_pending();
         ensure(unanswered.is_none(), Rule::NeverEnded, || {
             unanswered.unwrap_or_default()
         })
@@ -50,51 +52,53 @@ impl Auditor {
     }
 }
 
-fn is_stored(execution: &Execution, answered: &Promise) -> bool {
+fn is_stored(execution: &Execution, answered: &Confirmation) -> bool {
     let step = |id| execution.steps.get(id);
     match answered {
-        Promise::Submitted { .. } => true,
-        Promise::Approved {
+        Confirmation::Submitted { .. } => true,
+        Confirmation::Approved {
             step: id, voter, ..
         } => step(id).is_some_and(|step| step.voters.contains(voter)),
-        Promise::Rejected { step: id, .. } => step(id).is_some_and(|step| step.was_rejected),
-        Promise::Cancelled { .. } => execution.cancelled,
-        Promise::Signalled { .. } => !execution.signals.is_empty(),
-        Promise::Planned { plan, .. } => execution.plan.as_ref().is_some_and(|it| it.id == *plan),
-        Promise::Judged { plan, .. } => {
+        Confirmation::Rejected { step: id, .. } => step(id).is_some_and(|step| step.was_rejected),
+        Confirmation::Cancelled { .. } => execution.cancelled,
+        Confirmation::Signalled { .. } => !execution.signals.is_empty(),
+        Confirmation::Planned { plan, .. } => {
+            execution.plan.as_ref().is_some_and(|it| it.id == *plan)
+        }
+        Confirmation::Judged { plan, .. } => {
             let planned = execution.plan.as_ref().is_some_and(|it| it.id == *plan);
             planned && execution.verdicts > 0
         }
-        Promise::Started { .. } => {
+        Confirmation::Started { .. } => {
             // An execution in observe mode finishes without a run.
-            let observed = execution.stage == Stage::Ended(End::Completed);
-            execution.wanted.is_some() || execution.runs > 0 || observed
+            let observed = execution.stage == Stage::Ended(ExecutionEnd::Completed);
+            execution.next_mode.is_some() || execution.runs > 0 || observed
         }
         // Nothing is stored if the run is already in the requested state. In that case it was in that state at
         // some time since the request, because a response without an event is based on a read from the leader.
-        Promise::Paused { run, before } => {
+        Confirmation::Paused { run, before } => {
             before.is_paused || execution.pauses(run.number).pauses > before.pauses
         }
-        Promise::Resumed { run, before } => {
+        Confirmation::Resumed { run, before } => {
             let resumes = execution.pauses(run.number).resumes;
             resumes > before.resumes || (resumes > 0 && !before.is_paused)
         }
-        Promise::Retried { run } => execution.retries.contains(&run.number),
-        Promise::Resolved { run, step: id } => {
+        Confirmation::Retried { run } => execution.retries.contains(&run.number),
+        Confirmation::Resolved { run, step: id } => {
             step(id).is_some_and(|step| step.resolved_after.contains(&run.number))
         }
-        Promise::Reported { step: id, .. } => step(id).is_some_and(|step| step.reports > 0),
-        Promise::Activated { .. }
-        | Promise::Installed { .. }
-        | Promise::Disabled { .. }
-        | Promise::Held { .. }
-        | Promise::Lifted { .. } => false,
+        Confirmation::Reported { step: id, .. } => step(id).is_some_and(|step| step.reports > 0),
+        Confirmation::Activated { .. }
+        | Confirmation::Installed { .. }
+        | Confirmation::Disabled { .. }
+        | Confirmation::Held { .. }
+        | Confirmation::Lifted { .. } => false,
     }
 }
 
 /// Checks that every reported success is recorded. Only a report whose output is invalid for its action may be
 /// ignored, and the simulation sends none.
-fn keeps_reports(execution: &Execution) -> Check {
+fn check_reports_recorded(execution: &Execution) -> Check {
     let mut steps = execution.steps.iter();
     let lost = steps.find(|(_, step)| step.is_reported && step.state == State::Failed);
     ensure(lost.is_none(), Rule::ReportLost, || {
@@ -103,8 +107,8 @@ fn keeps_reports(execution: &Execution) -> Check {
     })
 }
 
-fn has_ended(execution: &Execution) -> Check {
-    let cancelled = execution.stage == Stage::Ended(End::Failed(FailureCode::Cancelled));
+fn check_finished(execution: &Execution) -> Check {
+    let cancelled = execution.stage == Stage::Ended(ExecutionEnd::Failed(FailureCode::Cancelled));
     ensure(cancelled || !execution.cancelled, Rule::CancelLost, || {
         format!("it finished in stage {:?}", execution.stage)
     })

@@ -13,16 +13,21 @@ use contracts::{
 };
 
 use super::{
-    books::Books,
+    books::SharedState,
     execution::Execution,
-    planning::is_strict_enough,
-    rule::{Check, Rule, broken, ensure},
-    step::{Block, Judgement, Proposal, State},
+    planning::check_minimum_tier,
+    rule::{Check, Rule, ensure, violated},
+    step::{Block, Proposal, State, StepEvaluation},
 };
 
 impl Execution {
-    pub(super) fn proposed(&mut self, version: u64, event: &StepProposed, books: &Books) -> Check {
-        self.may_go_on(&event.step_id, event.catalogue, books)?;
+    pub(super) fn on_step_proposed(
+        &mut self,
+        version: u64,
+        event: &StepProposed,
+        books: &SharedState,
+    ) -> Check {
+        self.check_can_proceed(&event.step_id, event.catalogue, books)?;
         let digest = value_digest(&event.inputs);
         ensure(
             digest == event.inputs_digest,
@@ -35,43 +40,50 @@ impl Execution {
             },
         )?;
         if let Some(step) = self.steps.get(&event.step_id) {
-            self.has_its_inputs(step, &event.step_id, digest)?;
+            self.check_inputs(step, &event.step_id, digest)?;
         }
         self.step(&event.step_id)?.proposal = Some(Proposal {
             version,
             inputs_digest: digest,
-            asked: books.asked_at(),
+            min_catalogue: books.min_catalogue(),
         });
         Ok(())
     }
 
     /// Checks that a step is waiting, that its dependencies are done, and that the facts of the decision are fresh.
-    pub(super) fn may_go_on(&mut self, id: &StepId, catalogue: u64, books: &Books) -> Check {
-        let least = books.catalogue.before(self.decided.facts_since());
+    pub(super) fn check_can_proceed(
+        &mut self,
+        id: &StepId,
+        catalogue: u64,
+        books: &SharedState,
+    ) -> Check {
+        let least = books
+            .catalogue
+            .last_sequence_before(self.decision_time.facts_since());
         let what = || format!("the decision on step `{id}`");
-        books.catalogue.is_fresh(catalogue, least, what)?;
+        books.catalogue.check_fresh(catalogue, least, what)?;
         let step = self.step(id)?;
         let (waits, state) = (step.is_waiting(), step.state);
         ensure(waits, Rule::OutOfTurn, || {
             format!("step `{id}` is proposed or blocked while it is not waiting: {state:?}")
         })?;
         let step = self.steps.get(id);
-        let ready = step.is_some_and(|step| self.has_what_it_needs(step));
+        let ready = step.is_some_and(|step| self.are_dependencies_done(step));
         ensure(ready, Rule::StartUnready, || {
             format!("step `{id}` is proposed, blocked or held before its dependencies are done")
         })?;
-        let needless = step.is_some_and(|step| self.is_needless(step));
+        let needless = step.is_some_and(|step| self.must_skip(step));
         ensure(!needless, Rule::StartNeedless, || {
             format!("step `{id}` is proposed, blocked or held")
         })
     }
 
-    pub(super) fn judged(&mut self, event: &StepJudged, books: &Books) -> Check {
+    pub(super) fn on_step_evaluated(&mut self, event: &StepJudged, books: &SharedState) -> Check {
         let workspace = self.aggregate.workspace().clone();
         let id = &event.step_id;
         let step = self.step(id)?;
         let Some(proposal) = step.proposal.take() else {
-            return broken(Rule::JudgedUnasked, format!("step `{id}` was not proposed"));
+            return violated(Rule::JudgedUnasked, format!("step `{id}` was not proposed"));
         };
         let answers =
             event.answers == proposal.version && event.inputs_digest == proposal.inputs_digest;
@@ -83,19 +95,19 @@ impl Execution {
         })?;
         books
             .catalogue
-            .is_fresh(event.catalogue, proposal.asked, || {
+            .check_fresh(event.catalogue, proposal.min_catalogue, || {
                 format!("`execution.step.judged` on step `{id}`")
             })?;
         let policy = event.policy_version;
         books
             .catalogue
-            .names_policy(&workspace, event.catalogue, policy)?;
+            .check_policy(&workspace, event.catalogue, policy)?;
         let least = books
             .catalogue
-            .declared(&workspace, &step.uses, &step.action)?;
-        is_strict_enough(&event.verdict, least)?;
+            .declared_tier(&workspace, &step.uses, &step.action)?;
+        check_minimum_tier(&event.verdict, least)?;
         let step = self.step(id)?;
-        step.judgement = Some(Judgement {
+        step.evaluation = Some(StepEvaluation {
             inputs_digest: event.inputs_digest,
             policy,
             verdict: event.verdict.clone(),
@@ -103,9 +115,9 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn blocked(&mut self, event: &StepBlocked, books: &Books) -> Check {
+    pub(super) fn on_step_blocked(&mut self, event: &StepBlocked, books: &SharedState) -> Check {
         let id = &event.step_id;
-        self.may_go_on(id, event.catalogue, books)?;
+        self.check_can_proceed(id, event.catalogue, books)?;
         let plan_hash = self.plan.as_ref().map(|plan| plan.hash);
         ensure(
             plan_hash == Some(event.plan_hash),
@@ -117,10 +129,10 @@ impl Execution {
                 )
             },
         )?;
-        self.is_judged(id, event.inputs_digest, event.catalogue, books)?;
+        self.check_evaluated(id, event.inputs_digest, event.catalogue, books)?;
         let step = self.steps.get(id);
         let Some(verdict) = step.and_then(|step| self.verdict_on(id, step)) else {
-            return broken(
+            return violated(
                 Rule::Unjudged,
                 format!("step `{id}` is blocked without a verdict"),
             );
@@ -128,9 +140,9 @@ impl Execution {
         // A compensation, or a step that required approval before, can be blocked even if policy does not require
         // it.
         let in_doubt = step.is_some_and(|step| {
-            step.was_blocked || step.is_correction_outdated || step.undoes.is_some()
+            step.was_blocked || step.is_correction_outdated || step.compensates.is_some()
         });
-        self.asks_for(event, verdict, in_doubt)?;
+        self.check_approval_request(event, verdict, in_doubt)?;
         let tier = verdict.tier;
         self.step(id)?.was_blocked = true;
         let block = Block {
@@ -148,7 +160,12 @@ impl Execution {
         Ok(())
     }
 
-    fn asks_for(&self, event: &StepBlocked, verdict: &StepVerdict, in_doubt: bool) -> Check {
+    fn check_approval_request(
+        &self,
+        event: &StepBlocked,
+        verdict: &StepVerdict,
+        in_doubt: bool,
+    ) -> Check {
         let (id, rule, tier) = (&event.step_id, &event.approval, verdict.tier);
         let asks = match verdict.verdict {
             Verdict::Assist => true,

@@ -11,24 +11,24 @@ use contracts::{
 use super::{
     auditor::Auditor,
     execution::{Execution, Stage},
-    rule::{Check, Rule, broken, ensure},
+    rule::{Check, Rule, ensure, violated},
     step::{State, Step},
 };
 
 impl Auditor {
     /// Checks an execution that has no pending messages. `timers` are the armed timers, which must cover everything
     /// that the execution waits for.
-    pub fn rests(&mut self, at: Timestamp, execution: ExecutionId, timers: &BTreeSet<String>) {
+    pub fn check_idle(&mut self, at: Timestamp, execution: ExecutionId, timers: &BTreeSet<String>) {
         self.check(at, Some(execution), |auditor| {
             let rests = auditor.executions.get(&execution);
-            rests.map_or(Ok(()), |rests| rests.has_timers(timers))
+            rests.map_or(Ok(()), |rests| rests.check_timers(timers))
         });
     }
 }
 
 impl Execution {
-    fn has_timers(&self, timers: &BTreeSet<String>) -> Check {
-        let waits_for = self.waits_for()?;
+    fn check_timers(&self, timers: &BTreeSet<String>) -> Check {
+        let waits_for = self.required_timers()?;
         let missing: Vec<_> = waits_for.difference(timers).cloned().collect();
         ensure(missing.is_empty(), Rule::Parked, || {
             format!(
@@ -46,18 +46,18 @@ impl Execution {
     }
 
     /// Returns the timers that the execution needs.
-    fn waits_for(&self) -> Check<BTreeSet<String>> {
+    fn required_timers(&self) -> Check<BTreeSet<String>> {
         let mut waits_for = BTreeSet::new();
         match self.stage {
             Stage::AwaitingDraft { .. } => {
                 waits_for.insert("draft".to_owned());
             }
-            Stage::Verified if self.is_to_be_started_by_hand() => {
+            Stage::Verified if self.awaits_manual_start() => {
                 waits_for.insert("start".to_owned());
             }
             Stage::Running => {
                 for (id, step) in &self.steps {
-                    waits_for.extend(self.waits_for_step(id, step)?);
+                    waits_for.extend(self.required_step_timer(id, step)?);
                 }
             }
             // Another service must act next, and no message triggers it. The empty set makes the check fail.
@@ -74,16 +74,16 @@ impl Execution {
         Ok(waits_for)
     }
 
-    fn is_to_be_started_by_hand(&self) -> bool {
+    fn awaits_manual_start(&self) -> bool {
         let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
         self.start == Start::Manual
-            && self.wanted.is_none()
+            && self.next_mode.is_none()
             && self.stop.is_none()
             && verdict != Some(Verdict::Blocked)
     }
 
-    fn waits_for_step(&self, id: &StepId, step: &Step) -> Check<Option<String>> {
-        let stops = self.stop.is_some() && step.undoes.is_none();
+    fn required_step_timer(&self, id: &StepId, step: &Step) -> Check<Option<String>> {
+        let stops = self.stop.is_some() && step.compensates.is_none();
         let is_paused = self.paused && self.stop.is_none();
         match step.state {
             State::Started(_) if step.is_wait() && !stops => Ok(Some(format!("elapsed-{id}"))),
@@ -97,12 +97,12 @@ impl Execution {
             State::Waiting if is_paused => Ok(None),
             // Lifting the hold fires this timer.
             State::Waiting if step.is_held => Ok(Some("hold-lifted".to_owned())),
-            State::Waiting if step.proposal.is_some() => broken(
+            State::Waiting if step.proposal.is_some() => violated(
                 Rule::Parked,
                 format!("no message is pending and step `{id}` is waiting for its verdict"),
             ),
             State::Waiting if step.not_before.is_some() => Ok(Some(format!("retry-{id}"))),
-            State::Waiting if self.has_what_it_needs(step) => broken(
+            State::Waiting if self.are_dependencies_done(step) => violated(
                 Rule::Parked,
                 format!("no message is pending and step `{id}` is ready to start"),
             ),

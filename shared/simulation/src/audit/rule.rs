@@ -316,23 +316,23 @@ impl std::fmt::Display for Violation {
 
 /// A violated rule, with details.
 #[derive(Debug)]
-pub(super) struct Fault {
+pub(super) struct CheckFailure {
     pub rule: Rule,
     pub detail: String,
 }
 
-pub(super) type Check<T = ()> = Result<T, Fault>;
+pub(super) type Check<T = ()> = Result<T, CheckFailure>;
 
 pub(super) fn ensure(holds: bool, rule: Rule, detail: impl FnOnce() -> String) -> Check {
     if holds {
         Ok(())
     } else {
-        broken(rule, detail())
+        violated(rule, detail())
     }
 }
 
-pub(super) fn broken<T>(rule: Rule, detail: impl Into<String>) -> Check<T> {
-    Err(Fault {
+pub(super) fn violated<T>(rule: Rule, detail: impl Into<String>) -> Check<T> {
+    Err(CheckFailure {
         rule,
         detail: detail.into(),
     })

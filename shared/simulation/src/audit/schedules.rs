@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use contracts::{
     event::Event,
     ids::{EventId, ExecutionId},
-    record::Recorded,
+    record::RecordedEvent,
     schedule::Overlap,
     subject::AggregateId,
     time::Timestamp,
@@ -14,7 +14,7 @@ use contracts::{
 use super::{
     auditor::Auditor,
     execution::Execution,
-    rule::{Check, Rule, broken, ensure},
+    rule::{Check, Rule, ensure, violated},
 };
 
 const MINUTE_MS: i64 = 60_000;
@@ -35,7 +35,7 @@ struct Definition {
     event: EventId,
     created_at: Timestamp,
     overlap: Overlap,
-    is_over: bool,
+    is_retired: bool,
     runs: BTreeMap<Timestamp, Run>,
 }
 
@@ -44,18 +44,18 @@ struct Run {
     execution: ExecutionId,
     received_at: Timestamp,
     /// The earlier run that caused this one to be skipped.
-    after: Option<ExecutionId>,
+    skipped_for: Option<ExecutionId>,
 }
 
 impl Schedules {
-    pub fn take(&mut self, recorded: &Recorded) {
+    pub fn apply(&mut self, recorded: &RecordedEvent) {
         let schedule = &recorded.subject.aggregate;
         if let Event::ScheduleCreated(_) | Event::ScheduleDisabled(_) = &recorded.event {
             let its = self
                 .definitions
                 .iter_mut()
                 .filter(|it| it.schedule == *schedule);
-            its.for_each(|it| it.is_over = true);
+            its.for_each(|it| it.is_retired = true);
         }
         if let Event::ScheduleCreated(event) = &recorded.event {
             self.definitions.push(Definition {
@@ -63,7 +63,7 @@ impl Schedules {
                 event: recorded.id(),
                 created_at: event.created_at,
                 overlap: event.overlap,
-                is_over: false,
+                is_retired: false,
                 runs: BTreeMap::new(),
             });
         }
@@ -76,28 +76,28 @@ impl Schedules {
 
 impl Auditor {
     /// Records that the whole system is paused for so long that runs will be missed.
-    pub fn runs_may_be_missed(&mut self) {
-        self.books.schedules.may_miss = true;
+    pub fn allow_missed_runs(&mut self) {
+        self.shared.schedules.may_miss = true;
     }
 
-    pub(super) fn may_be_raised(&self, code: &str) -> bool {
+    pub(super) fn is_expected_incident(&self, code: &str) -> bool {
         code == MISSED && self.may_miss()
     }
 
     /// Returns whether catching up depends on the clock of a process. Two processes that receive the same timer may
     /// then continue with different runs.
     fn may_miss(&self) -> bool {
-        self.books.schedules.may_miss || !self.books.clocks_are_right
+        self.shared.schedules.may_miss || !self.shared.clocks_are_accurate
     }
 
     /// Returns whether any schedule is active, and would therefore run forever.
     pub fn is_scheduled(&self) -> bool {
-        let mut definitions = self.books.schedules.definitions.iter();
-        definitions.any(|it| !it.is_over)
+        let mut definitions = self.shared.schedules.definitions.iter();
+        definitions.any(|it| !it.is_retired)
     }
 
     /// Checks an intent that a schedule submits.
-    pub(super) fn check_run(&mut self, recorded: &Recorded) -> Check {
+    pub(super) fn check_run(&mut self, recorded: &RecordedEvent) -> Check {
         let Event::IntentReceived(event) = &recorded.event else {
             return Ok(());
         };
@@ -105,10 +105,10 @@ impl Auditor {
             return Ok(());
         };
         let (cause, may_miss) = (recorded.attributes.causation, self.may_miss());
-        let schedules = &mut self.books.schedules;
+        let schedules = &mut self.shared.schedules;
         let mut definitions = schedules.definitions.iter_mut();
         let Some(definition) = definitions.find(|it| Some(it.event) == cause) else {
-            return broken(Rule::ScheduledOnce, format!("no schedule defines {run:?}"));
+            return violated(Rule::ScheduledOnce, format!("no schedule defines {run:?}"));
         };
         let is_time =
             run.at > definition.created_at && run.at.as_millis().rem_euclid(MINUTE_MS) == 0;
@@ -121,7 +121,7 @@ impl Auditor {
             Run {
                 execution,
                 received_at: event.received_at,
-                after,
+                skipped_for: after,
             },
         );
         ensure(other.is_none(), Rule::ScheduledOnce, || {
@@ -130,14 +130,14 @@ impl Auditor {
         let skips = definition.overlap == Overlap::Skip;
         let mut others = schedules.runs().filter(|it| it.execution != execution);
         if let Some(after) = after {
-            let is_run = others.any(|it| it.execution == after && it.after.is_none());
+            let is_run = others.any(|it| it.execution == after && it.skipped_for.is_none());
             return ensure(skips && is_run, Rule::OneAtATime, || {
                 format!("{} was skipped because of {after}", run.at)
             });
         }
         let is_open = |it: &&Run| {
             let execution = self.executions.get(&it.execution);
-            it.after.is_none() && execution.is_some_and(Execution::is_open)
+            it.skipped_for.is_none() && execution.is_some_and(Execution::is_unfinished)
         };
         let open = others.find(is_open).filter(|_| skips && !may_miss);
         ensure(open.is_none(), Rule::OneAtATime, || {
@@ -147,7 +147,7 @@ impl Auditor {
     }
 
     /// Checks, when the system is idle, that every scheduled time has a run.
-    pub fn rests_scheduled(&mut self, at: Timestamp) {
+    pub fn check_idle_schedules(&mut self, at: Timestamp) {
         self.check(at, None, |auditor| auditor.check_times(at));
     }
 
@@ -156,11 +156,11 @@ impl Auditor {
             return Ok(());
         }
         for it in self
-            .books
+            .shared
             .schedules
             .definitions
             .iter()
-            .filter(|it| !it.is_over)
+            .filter(|it| !it.is_retired)
         {
             let before = it.created_at.as_millis().div_euclid(MINUTE_MS);
             let last = now.as_millis().div_euclid(MINUTE_MS);
@@ -183,8 +183,12 @@ impl Auditor {
     }
 
     /// Checks that skipped runs never started.
-    pub(super) fn check_left_out(&self) -> Check {
-        let left_out = self.books.schedules.runs().filter(|it| it.after.is_some());
+    pub(super) fn check_skipped_runs(&self) -> Check {
+        let left_out = self
+            .shared
+            .schedules
+            .runs()
+            .filter(|it| it.skipped_for.is_some());
         let mut executions = left_out.filter_map(|it| self.executions.get(&it.execution));
         let begun = executions.find(|it| it.runs > 0);
         ensure(begun.is_none(), Rule::OneAtATime, || {

@@ -1,41 +1,43 @@
 //! Checks for the start of an attempt: it must be permitted, evaluated and approved, and must follow the previous
 //! attempt.
 
-use compiler::binding::{self, Given};
+use compiler::binding::{self, StepResult};
 use contracts::{
     canonical::Digest,
     events::executor::StepStarted,
     facts::value_digest,
     ids::StepId,
     plan::{Mode, RiskTier, Verdict},
-    record::Recorded,
+    record::RecordedEvent,
 };
 
 use super::{
-    books::Books,
+    books::SharedState,
     execution::Execution,
-    rule::{Check, Rule, broken, ensure},
+    rule::{Check, Rule, ensure, violated},
     step::{Attempt, State, Step},
 };
 
 impl Execution {
-    pub(super) fn step_started(
+    pub(super) fn on_step_started(
         &mut self,
-        recorded: &Recorded,
+        recorded: &RecordedEvent,
         event: &StepStarted,
-        books: &mut Books,
+        books: &mut SharedState,
     ) -> Check {
         let id = &event.step_id;
-        let seen = books.catalogue.before(self.decided.facts_since());
+        let seen = books
+            .catalogue
+            .last_sequence_before(self.decision_time.facts_since());
         let what = || format!("attempt {} of step `{id}`", event.attempt);
-        books.catalogue.is_fresh(event.catalogue, seen, what)?;
+        books.catalogue.check_fresh(event.catalogue, seen, what)?;
         let Some(step) = self.steps.get(id) else {
-            return broken(
+            return violated(
                 Rule::OtherThanPlanned,
                 format!("the plan has no step `{id}`"),
             );
         };
-        ensure(!step.is_done_by_word, Rule::DoneByWord, || {
+        ensure(!step.is_resolved_as_done, Rule::DoneByWord, || {
             format!("attempt {} of step `{id}` was started", event.attempt)
         })?;
         let last = step
@@ -63,11 +65,11 @@ impl Execution {
             },
         )?;
         if event.takeover {
-            takes_over(step, event, books)?;
+            check_takeover(step, event, books)?;
         } else {
-            self.is_ready(step, event)?;
-            self.is_judged(id, event.inputs_digest, event.catalogue, books)?;
-            self.is_permitted(step, event)?;
+            self.check_ready(step, event)?;
+            self.check_evaluated(id, event.inputs_digest, event.catalogue, books)?;
+            self.check_permitted(step, event)?;
         }
         let wake = recorded.attributes.causation;
         ensure(
@@ -80,7 +82,7 @@ impl Execution {
                 )
             },
         )?;
-        books.has_own_key(self.id, event)?;
+        books.check_unique_key(self.id, event)?;
         let step = self.step(id)?;
         ensure(
             step.key.is_none_or(|key| key == event.idempotency_key)
@@ -92,15 +94,15 @@ impl Execution {
         if let Some(before) = step.attempts.get_mut(&last)
             && event.takeover
         {
-            before.taken_over(books.now);
-            step.doubts.insert(last);
-            step.may_be_done.insert(last);
+            before.mark_taken_over(books.now);
+            step.unknown_outcomes.insert(last);
+            step.possible_effects.insert(last);
         }
         ensure(
-            !step.asks || step.doubts.is_empty(),
+            !step.needs_repeat_decision || step.unknown_outcomes.is_empty(),
             Rule::RepeatedInDoubt,
             || {
-                let doubts = &step.doubts;
+                let doubts = &step.unknown_outcomes;
                 format!(
                     "attempt {} of step `{id}` follows {doubts:?} without such a decision",
                     event.attempt
@@ -113,17 +115,20 @@ impl Execution {
         step.state = State::Started(event.attempt);
         let attempt = Attempt::started(event, wake, books.now);
         step.attempts.insert(event.attempt, attempt);
-        self.compensating = step.undoes.clone().or_else(|| self.compensating.take());
+        self.compensating = step
+            .compensates
+            .clone()
+            .or_else(|| self.compensating.take());
         Ok(())
     }
 
-    fn is_ready(&self, step: &Step, event: &StepStarted) -> Check {
+    fn check_ready(&self, step: &Step, event: &StepStarted) -> Check {
         let id = &event.step_id;
-        let ready = step.is_waiting() && self.has_what_it_needs(step);
+        let ready = step.is_waiting() && self.are_dependencies_done(step);
         ensure(ready, Rule::StartUnready, || {
             format!("step `{id}` was started in state {:?}", step.state)
         })?;
-        ensure(!self.is_needless(step), Rule::StartNeedless, || {
+        ensure(!self.must_skip(step), Rule::StartNeedless, || {
             format!("step `{id}` was started")
         })?;
         let early = step.not_before.filter(|at| event.started_at < *at);
@@ -138,15 +143,15 @@ impl Execution {
     /// Checks that the skill is enabled and that a verdict covers these inputs. The verdict must be based on the
     /// policy that was active at `catalogue`, the position in the start or block event. If the plan's verdict does
     /// not cover the inputs, the step must have its own verdict.
-    pub(super) fn is_judged(
+    pub(super) fn check_evaluated(
         &self,
         id: &StepId,
         inputs_digest: Digest,
         catalogue: u64,
-        books: &Books,
+        books: &SharedState,
     ) -> Check {
         let Some(step) = self.steps.get(id) else {
-            return broken(
+            return violated(
                 Rule::OtherThanPlanned,
                 format!("the plan has no step `{id}`"),
             );
@@ -160,9 +165,9 @@ impl Execution {
                 step.uses
             )
         })?;
-        self.has_its_inputs(step, id, inputs_digest)?;
+        self.check_inputs(step, id, inputs_digest)?;
         let plan = self.verdict.as_ref();
-        let (policy, inputs_known) = if let Some(judgement) = &step.judgement {
+        let (policy, inputs_known) = if let Some(judgement) = &step.evaluation {
             (judgement.policy, judgement.inputs_digest == inputs_digest)
         } else {
             let planned = plan.and_then(|plan| plan.steps.get(id));
@@ -185,17 +190,21 @@ impl Execution {
     }
 
     /// Checks that a step has the planned inputs, with bindings resolved to the outputs of other steps.
-    pub(super) fn has_its_inputs(&self, step: &Step, id: &StepId, found: Digest) -> Check {
-        let nothing = step.undoes.is_some().then_some(Given::Nothing);
-        let reversed = step.undoes.as_ref().and_then(|it| self.steps.get(it));
+    pub(super) fn check_inputs(&self, step: &Step, id: &StepId, found: Digest) -> Check {
+        let nothing = step.compensates.is_some().then_some(StepResult::Skipped);
+        let reversed = step.compensates.as_ref().and_then(|it| self.steps.get(it));
         let reopened = reversed.filter(|it| {
             it.state != State::Completed
-                && it.may_be_done.is_empty()
+                && it.possible_effects.is_empty()
                 && !it.earlier_outputs.is_empty()
         });
         let given = |id: &StepId| match reopened {
-            Some(it) => it.earlier_outputs.get(id).map(Given::Output).or(nothing),
-            None => self.given(id).or(nothing),
+            Some(it) => it
+                .earlier_outputs
+                .get(id)
+                .map(StepResult::Output)
+                .or(nothing),
+            None => self.step_result(id).or(nothing),
         };
         let planned = binding::resolve(&step.with, given).ok();
         let planned = step.corrected.clone().or(planned);
@@ -206,10 +215,10 @@ impl Execution {
     }
 
     /// Checks that policy permits the step and, if approval is required, that the quorum was reached.
-    fn is_permitted(&self, step: &Step, event: &StepStarted) -> Check {
+    fn check_permitted(&self, step: &Step, event: &StepStarted) -> Check {
         let id = &event.step_id;
         let Some(verdict) = self.verdict_on(id, step) else {
-            return broken(Rule::Unjudged, format!("step `{id}` has no verdict"));
+            return violated(Rule::Unjudged, format!("step `{id}` has no verdict"));
         };
         let refused = verdict.verdict == Verdict::Blocked || verdict.tier >= RiskTier::Blocked;
         ensure(!refused, Rule::StartBlocked, || {
@@ -223,12 +232,12 @@ impl Execution {
             || self.run_mode == Mode::Assist
             || step.keeps_approval
             || step.is_correction_outdated
-            || self.undoes_in_doubt(step);
+            || self.compensates_unknown_outcome(step);
         if !by_people {
             return Ok(());
         }
         let Some(block) = &step.block else {
-            return broken(
+            return violated(
                 Rule::StartUnapproved,
                 format!("no approval was requested for step `{id}`"),
             );
@@ -254,7 +263,7 @@ impl Execution {
     }
 }
 
-fn takes_over(step: &Step, event: &StepStarted, books: &Books) -> Check {
+fn check_takeover(step: &Step, event: &StepStarted, books: &SharedState) -> Check {
     let id = &event.step_id;
     let before = match step.state {
         State::Started(number) if !step.is_wait() => step.attempts.get(&number),
@@ -266,7 +275,7 @@ fn takes_over(step: &Step, event: &StepStarted, books: &Books) -> Check {
         | State::Skipped => None,
     };
     let Some(before) = before else {
-        return broken(
+        return violated(
             Rule::TakeoverOfNothing,
             format!("step `{id}` was taken over in state {:?}", step.state),
         );

@@ -29,8 +29,8 @@ pub(super) struct Step {
     /// The last attempt before the step was reopened.
     pub reopened_after: u32,
     /// The step that this one compensates.
-    pub undoes: Option<StepId>,
-    pub is_undone: bool,
+    pub compensates: Option<StepId>,
+    pub is_compensated: bool,
     pub is_read: bool,
     /// True if the step was corrected after it had waited for approval.
     pub keeps_approval: bool,
@@ -38,11 +38,11 @@ pub(super) struct Step {
     pub earlier_outputs: BTreeMap<contracts::ids::StepId, Value>,
     pub was_blocked: bool,
     /// The version of the event that finished the last attempt.
-    pub over_at: u64,
+    pub finished_version: u64,
     /// The value of `over_at` when the step was last reopened after completing.
-    pub earlier_over_at: u64,
+    pub earlier_finished_version: u64,
     /// The attempts that may have had an effect, regardless of later decisions.
-    pub may_be_done: BTreeSet<u32>,
+    pub possible_effects: BTreeSet<u32>,
     /// True if an input is bound to the output of another step.
     pub is_bound: bool,
     /// The planned inputs, with unresolved bindings.
@@ -51,9 +51,9 @@ pub(super) struct Step {
     pub output: Option<Value>,
     pub retry: RetryPolicy,
     /// True if a person must decide whether the step is repeated after an unknown outcome.
-    pub asks: bool,
+    pub needs_repeat_decision: bool,
     /// The attempts with an unknown outcome that nobody has decided to repeat.
-    pub doubts: BTreeSet<u32>,
+    pub unknown_outcomes: BTreeSet<u32>,
     /// The time since which no worker has been available.
     pub awaits_worker_since: Option<Timestamp>,
     pub timeout_ms: u64,
@@ -67,7 +67,7 @@ pub(super) struct Step {
     pub old_keys: BTreeSet<Digest>,
     /// The proposal that is waiting for its verdict.
     pub proposal: Option<Proposal>,
-    pub judgement: Option<Judgement>,
+    pub evaluation: Option<StepEvaluation>,
     /// The latest block.
     pub block: Option<Block>,
     /// Everyone who approved in any block. If a person voted on behalf of another, both are listed.
@@ -80,7 +80,7 @@ pub(super) struct Step {
     /// The runs after which the step was resolved.
     pub resolved_after: BTreeSet<u32>,
     /// True if a person resolved the step as done.
-    pub is_done_by_word: bool,
+    pub is_resolved_as_done: bool,
     /// The number of externally reported results.
     pub reports: u32,
     /// True if a result was reported and no completion or failure has been recorded since.
@@ -110,11 +110,11 @@ pub(super) struct Attempt {
     /// The catalog position of the facts on which the attempt was started.
     pub catalogue: u64,
     pub was_taken_over: bool,
-    pub end: Option<End>,
+    pub end: Option<AttemptEnd>,
     /// True if the outcome was ever recorded as unknown, even if it became known later.
     pub was_unknown: bool,
     /// The time at which the attempt was taken over or finished, whichever happened first.
-    pub over_at: Option<Timestamp>,
+    pub finished_at: Option<Timestamp>,
     /// The number of requests to the worker. The next two fields count its busy responses and its effects.
     pub dispatched: u32,
     pub in_progress: u32,
@@ -122,7 +122,7 @@ pub(super) struct Attempt {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum AttemptEnd {
     Completed,
     Failed(EffectOutcome),
 }
@@ -131,10 +131,10 @@ pub(super) struct Proposal {
     pub version: u64,
     pub inputs_digest: Digest,
     /// The minimum catalog position for the verdict.
-    pub asked: u64,
+    pub min_catalogue: u64,
 }
 
-pub(super) struct Judgement {
+pub(super) struct StepEvaluation {
     pub inputs_digest: Digest,
     pub policy: Option<Digest>,
     pub verdict: StepVerdict,
@@ -164,21 +164,21 @@ impl Step {
             corrected: None,
             is_correction_outdated: false,
             reopened_after: 0,
-            undoes: step.undoes.clone(),
-            is_undone: false,
+            compensates: step.undoes.clone(),
+            is_compensated: false,
             is_read: false,
             keeps_approval: false,
             earlier_outputs: BTreeMap::new(),
             was_blocked: false,
-            over_at: 0,
-            earlier_over_at: 0,
-            may_be_done: BTreeSet::new(),
+            finished_version: 0,
+            earlier_finished_version: 0,
+            possible_effects: BTreeSet::new(),
             output: None,
             is_bound,
             with: step.with.clone(),
             retry: step.retry,
-            asks: step.ask_before_repeat,
-            doubts: BTreeSet::new(),
+            needs_repeat_decision: step.ask_before_repeat,
+            unknown_outcomes: BTreeSet::new(),
             awaits_worker_since: None,
             timeout_ms: step.timeout_ms,
             state: State::Waiting,
@@ -187,14 +187,14 @@ impl Step {
             key: None,
             old_keys: BTreeSet::new(),
             proposal: None,
-            judgement: None,
+            evaluation: None,
             block: None,
             voters: BTreeSet::new(),
             was_rejected: false,
             is_held: false,
             not_before: None,
             resolved_after: BTreeSet::new(),
-            is_done_by_word: false,
+            is_resolved_as_done: false,
             reports: 0,
             is_reported: false,
         }
@@ -209,7 +209,7 @@ impl Step {
     }
 
     /// Returns the number of the running attempt.
-    pub fn under_way(&self) -> Option<u32> {
+    pub fn in_flight(&self) -> Option<u32> {
         match self.state {
             State::Started(number) | State::Accepted(number) => Some(number),
             State::Waiting | State::Completed | State::Failed | State::Skipped => None,
@@ -221,32 +221,32 @@ impl Step {
         let waits = self.state == State::Waiting && self.proposal.is_none();
         self.block
             .as_ref()
-            .filter(|block| waits && !block.is_passed())
+            .filter(|block| waits && !block.has_quorum())
     }
 
     /// Returns whether a worker performs the step.
-    pub fn is_workers(&self) -> bool {
+    pub fn is_worker_step(&self) -> bool {
         !is_builtin(&self.uses)
     }
 
     /// Returns whether the step only waits, with no process working on it.
     pub fn is_wait(&self) -> bool {
-        self.uses.key.as_str() == "core.wait" || self.is_gate()
+        self.uses.key.as_str() == "core.wait" || self.is_signal_wait()
     }
 
     /// Returns whether the step waits for a signal.
-    pub fn is_gate(&self) -> bool {
+    pub fn is_signal_wait(&self) -> bool {
         self.uses.key.as_str() == "core.signal"
     }
 
-    pub fn begin_anew(&mut self, is_confirmed: bool) {
-        if self.is_done() && self.undoes.is_none() {
+    pub fn reset_for_retry(&mut self, is_confirmed: bool) {
+        if self.is_done() && self.compensates.is_none() {
             return;
         }
-        let was_denied = self.block.as_ref().is_some_and(|it| !it.is_passed());
+        let was_denied = self.block.as_ref().is_some_and(|it| !it.has_quorum());
         self.keeps_approval |= was_denied && self.state == State::Skipped;
         if is_confirmed {
-            self.doubts.clear();
+            self.unknown_outcomes.clear();
             self.block = None;
         }
         self.awaits_worker_since = None;
@@ -254,7 +254,7 @@ impl Step {
         self.tries = 0;
         self.proposal = None;
         self.not_before = None;
-        self.block = self.block.take().filter(Block::is_passed);
+        self.block = self.block.take().filter(Block::has_quorum);
     }
 }
 
@@ -271,38 +271,38 @@ impl Attempt {
             was_taken_over: false,
             end: None,
             was_unknown: false,
-            over_at: None,
+            finished_at: None,
             dispatched: 0,
             in_progress: 0,
             effects: 0,
         }
     }
 
-    pub fn taken_over(&mut self, at: Timestamp) {
+    pub fn mark_taken_over(&mut self, at: Timestamp) {
         self.was_taken_over = true;
-        self.over_at.get_or_insert(at);
+        self.finished_at.get_or_insert(at);
     }
 
-    pub fn ended(&mut self, end: End, at: Timestamp) {
+    pub fn finish(&mut self, end: AttemptEnd, at: Timestamp) {
         self.end = Some(end);
-        self.was_unknown |= end == End::Failed(EffectOutcome::Unknown);
-        self.over_at.get_or_insert(at);
+        self.was_unknown |= end == AttemptEnd::Failed(EffectOutcome::Unknown);
+        self.finished_at.get_or_insert(at);
     }
 
     /// Returns whether the effect happened although it was recorded as definitely not done.
-    pub fn is_done_after_all(&self) -> bool {
-        self.effects > 0 && self.end == Some(End::Failed(EffectOutcome::NotDone))
+    pub fn has_unexpected_effect(&self) -> bool {
+        self.effects > 0 && self.end == Some(AttemptEnd::Failed(EffectOutcome::NotDone))
     }
 
     /// Returns whether another effect under the same key is acceptable, because the outcome of this
     /// attempt was unknown.
-    pub fn is_unknown(&self) -> bool {
+    pub fn is_outcome_unknown(&self) -> bool {
         self.was_taken_over || self.was_unknown
     }
 }
 
 impl Block {
-    pub fn is_passed(&self) -> bool {
+    pub fn has_quorum(&self) -> bool {
         self.approved.len() as u64 >= u64::from(self.rule.quorum)
     }
 }

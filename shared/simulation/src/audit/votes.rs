@@ -9,13 +9,13 @@ use contracts::{
     },
     facts::{Actor, ActorType, Eligible},
     ids::{BlockId, StepId},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 
 use super::{
     execution::Execution,
-    rule::{Check, Rule, broken, ensure},
+    rule::{Check, Rule, ensure, violated},
     step::{Block, State},
 };
 
@@ -31,8 +31,12 @@ struct Vote<'a> {
 }
 
 impl Execution {
-    pub(super) fn approved(&mut self, recorded: &Recorded, event: &ExecutionApproved) -> Check {
-        let block = self.counts(&Vote {
+    pub(super) fn on_approved(
+        &mut self,
+        recorded: &RecordedEvent,
+        event: &ExecutionApproved,
+    ) -> Check {
+        let block = self.check_vote(&Vote {
             step: &event.step_id,
             block: event.block_id,
             by: &event.by,
@@ -47,7 +51,7 @@ impl Execution {
                 event.by.id
             )
         })?;
-        let person = event.by.person();
+        let person = event.by.acting_principal();
         ensure(
             !block.approved.contains(person),
             Rule::VoteCannotCount,
@@ -62,8 +66,12 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn rejected(&mut self, recorded: &Recorded, event: &ExecutionRejected) -> Check {
-        self.counts(&Vote {
+    pub(super) fn on_rejected(
+        &mut self,
+        recorded: &RecordedEvent,
+        event: &ExecutionRejected,
+    ) -> Check {
+        self.check_vote(&Vote {
             step: &event.step_id,
             block: event.block_id,
             by: &event.by,
@@ -73,7 +81,7 @@ impl Execution {
         })?;
         let step = self.step(&event.step_id)?;
         step.was_rejected = true;
-        if step.undoes.is_some() {
+        if step.compensates.is_some() {
             // The step's effect remains, and the other steps are still compensated.
             step.state = State::Skipped;
             return Ok(());
@@ -83,10 +91,10 @@ impl Execution {
     }
 
     /// Checks that a vote counts, and returns the open block that it is for.
-    fn counts(&self, vote: &Vote<'_>) -> Check<&Block> {
+    fn check_vote(&self, vote: &Vote<'_>) -> Check<&Block> {
         let open = self.steps.get(vote.step).and_then(|step| step.open_block());
         let Some(block) = open.filter(|block| block.id == vote.block) else {
-            return broken(
+            return violated(
                 Rule::VoteCannotCount,
                 format!("block {} of step `{}` is not open", vote.block, vote.step),
             );
@@ -137,6 +145,6 @@ impl Execution {
             Eligible::Grant(grant) => voter.grants.contains(grant),
             Eligible::Principal(id) => voter.id == *id,
         });
-        named && voter.kind != ActorType::Agent && !voter.shares_a_person_with(&self.requester)
+        named && voter.kind != ActorType::Agent && !voter.shares_principal_with(&self.requester)
     }
 }

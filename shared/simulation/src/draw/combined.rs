@@ -2,35 +2,36 @@
 
 use contracts::{event::EventName, plan::Mode};
 
-use super::{seldom, via};
+use super::{pick_intake, seldom};
 use crate::{
-    chance::Chance,
+    chance::SeededRng,
     script::{
-        Action, Bundle, Control, Name, Person, Plan, Said, Shown, Submit, Timed, Told, Vote, When,
+        Action, Bundle, Control, ExecutionName, MessageKind, Person, Plan, ReviewedContent, Submit,
+        SubmittedResolution, TimedAction, Vote, When,
     },
 };
 
 const BUNDLES: [Bundle; 3] = [Bundle::Budgeted, Bundle::Budgeted, Bundle::BudgetedDeputies];
 
 /// Generates a budget and two executions that count against it. `first` is the number of the first execution.
-pub fn combined(first: u64, chance: &mut Chance) -> Vec<Timed> {
-    let mut actions = vec![Timed {
+pub fn combined(first: u64, chance: &mut SeededRng) -> Vec<TimedAction> {
+    let mut actions = vec![TimedAction {
         when: When::At(chance.below(500)),
         action: activate(chance),
     }];
     for number in first..first + 2 {
-        let name = Name(u8::try_from(number).unwrap_or(u8::MAX));
+        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
         let submit = Submit {
             name,
             by: Person::Ada,
             plan: chance.pick(&[Plan::Saga, Plan::Saga, Plan::Payout], Plan::Saga),
             keyed: true,
-            by_hand: false,
+            manual_start: false,
             mode: Mode::Autonomous,
             deadline_ms: None,
-            via: via(chance),
+            via: pick_intake(chance),
         };
-        actions.push(Timed {
+        actions.push(TimedAction {
             when: When::At(chance.between(1000, 4000)),
             action: Action::Submit(submit),
         });
@@ -39,17 +40,17 @@ pub fn combined(first: u64, chance: &mut Chance) -> Vec<Timed> {
     actions
 }
 
-fn activate(chance: &mut Chance) -> Action {
+fn activate(chance: &mut SeededRng) -> Action {
     Action::Activate {
         bundle: chance.pick(&BUNDLES, Bundle::Budgeted),
-        via: via(chance),
+        via: pick_intake(chance),
     }
 }
 
-fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
+fn interventions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
     let mut actions = Vec::new();
     let mut add = |event, ms, action| {
-        actions.push(Timed {
+        actions.push(TimedAction {
             when: When::After { of, event, ms },
             action,
         });
@@ -60,7 +61,7 @@ fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
         EventName::ExecutionFailed,
     );
     if chance.percent(50) {
-        let (what, via) = (Told::Correction, via(chance));
+        let (what, via) = (MessageKind::Correction, pick_intake(chance));
         add(
             chance.pick(&[blocked, blocked, stopping], blocked),
             chance.between(20, 200),
@@ -72,19 +73,26 @@ fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
     for _ in 0..8 {
         ms += chance.between(100, 2500);
         let vote = Vote {
-            of,
+            execution: of,
             by: chance.pick(&[Person::Grace, Person::Heidi], Person::Grace),
             approves: chance.percent(80),
-            thinks_ms: chance.pick(&[0, 0, 200], 0),
-            shows: Shown::Everything,
-            via: via(chance),
+            delay_ms: chance.pick(&[0, 0, 200], 0),
+            reviewed: ReviewedContent::Everything,
+            via: pick_intake(chance),
         };
         add(blocked, ms, Action::Vote(vote));
     }
     for event in [EventName::StepFailed, failed] {
         if chance.percent(40) {
-            let said = chance.pick(&[Said::Done, Said::NotDone, Said::Again], Said::Done);
-            let (by, via) = (Person::Root, via(chance));
+            let said = chance.pick(
+                &[
+                    SubmittedResolution::Done,
+                    SubmittedResolution::NotDone,
+                    SubmittedResolution::Again,
+                ],
+                SubmittedResolution::Done,
+            );
+            let (by, via) = (Person::Root, pick_intake(chance));
             add(
                 event,
                 chance.between(5, 2500),
@@ -103,7 +111,7 @@ fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
             Action::Control {
                 of,
                 what,
-                via: via(chance),
+                via: pick_intake(chance),
             },
         );
     }
@@ -111,16 +119,16 @@ fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
     if chance.percent(30) {
         for ms in [100, 300] {
             let vote = Vote {
-                of,
+                execution: of,
                 by: Person::Heidi,
                 approves: false,
-                thinks_ms: 0,
-                shows: Shown::Everything,
-                via: via(chance),
+                delay_ms: 0,
+                reviewed: ReviewedContent::Everything,
+                via: pick_intake(chance),
             };
             add(stopping, ms, Action::Vote(vote));
         }
-        let (what, via) = (Control::Again, via(chance));
+        let (what, via) = (Control::Again, pick_intake(chance));
         add(failed, 1, Action::Control { of, what, via });
     }
     if chance.percent(30) {

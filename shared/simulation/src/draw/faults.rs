@@ -2,13 +2,13 @@
 
 use contracts::event::Service;
 
-use super::{later, via};
+use super::{delay_by, pick_intake};
 use crate::{
-    chance::Chance,
-    script::{Action, Again, Bundle, Instance, Point, Skill, Timed, When},
+    chance::SeededRng,
+    script::{Action, Bundle, CrashSite, Instance, RedeliveryScope, Skill, TimedAction, When},
 };
 
-fn process(chance: &mut Chance) -> Instance {
+fn pick_process(chance: &mut SeededRng) -> Instance {
     let service = chance.pick(
         &[
             Service::Executor,
@@ -25,12 +25,12 @@ fn process(chance: &mut Chance) -> Instance {
 }
 
 /// Generates a fault and, if necessary, the action that ends it.
-pub fn fault(when: When, chance: &mut Chance) -> Vec<Timed> {
-    let who = process(chance);
+pub fn fault(when: When, chance: &mut SeededRng) -> Vec<TimedAction> {
+    let who = pick_process(chance);
     let action = match chance.below(100) {
         0..34 => Action::Crash {
             who,
-            at: chance.pick(Point::ALL, Point::Now),
+            at: chance.pick(CrashSite::ALL, CrashSite::Now),
         },
         34..46 => Action::Pause {
             who,
@@ -57,29 +57,36 @@ pub fn fault(when: When, chance: &mut Chance) -> Vec<Timed> {
             count: u32::try_from(chance.between(1, 3)).unwrap_or(1),
         },
         84..89 => Action::DeliverAgain {
-            what: chance.pick(&[Again::Held, Again::Held, Again::Everything], Again::Held),
+            what: chance.pick(
+                &[
+                    RedeliveryScope::Held,
+                    RedeliveryScope::Held,
+                    RedeliveryScope::Everything,
+                ],
+                RedeliveryScope::Held,
+            ),
         },
         89..93 => {
             let lag = Action::Lag {
                 events: u32::try_from(chance.between(1, 12)).unwrap_or(1),
             };
-            let over = Timed {
-                when: later(when, chance.between(50, 5000)),
+            let over = TimedAction {
+                when: delay_by(when, chance.between(50, 5000)),
                 action: Action::Lag { events: 0 },
             };
-            return vec![Timed { when, action: lag }, over];
+            return vec![TimedAction { when, action: lag }, over];
         }
         93..97 => Action::Reconnect,
         _ => Action::Jump {
             ms: chance.pick(&[500, 5000, 20_000, 70_000, 3_700_000], 5000),
         },
     };
-    vec![Timed { when, action }]
+    vec![TimedAction { when, action }]
 }
 
 /// Generates an operator's change to the policy or the skills.
-pub fn change(when: When, chance: &mut Chance) -> Timed {
-    let via = via(chance);
+pub fn operator_change(when: When, chance: &mut SeededRng) -> TimedAction {
+    let via = pick_intake(chance);
     let action = match chance.below(10) {
         0..6 => Action::Activate {
             bundle: chance.pick(
@@ -104,5 +111,5 @@ pub fn change(when: When, chance: &mut Chance) -> Timed {
             via,
         },
     };
-    Timed { when, action }
+    TimedAction { when, action }
 }

@@ -2,10 +2,10 @@
 
 use contracts::event::Service;
 
-use super::via;
+use super::pick_intake;
 use crate::{
-    chance::Chance,
-    script::{Action, Instance, Plan, Point, Timed, When},
+    chance::SeededRng,
+    script::{Action, CrashSite, Instance, Plan, TimedAction, When},
 };
 
 /// The time in the script at which a minute ends, in milliseconds. Every schedule runs at that time.
@@ -24,17 +24,17 @@ const PLANS: &[Plan] = &[
 ];
 
 /// Generates a schedule, faults in the processes that submit its runs and, usually, time jumps to later minutes.
-pub fn scheduled(chance: &mut Chance) -> Vec<Timed> {
-    let mut actions = vec![Timed {
+pub fn scheduled(chance: &mut SeededRng) -> Vec<TimedAction> {
+    let mut actions = vec![TimedAction {
         when: When::At(chance.below(MINUTE_ENDS_MS - 500)),
         action: schedule(chance),
     }];
     for _ in 0..chance.below(4) {
-        let who = Instance::of(Service::Intake, via(chance));
+        let who = Instance::of(Service::Intake, pick_intake(chance));
         let action = match chance.below(10) {
             0..7 => Action::Crash {
                 who,
-                at: chance.pick(Point::ALL, Point::AfterAppend),
+                at: chance.pick(CrashSite::ALL, CrashSite::AfterAppend),
             },
             7 | 8 => Action::Pause {
                 who,
@@ -44,12 +44,12 @@ pub fn scheduled(chance: &mut Chance) -> Vec<Timed> {
         };
         let ms = MINUTE_ENDS_MS - 10 + chance.pick(&[0, 9, 10, 11, 12, 40, 900], 0);
         let when = When::At(ms);
-        actions.push(Timed { when, action });
+        actions.push(TimedAction { when, action });
     }
     let mut at_ms = MINUTE_ENDS_MS;
     for _ in 0..chance.below(3) {
         at_ms += chance.between(20, 5000);
-        actions.push(Timed {
+        actions.push(TimedAction {
             when: When::At(at_ms),
             action: Action::Jump {
                 ms: chance.pick(&[59_000, 60_000, 130_000], 60_000),
@@ -58,21 +58,23 @@ pub fn scheduled(chance: &mut Chance) -> Vec<Timed> {
     }
     if chance.percent(35) {
         let when = When::At(chance.below(at_ms + 2000));
-        let action = Action::Unschedule { via: via(chance) };
-        actions.push(Timed { when, action });
+        let action = Action::Unschedule {
+            via: pick_intake(chance),
+        };
+        actions.push(TimedAction { when, action });
     }
     if chance.percent(35) {
         let when = When::At(chance.below(at_ms + 2000));
         let action = schedule(chance);
-        actions.push(Timed { when, action });
+        actions.push(TimedAction { when, action });
     }
     actions
 }
 
-fn schedule(chance: &mut Chance) -> Action {
+fn schedule(chance: &mut SeededRng) -> Action {
     Action::Schedule {
         plan: chance.pick(PLANS, Plan::Chain),
         skips: chance.percent(75),
-        via: via(chance),
+        via: pick_intake(chance),
     }
 }

@@ -5,17 +5,18 @@ use contracts::{
     plan::Mode,
 };
 
-use super::{later, start, via, vote};
+use super::{delay_by, pick_intake, start, vote};
 use crate::{
-    chance::Chance,
+    chance::SeededRng,
     script::{
-        Action, Bundle, Control, Covered, Instance, Name, Person, Plan, Submit, Timed, Vote, When,
+        Action, Bundle, Control, ExecutionName, HoldTarget, Instance, Person, Plan, Submit,
+        TimedAction, Vote, When,
     },
     shop::EXPIRES_MS,
 };
 
 /// Returns the plan that an action submits under this name.
-pub fn plan_of(name: Name, action: &Action) -> Option<Plan> {
+pub fn plan_of(name: ExecutionName, action: &Action) -> Option<Plan> {
     let Action::Submit(submit) = action else {
         return None;
     };
@@ -23,7 +24,11 @@ pub fn plan_of(name: Name, action: &Action) -> Option<Plan> {
 }
 
 /// Generates a request of any kind in a short-lived state, which other requests rarely hit.
-pub fn in_passing(of: Name, plan: Plan, chance: &mut Chance) -> Option<Timed> {
+pub fn transient_state_request(
+    of: ExecutionName,
+    plan: Plan,
+    chance: &mut SeededRng,
+) -> Option<TimedAction> {
     let (event, percent) = match plan {
         Plan::Absent => {
             let drafts = [EventName::PlanDrafted, EventName::PlanRejected];
@@ -52,7 +57,7 @@ pub fn in_passing(of: Name, plan: Plan, chance: &mut Chance) -> Option<Timed> {
     if !chance.percent(percent) {
         return None;
     }
-    let via = via(chance);
+    let via = pick_intake(chance);
     let control = |what| Action::Control { of, what, via };
     let action = match chance.below(12) {
         0 => control(Control::Pause),
@@ -74,50 +79,50 @@ pub fn in_passing(of: Name, plan: Plan, chance: &mut Chance) -> Option<Timed> {
         9 => start(of, chance),
         10 => Action::Vote(Vote {
             approves: false,
-            thinks_ms: 0,
+            delay_ms: 0,
             ..vote(of, chance)
         }),
         _ => Action::Vote(Vote {
-            thinks_ms: 0,
+            delay_ms: 0,
             ..vote(of, chance)
         }),
     };
     let when = When::After { of, event, ms: 0 };
-    Some(Timed { when, action })
+    Some(TimedAction { when, action })
 }
 
 /// Generates a daily budget for one person, and several of that person's executions that start almost
 /// simultaneously. A verifier usually stalls after reading the budget's usage. `first` is the number of the first
 /// execution.
-pub fn limited(first: u64, chance: &mut Chance) -> Vec<Timed> {
-    let activated = Timed {
+pub fn budget_contention(first: u64, chance: &mut SeededRng) -> Vec<TimedAction> {
+    let activated = TimedAction {
         when: When::At(chance.below(2000)),
         action: Action::Activate {
             bundle: Bundle::Limited,
-            via: via(chance),
+            via: pick_intake(chance),
         },
     };
     let at_ms = chance.between(3000, 9000);
-    let asked = (first..first + chance.between(2, 4)).map(|number| Timed {
+    let asked = (first..first + chance.between(2, 4)).map(|number| TimedAction {
         when: When::At(at_ms + chance.pick(&[0, 0, 1, 3, 40, 300], 0)),
         action: Action::Submit(Submit {
-            name: Name(u8::try_from(number).unwrap_or(u8::MAX)),
+            name: ExecutionName(u8::try_from(number).unwrap_or(u8::MAX)),
             by: Person::Ada,
             plan: chance.pick(
                 &[Plan::Pair, Plan::Pair, Plan::Echo, Plan::Wide],
                 Plan::Pair,
             ),
             keyed: true,
-            by_hand: false,
+            manual_start: false,
             mode: Mode::Autonomous,
             deadline_ms: None,
-            via: via(chance),
+            via: pick_intake(chance),
         }),
     });
-    let asked: Vec<Timed> = asked.collect();
-    let hesitates = Timed {
+    let asked: Vec<TimedAction> = asked.collect();
+    let hesitates = TimedAction {
         when: When::After {
-            of: Name(u8::try_from(first).unwrap_or(u8::MAX)),
+            of: ExecutionName(u8::try_from(first).unwrap_or(u8::MAX)),
             event: EventName::ExecutionStarted,
             ms: 0,
         },
@@ -136,24 +141,24 @@ pub fn limited(first: u64, chance: &mut Chance) -> Vec<Timed> {
 }
 
 /// Generates a hold and, usually, the action that lifts it. Otherwise it is lifted when the script ends.
-pub fn hold(when: When, chance: &mut Chance) -> Vec<Timed> {
-    let what = chance.pick(Covered::ALL, Covered::All);
-    let placed = Timed {
+pub fn hold(when: When, chance: &mut SeededRng) -> Vec<TimedAction> {
+    let what = chance.pick(HoldTarget::ALL, HoldTarget::All);
+    let placed = TimedAction {
         when,
         action: Action::Hold {
             what,
-            via: via(chance),
+            via: pick_intake(chance),
         },
     };
     if chance.percent(30) {
         return vec![placed];
     }
     let lasts = chance.pick(&[1, 40, 400, 3000, 12_000], 400) + chance.below(10);
-    let lifted = Timed {
-        when: later(when, lasts),
+    let lifted = TimedAction {
+        when: delay_by(when, lasts),
         action: Action::Lift {
             what,
-            via: via(chance),
+            via: pick_intake(chance),
         },
     };
     vec![placed, lifted]
@@ -161,28 +166,28 @@ pub fn hold(when: When, chance: &mut Chance) -> Vec<Timed> {
 
 /// Generates a step whose approver is absent, and votes by deputies before, during and after their delegation
 /// period.
-pub fn deputies(of: Name, chance: &mut Chance) -> Vec<Timed> {
-    let activated = Timed {
+pub fn deputies(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
+    let activated = TimedAction {
         when: When::At(chance.below(2000)),
         action: Action::Activate {
             bundle: Bundle::Deputies,
-            via: via(chance),
+            via: pick_intake(chance),
         },
     };
-    let asked = Timed {
+    let asked = TimedAction {
         when: When::At(chance.between(3000, 9000)),
         action: Action::Submit(Submit {
             name: of,
             by: Person::Ada,
             plan: Plan::Erase,
             keyed: true,
-            by_hand: false,
+            manual_start: false,
             mode: Mode::Autonomous,
             deadline_ms: None,
-            via: via(chance),
+            via: pick_intake(chance),
         }),
     };
-    let votes = (0..3).map(|_| Timed {
+    let votes = (0..3).map(|_| TimedAction {
         when: When::After {
             of,
             event: EventName::StepBlocked,

@@ -4,21 +4,22 @@ use contracts::hold::HoldScope;
 use domain::execution::{Execution, Step};
 use serde_json::json;
 
-use super::{People, object};
+use super::{SimulatedUsers, object};
 use crate::{
-    audit::Promise,
-    script::{Covered, Person},
+    audit::Confirmation,
+    script::{HoldTarget, Person},
     shop,
 };
 
-impl People {
-    pub async fn hold(&self, what: Covered, via: u8) {
-        let (scope, by) = (shop::scope(what), operator(what == Covered::Everywhere));
+impl SimulatedUsers {
+    pub async fn hold(&self, what: HoldTarget, via: u8) {
+        let (scope, by) = (shop::scope(what), operator(what == HoldTarget::Everywhere));
         let body = object(json!({ "scope": scope, "reason": "a bad day" }));
         let answer = self.command(None, by, via, "hold.place", body).await;
         if answer.is_some_and(|answer| answer.status.is_success()) {
             let workspace = shop::workspace_of(by);
-            self.seen.answered(&Promise::Held { workspace, scope });
+            self.observer
+                .on_confirmed(&Confirmation::Held { workspace, scope });
         }
     }
 
@@ -30,7 +31,8 @@ impl People {
         let is_lifted = answer.is_some_and(|answer| answer.status.is_success());
         if is_lifted {
             let (workspace, scope) = (shop::workspace_of(by), scope.clone());
-            self.seen.answered(&Promise::Lifted { workspace, scope });
+            self.observer
+                .on_confirmed(&Confirmation::Lifted { workspace, scope });
         }
         is_lifted
     }
@@ -46,8 +48,8 @@ const fn operator(everywhere: bool) -> Person {
 
 /// Returns the scope of the hold that a step is waiting for, and whether it covers all workspaces.
 pub fn awaited_hold(state: &Execution) -> Option<(HoldScope, bool)> {
-    let known = state.known()?;
-    let mut moving = (known.run()?.steps.values()).filter(|step| known.moves(step));
+    let known = state.valid_state()?;
+    let mut moving = (known.run()?.steps.values()).filter(|step| known.may_progress(step));
     let hold = moving.find_map(Step::awaited_hold)?;
     Some((hold.scope.clone(), hold.everywhere))
 }

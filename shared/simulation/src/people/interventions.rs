@@ -1,20 +1,20 @@
 //! Approvers who correct steps, and operators who resolve them.
 
 use contracts::ids::{ExecutionId, StepId};
-use domain::execution::{Execution, Known};
+use domain::execution::{Execution, ExecutionState};
 use serde_json::{Value, json};
 
-use super::{People, object, open_block, shown_inputs};
+use super::{SimulatedUsers, object, open_block, shown_inputs};
 use crate::{
-    audit::Promise,
+    audit::Confirmation,
     oracle::Request,
-    script::{Name, Person, Said},
+    script::{ExecutionName, Person, SubmittedResolution},
     shop::payments::eur,
 };
 
-impl People {
+impl SimulatedUsers {
     /// Changes the text or the amount of the step that is pending approval, as an approver.
-    pub(super) async fn correct(&self, name: Name, id: ExecutionId, via: u8) {
+    pub(super) async fn correct(&self, name: ExecutionName, id: ExecutionId, via: u8) {
         let state = self.state(id).await;
         let Some((step, block)) = open_block(&state) else {
             return;
@@ -29,26 +29,34 @@ impl People {
             "executionId": id, "stepId": step, "inputs": inputs, "reason": "it was wrong",
         }));
         let by = Person::Grace;
-        self.seen
-            .oracle(|it| it.requesting(id, by, Request::Correction { inputs }));
+        self.observer
+            .with_oracle(|it| it.record_request(id, by, Request::Correction { inputs }));
         self.command(Some((name, id)), by, via, "execution.correct", body)
             .await;
     }
 
     /// Resolves the first step that can be resolved. If there is none, the request specifies the first step of the
     /// plan.
-    pub async fn resolve(&self, name: Name, by: Person, said: Said, via: u8) {
-        let Some(id) = self.seen.id(name) else { return };
+    pub async fn resolve(
+        &self,
+        name: ExecutionName,
+        by: Person,
+        said: SubmittedResolution,
+        via: u8,
+    ) {
+        let Some(id) = self.observer.id(name) else {
+            return;
+        };
         let state = self.state(id).await;
-        let run = state.known().and_then(Known::run_id);
-        let Some(step) = to_resolve(&state) else {
+        let run = state.valid_state().and_then(ExecutionState::run_id);
+        let Some(step) = first_resolvable_step(&state) else {
             return;
         };
         let (resolution, output) = match said {
-            Said::Done => ("done", Some(told_output())),
-            Said::Misfit => ("done", Some(json!({ "text": 7, "ref": 7 }))),
-            Said::NotDone => ("not_done", None),
-            Said::Again => ("retry", None),
+            SubmittedResolution::Done => ("done", Some(sample_output())),
+            SubmittedResolution::Misfit => ("done", Some(json!({ "text": 7, "ref": 7 }))),
+            SubmittedResolution::NotDone => ("not_done", None),
+            SubmittedResolution::Again => ("retry", None),
         };
         let mut body = object(json!({
             "executionId": id, "stepId": step, "resolution": resolution, "reason": "I have looked",
@@ -59,29 +67,30 @@ impl People {
         if let Some(output) = output {
             body.insert("output".to_owned(), output);
         }
-        self.seen
-            .oracle(|it| it.requesting(id, by, Request::Resolution));
+        self.observer
+            .with_oracle(|it| it.record_request(id, by, Request::Resolution));
         let operation = "execution.resolve";
         let answer = self
             .command(Some((name, id)), by, via, operation, body)
             .await;
         if let Some(run) = run.filter(|_| answer.is_some_and(|it| it.status.is_success())) {
-            self.seen.answered(&Promise::Resolved { run, step });
+            self.observer
+                .on_confirmed(&Confirmation::Resolved { run, step });
         }
     }
 }
 
 /// Returns an output that is valid for every simulated action.
-fn told_output() -> Value {
+fn sample_output() -> Value {
     json!({
         "text": "as a person says", "ref": "found", "paid": { "minor": 4200, "currency": "EUR" },
     })
 }
 
-fn to_resolve(state: &Execution) -> Option<StepId> {
-    let known = state.known()?;
+fn first_resolvable_step(state: &Execution) -> Option<StepId> {
+    let known = state.valid_state()?;
     let steps = || known.steps().into_iter().flatten();
-    let unknown = steps().find(|(_, step)| !step.doubts.is_empty());
+    let unknown = steps().find(|(_, step)| !step.unknown_outcomes.is_empty());
     let unfinished = known
         .run()
         .and_then(|run| run.unfinished_compensations().next());

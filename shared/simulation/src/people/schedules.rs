@@ -2,15 +2,15 @@
 
 use serde_json::json;
 
-use super::{People, object};
+use super::{SimulatedUsers, object};
 use crate::{
     script::{Person, Plan},
-    shop::{self, SCHEDULE, THE_SHOP},
+    shop::{self, SCHEDULE, SHOP_FIXTURE},
 };
 
-impl People {
+impl SimulatedUsers {
     pub async fn schedule(&self, plan: Plan, skips: bool, via: u8) {
-        let mut body = shop::intent(&THE_SHOP.workspace, plan, SCHEDULE);
+        let mut body = shop::intent(&SHOP_FIXTURE.workspace, plan, SCHEDULE);
         body.remove("workspaceId");
         let overlap = if skips { "skip" } else { "allow" };
         let when = json!({ "scheduleId": SCHEDULE, "cron": "* * * * *", "overlap": overlap });

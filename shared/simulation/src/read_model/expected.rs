@@ -11,12 +11,12 @@ use contracts::{
     events::planner::RejectionCause,
     plan::{Mode, RiskTier, Start, Status, Verdict},
     position::Position,
-    record::Recorded,
+    record::RecordedEvent,
     subject::{AggregateId, AggregateKind, Subject},
 };
 use domain::{
     evidence::tree,
-    execution::{Block, Execution, Known, Stage, StepState},
+    execution::{Block, Execution, ExecutionState, Stage, StepState},
     record,
 };
 use journal::{history, stored::Entry};
@@ -24,7 +24,7 @@ use journal::{history, stored::Entry};
 use super::{
     difference::Difference,
     rows::{
-        APPROVALS, Cell, EVENTS, EXECUTIONS, Expected, POLICIES, POSITIONS, Rows, SCHEDULES,
+        APPROVALS, Cell, EVENTS, EXECUTIONS, ExpectedCell, POLICIES, POSITIONS, Rows, SCHEDULES,
         SKILLS, SUBTREES, integer, optional, text,
     },
 };
@@ -35,55 +35,57 @@ mod schedules;
 /// The stored events of one aggregate, in storage order.
 #[derive(Default)]
 struct Aggregate<'a> {
-    events: Vec<&'a Recorded>,
+    events: Vec<&'a RecordedEvent>,
     /// True if one of its entries cannot be read.
     unreadable: bool,
 }
 
 impl Aggregate<'_> {
-    fn is_sound(&self) -> bool {
+    fn is_valid(&self) -> bool {
         !self.unreadable && history::check(self.events.iter().copied()).is_ok()
     }
 }
 
 /// Returns the rows of every table after exactly these entries.
-pub fn of(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Difference> {
-    let mut events = Rows::none(&EVENTS);
+pub fn expected_rows(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Difference> {
+    let mut events = Rows::empty(&EVENTS);
     let mut reached: BTreeMap<String, u64> = BTreeMap::new();
-    let standings = standings(entries);
+    let standings = execution_statuses(entries);
     for entry in entries {
         let (stream, sequence) = (entry.position.stream.name(), entry.position.sequence);
         let standing = standings.get(&entry.position);
-        let row = event(entry, standing)?;
+        let row = event_row(entry, standing)?;
         events.insert([text(&stream), integer(sequence)], row);
         let reached = reached.entry(stream).or_default();
         *reached = sequence.max(*reached);
     }
-    let mut positions = Rows::none(&POSITIONS);
+    let mut positions = Rows::empty(&POSITIONS);
     for (stream, sequence) in reached {
         positions.insert([text(&stream)], vec![integer(sequence).into()]);
     }
     let subtrees = subtrees(entries);
-    let (mut executions, mut approvals) = (Rows::none(&EXECUTIONS), Rows::none(&APPROVALS));
-    let (mut skills, mut policies) = (Rows::none(&SKILLS), Rows::none(&POLICIES));
-    let mut schedules = Rows::none(&SCHEDULES);
+    let (mut executions, mut approvals) = (Rows::empty(&EXECUTIONS), Rows::empty(&APPROVALS));
+    let (mut skills, mut policies) = (Rows::empty(&SKILLS), Rows::empty(&POLICIES));
+    let mut schedules = Rows::empty(&SCHEDULES);
     if builtins {
-        catalogue::builtins(&mut skills);
+        catalogue::add_builtin_rows(&mut skills);
     }
     for (id, aggregate) in aggregates(entries) {
         match id.kind() {
             AggregateKind::Execution => {
-                execution(&aggregate, &mut executions, &mut approvals);
+                add_execution_rows(&aggregate, &mut executions, &mut approvals);
             }
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Schedule
-                if !aggregate.is_sound() =>
+                if !aggregate.is_valid() =>
             {
                 return Err(Difference::Unsound(id));
             }
-            AggregateKind::Skill => catalogue::skill(&id, &aggregate.events, &mut skills),
-            AggregateKind::Policy => catalogue::policy(&id, &aggregate.events, &mut policies)?,
+            AggregateKind::Skill => catalogue::add_skill_rows(&id, &aggregate.events, &mut skills),
+            AggregateKind::Policy => {
+                catalogue::add_policy_rows(&id, &aggregate.events, &mut policies)?
+            }
             AggregateKind::Schedule => {
-                schedules::schedule(&id, &aggregate.events, &mut schedules);
+                schedules::add_schedule_row(&id, &aggregate.events, &mut schedules);
             }
             AggregateKind::Incident | AggregateKind::Budget | AggregateKind::Hold => {}
         }
@@ -102,11 +104,11 @@ fn subtrees(entries: &[&Entry]) -> Rows {
         let leaf = tree::leaf(entry.raw.hash().bytes());
         leaves.insert(entry.position.sequence, leaf);
     }
-    let mut rows = Rows::none(&SUBTREES);
+    let mut rows = Rows::empty(&SUBTREES);
     for (stream, leaves) in streams {
         let leaves: Vec<Digest> = leaves.into_values().collect();
         for (number, leaves) in leaves.chunks_exact(256).enumerate() {
-            let root = tree::whole(leaves.to_vec());
+            let root = tree::hash_subtree(leaves.to_vec());
             let hash = optional(root, |root| Cell::Blob(root.bytes().to_vec()));
             let key = [text(&stream), integer(8), integer(number)];
             rows.insert(key, vec![hash.into()]);
@@ -116,7 +118,7 @@ fn subtrees(entries: &[&Entry]) -> Rows {
 }
 
 /// Returns whether the log contains nothing that would raise an incident.
-pub fn is_sound(entries: &[Entry]) -> bool {
+pub fn is_incident_free(entries: &[Entry]) -> bool {
     let entries: Vec<&Entry> = entries.iter().collect();
     let legal = |aggregate: &Aggregate<'_>| {
         let fold = Execution::fold(aggregate.events.iter().copied());
@@ -124,7 +126,7 @@ pub fn is_sound(entries: &[Entry]) -> bool {
     };
     entries.iter().all(|entry| entry.recorded.is_ok())
         && aggregates(&entries).iter().all(|(id, aggregate)| {
-            aggregate.is_sound() && (id.kind() != AggregateKind::Execution || legal(aggregate))
+            aggregate.is_valid() && (id.kind() != AggregateKind::Execution || legal(aggregate))
         })
 }
 
@@ -151,9 +153,9 @@ fn aggregates<'a>(entries: &[&'a Entry]) -> BTreeMap<AggregateId, Aggregate<'a>>
 }
 
 /// Returns the status of the execution after each of its events, and the requester for approval events.
-fn standings(entries: &[&Entry]) -> BTreeMap<Position, [Expected; 2]> {
+fn execution_statuses(entries: &[&Entry]) -> BTreeMap<Position, [ExpectedCell; 2]> {
     let sound = aggregates(entries);
-    let sound = |id: &AggregateId| sound.get(id).is_some_and(Aggregate::is_sound);
+    let sound = |id: &AggregateId| sound.get(id).is_some_and(Aggregate::is_valid);
     let mut folds: BTreeMap<AggregateId, Execution> = BTreeMap::new();
     let mut standings = BTreeMap::new();
     for entry in entries {
@@ -167,16 +169,16 @@ fn standings(entries: &[&Entry]) -> BTreeMap<Position, [Expected; 2]> {
         let before = folds.remove(id).unwrap_or(Execution::NeverReceived);
         let after = before.evolve(recorded);
         let row = match &after {
-            Execution::Known(known) if sound(id) => [
-                Expected::Is(text(known.status().as_str())),
-                if is_of_approvals(&recorded.event) {
-                    Expected::Says(serde_json::json!(known.intent.actor))
+            Execution::Valid(known) if sound(id) => [
+                ExpectedCell::Is(text(known.status().as_str())),
+                if is_approval_event(&recorded.event) {
+                    ExpectedCell::Says(serde_json::json!(known.intent.actor))
                 } else {
-                    Expected::Is(Cell::Null)
+                    ExpectedCell::Is(Cell::Null)
                 },
             ],
-            Execution::Known(_) | Execution::NeverReceived | Execution::Corrupt(_) => {
-                [Expected::Any, Expected::Any]
+            Execution::Valid(_) | Execution::NeverReceived | Execution::Corrupt(_) => {
+                [ExpectedCell::Any, ExpectedCell::Any]
             }
         };
         standings.insert(entry.position, row);
@@ -186,7 +188,7 @@ fn standings(entries: &[&Entry]) -> BTreeMap<Position, [Expected; 2]> {
 }
 
 /// Returns whether an event opens a block, is a vote on one, or ends the wait for votes.
-fn is_of_approvals(event: &Event) -> bool {
+fn is_approval_event(event: &Event) -> bool {
     let events = [
         EventName::StepBlocked,
         EventName::ExecutionApproved,
@@ -198,12 +200,15 @@ fn is_of_approvals(event: &Event) -> bool {
     events.contains(&event.name())
 }
 
-fn event(entry: &Entry, standing: Option<&[Expected; 2]>) -> Result<Vec<Expected>, Difference> {
+fn event_row(
+    entry: &Entry,
+    standing: Option<&[ExpectedCell; 2]>,
+) -> Result<Vec<ExpectedCell>, Difference> {
     let subject = entry.raw.subject.parse::<Subject>().ok();
     let subject = subject.as_ref();
     let recorded = entry.recorded.as_ref().ok();
     let error = entry.recorded.as_ref().err();
-    let nothing = [Cell::Null, Cell::Null].map(Expected::Is);
+    let nothing = [Cell::Null, Cell::Null].map(ExpectedCell::Is);
     let standing = standing.unwrap_or(&nothing).clone();
     let row = [
         text(&entry.raw.subject),
@@ -217,16 +222,16 @@ fn event(entry: &Entry, standing: Option<&[Expected; 2]>) -> Result<Vec<Expected
         Cell::Blob(entry.raw.hash().bytes().to_vec()),
         text(&serde_json::to_string(&entry.raw.headers)?),
         Cell::Blob(entry.raw.payload.to_vec()),
-        optional(error, |it| text(&journal::chain(it))),
+        optional(error, |it| text(&journal::format_error_chain(it))),
     ];
     Ok(row
-        .map(Expected::from)
+        .map(ExpectedCell::from)
         .into_iter()
         .chain(standing)
         .collect())
 }
 
-fn execution(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut Rows) {
+fn add_execution_rows(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut Rows) {
     let Some(Event::IntentReceived(intent)) = aggregate.events.first().map(|it| &it.event) else {
         return;
     };
@@ -238,9 +243,9 @@ fn execution(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut R
         })
     };
     let known = match &state {
-        Execution::Known(known) if aggregate.is_sound() => known,
-        Execution::NeverReceived | Execution::Known(_) | Execution::Corrupt(_) => {
-            executions.insert([workspace(), id()], corrupt());
+        Execution::Valid(known) if aggregate.is_valid() => known,
+        Execution::NeverReceived | Execution::Valid(_) | Execution::Corrupt(_) => {
+            executions.insert([workspace(), id()], corrupt_row());
             return;
         }
     };
@@ -260,7 +265,7 @@ fn execution(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut R
             optional(told.risk_tier.map(RiskTier::as_str), text),
             optional(told.requires_approval, integer),
             integer(open.len()),
-            integer(in_doubt(known) | waits(known, !open.is_empty())),
+            integer(unknown_outcome_bit(known) | wait_bits(known, !open.is_empty())),
             text(&intent.actor.id),
             optional(intent.channel_key.as_ref(), text),
             text(&intent.text),
@@ -276,7 +281,7 @@ fn execution(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut R
                 |run| integer(run.at.as_millis()),
             ),
         ]
-        .map(Expected::from)
+        .map(ExpectedCell::from)
         .into(),
     );
     for (step, row) in open {
@@ -285,14 +290,14 @@ fn execution(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut R
 }
 
 /// Returns the bit for steps with an unknown outcome. It stays set after the execution has finished.
-fn in_doubt(known: &Known) -> i64 {
+fn unknown_outcome_bit(known: &ExecutionState) -> i64 {
     let mut steps = known.steps().into_iter().flat_map(BTreeMap::values);
-    i64::from(steps.any(|step| !step.doubts.is_empty())) << 32
+    i64::from(steps.any(|step| !step.unknown_outcomes.is_empty())) << 32
 }
 
 /// Returns what an execution is waiting for, with one bit per kind: draft, start, approval, resume, retry,
 /// completion, time, hold, signal.
-fn waits(known: &Known, votes: bool) -> i64 {
+fn wait_bits(known: &ExecutionState, votes: bool) -> i64 {
     let stops = known.stop.is_some();
     if stops && !matches!(known.stage, Stage::Running(_)) {
         return 0;
@@ -301,14 +306,14 @@ fn waits(known: &Known, votes: bool) -> i64 {
         Stage::AwaitingDraft { .. } => 1,
         Stage::Verified(verified) => {
             let by_hand = known.intent.start == Start::Manual && known.intent.mode != Mode::Observe;
-            let blocked = verified.judged.verdict.verdict == Verdict::Blocked;
+            let blocked = verified.evaluated.verdict.verdict == Verdict::Blocked;
             i64::from(by_hand && verified.start.is_none() && !blocked) << 1
         }
         Stage::Running(run) => {
             let moving = run
                 .steps
                 .iter()
-                .filter(|(_, it)| it.undoes.is_some() == stops);
+                .filter(|(_, it)| it.compensates.is_some() == stops);
             let of_steps = moving.map(|(id, step)| match &step.state {
                 StepState::Pending | StepState::RetryWait { .. } if step.held.is_some() => {
                     i64::from(stops || !run.paused) << 7
@@ -316,7 +321,7 @@ fn waits(known: &Known, votes: bool) -> i64 {
                 StepState::RetryWait { .. } => 1 << 4,
                 StepState::Accepted { .. } => 1 << 5,
                 StepState::Started(_) => {
-                    let planned = run.judged.compiled.plan.step(id);
+                    let planned = run.evaluated.compiled.plan.step(id);
                     match planned.map(|it| it.uses.key.as_str()) {
                         Some("core.wait") => 1 << 6,
                         Some("core.signal") => 1 << 8,
@@ -334,7 +339,7 @@ fn waits(known: &Known, votes: bool) -> i64 {
         }
         Stage::Received
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Rejected { .. }
         | Stage::Completed { .. }
@@ -344,8 +349,8 @@ fn waits(known: &Known, votes: bool) -> i64 {
 
 /// Returns the row of an execution with a corrupt history. Columns that depend on its earlier state may have any
 /// value.
-fn corrupt() -> Vec<Expected> {
-    let mut row = vec![Expected::Any; EXECUTIONS.columns.len() - 2];
+fn corrupt_row() -> Vec<ExpectedCell> {
+    let mut row = vec![ExpectedCell::Any; EXECUTIONS.columns.len() - 2];
     let named = EXECUTIONS.columns.iter().skip(2);
     for (column, expected) in named.zip(&mut row) {
         match *column {
@@ -359,7 +364,7 @@ fn corrupt() -> Vec<Expected> {
 }
 
 /// Returns the error code of the last final event, if only late results have followed it.
-fn error_code(known: &Known, events: &[&Recorded]) -> Option<&'static str> {
+fn error_code(known: &ExecutionState, events: &[&RecordedEvent]) -> Option<&'static str> {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "only these two events finish an execution unsuccessfully"
@@ -385,7 +390,7 @@ fn error_code(known: &Known, events: &[&Recorded]) -> Option<&'static str> {
                 | Event::CallerReported(_)
         )
     });
-    let last = last.filter(|_| known.is_ended())?;
+    let last = last.filter(|_| known.is_finished())?;
     code(&last.event)
 }
 
@@ -398,7 +403,7 @@ fn votes(block: &Block) -> serde_json::Value {
 
 /// Returns the blocks that are waiting for votes, by step. A block is open while it lacks votes, its step is
 /// waiting, and the step can run: a regular step in a running execution, or a compensation in a stopping one.
-fn open_blocks(known: &Known) -> Vec<(String, Vec<Expected>)> {
+fn open_blocks(known: &ExecutionState) -> Vec<(String, Vec<ExpectedCell>)> {
     let Stage::Running(run) = &known.stage else {
         return Vec::new();
     };
@@ -406,7 +411,7 @@ fn open_blocks(known: &Known) -> Vec<(String, Vec<Expected>)> {
     let moving = run
         .steps
         .iter()
-        .filter(|(_, it)| it.undoes.is_some() == stops);
+        .filter(|(_, it)| it.compensates.is_some() == stops);
     let open = moving.filter_map(|(step, state)| {
         let block = state.open_block()?;
         let opened = &block.opened;
@@ -419,8 +424,8 @@ fn open_blocks(known: &Known) -> Vec<(String, Vec<Expected>)> {
             text(&opened.inputs_digest).into(),
             integer(rule.plan_hash_required).into(),
             integer(rule.quorum).into(),
-            Expected::Says(votes(block)),
-            Expected::Says(serde_json::json!(rule.eligible)),
+            ExpectedCell::Says(votes(block)),
+            ExpectedCell::Says(serde_json::json!(rule.eligible)),
             text(&opened.reason).into(),
             integer(opened.blocked_at.as_millis()).into(),
             integer(opened.expires_at.as_millis()).into(),

@@ -13,7 +13,9 @@ use contracts::{
     time::Timestamp,
 };
 use host::{clock::Ambient, process::Host};
-use journal::{Streams as _, chain, memory::MemoryJournal, stored::Entry, tail::TailError};
+use journal::{
+    Streams as _, format_error_chain, memory::MemoryJournal, stored::Entry, tail::TailError,
+};
 use projector::{
     database::{Database, Writer},
     feed::Feeds,
@@ -22,16 +24,16 @@ use projector::{
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::{difference::Difference, place::Place, portions::Portions};
-use crate::chance::Chance;
+use super::{difference::Difference, place::DatabaseDir, portions::BatchingJournal};
+use crate::chance::SeededRng;
 
 /// The time limit for projecting one history, which normally takes milliseconds.
-const PATIENCE: Duration = Duration::from_secs(30);
+const RUN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How a run of the projector ends. Rows and transactions are counted from the start of the run. If the run never
 /// reaches that count, it continues until the projector has caught up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Death {
+pub enum CrashPoint {
     Never,
     /// Killed in the middle of a transaction.
     AtRow(u64),
@@ -45,8 +47,8 @@ pub enum Death {
     Refused(u64),
 }
 
-impl Death {
-    pub fn drawn(chance: &mut Chance, events: u64) -> Self {
+impl CrashPoint {
+    pub fn random(chance: &mut SeededRng, events: u64) -> Self {
         // The first commit is part of startup.
         let commit = chance.between(1, 4);
         match chance.below(8) {
@@ -61,27 +63,27 @@ impl Death {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
+pub enum RunEnd {
     Died,
     CaughtUp,
 }
 
 /// One run of the projector process.
-pub struct Life<'a> {
+pub struct ProjectorRun<'a> {
     pub journal: &'a MemoryJournal,
     pub entries: &'a [Entry],
-    pub death: Death,
-    pub chance: Chance,
+    pub crash_point: CrashPoint,
+    pub rng: SeededRng,
 }
 
-impl Life<'_> {
+impl ProjectorRun<'_> {
     /// Runs the projector until it crashes or has caught up. `told` is the position that the read model has
     /// reported to its readers.
-    pub async fn live(
+    pub async fn run(
         mut self,
-        place: &mut Place,
+        place: &mut DatabaseDir,
         told: &mut Positions,
-    ) -> Result<End, Difference> {
+    ) -> Result<RunEnd, Difference> {
         let Database {
             mut writer,
             readers,
@@ -90,20 +92,20 @@ impl Life<'_> {
         let (strike, mut struck) = oneshot::channel();
         let (release, released) = std::sync::mpsc::channel();
         let (open, mut closed) = mpsc::channel(1);
-        let doom = Doom {
-            strike: Some(strike),
+        let doom = CrashInjector {
+            trigger: Some(strike),
             released,
             shutdown: shutdown.clone(),
             _open: open,
         };
-        doom.hang_over(&mut writer, self.death).await?;
+        doom.install_hooks(&mut writer, self.crash_point).await?;
         let host = self.host(shutdown);
 
         let (mut known, mut hastened) = (None, false);
-        let survives = matches!(self.death, Death::Refused(_));
+        let survives = matches!(self.crash_point, CrashPoint::Refused(_));
         let lived = {
             let mut life = pin!(self.until_caught_up(host, writer, &mut known));
-            let (_alarm, mut rung) = alarm();
+            let (_alarm, mut rung) = start_watchdog();
             loop {
                 tokio::select! {
                     biased;
@@ -122,9 +124,13 @@ impl Life<'_> {
         if hastened {
             tokio::time::resume();
         }
-        if matches!(self.death, Death::AtRow(_) | Death::BeforeCommit(_)) && lived.is_none() {
+        if matches!(
+            self.crash_point,
+            CrashPoint::AtRow(_) | CrashPoint::BeforeCommit(_)
+        ) && lived.is_none()
+        {
             // Continue with the files in their current state, in the middle of the transaction.
-            place.leave_behind()?;
+            place.switch_to_copy()?;
         }
         // The connection's thread resumes and finds that the process is gone.
         drop(release);
@@ -133,18 +139,18 @@ impl Life<'_> {
         if let Some(known) = known {
             told.clone_from(&known.borrow());
         }
-        lived.unwrap_or(Ok(End::Died))
+        lived.unwrap_or(Ok(RunEnd::Died))
     }
 
     fn host(&mut self, shutdown: CancellationToken) -> Arc<Host> {
-        let chance = Chance::of(self.chance.draw());
-        let portions = Portions::new(self.journal, self.entries, chance, shutdown.clone());
+        let chance = SeededRng::new(self.rng.next_u64());
+        let portions = BatchingJournal::new(self.journal, self.entries, chance, shutdown.clone());
         Arc::new(Host::new(
             Service::Projector,
             Arc::new(portions),
-            Arc::new(Still {
+            Arc::new(FixedAmbient {
                 now: self.journal.now(),
-                bytes: self.chance.bytes(),
+                bytes: self.rng.bytes(),
             }),
             Duration::from_secs(2),
             shutdown,
@@ -156,7 +162,7 @@ impl Life<'_> {
         host: Arc<Host>,
         writer: Writer,
         known: &mut Option<watch::Receiver<Positions>>,
-    ) -> Result<End, Difference> {
+    ) -> Result<RunEnd, Difference> {
         let shutdown = host.shutdown.clone();
         let feeds = Arc::new(Feeds::default());
         let (projection, positions) =
@@ -165,19 +171,19 @@ impl Life<'_> {
         let mut running = pin!(projection.run());
         tokio::select! {
             biased;
-            ended = &mut running => as_asked(ended, &shutdown)?,
+            ended = &mut running => check_clean_shutdown(ended, &shutdown)?,
             caught_up = self.caught_up(positions.clone()) => {
                 caught_up?;
                 shutdown.cancel();
-                as_asked(running.await, &shutdown)?;
+                check_clean_shutdown(running.await, &shutdown)?;
             }
         }
         // Which branch finishes first depends on thread scheduling, so the position determines the result.
-        let wanted = end(self.journal).await?;
+        let wanted = end_positions(self.journal).await?;
         Ok(if positions.borrow().covers(&wanted) {
-            End::CaughtUp
+            RunEnd::CaughtUp
         } else {
-            End::Died
+            RunEnd::Died
         })
     }
 
@@ -185,27 +191,30 @@ impl Life<'_> {
     /// stores incidents for the problems that it finds.
     async fn caught_up(&self, mut positions: watch::Receiver<Positions>) -> Result<(), Difference> {
         loop {
-            let wanted = end(self.journal).await?;
+            let wanted = end_positions(self.journal).await?;
             let covered = positions.wait_for(|reached| reached.covers(&wanted)).await;
             if covered.is_err() {
                 // The projection has exited. The code that awaits it reports the reason.
                 std::future::pending::<()>().await;
             }
-            if end(self.journal).await? == wanted {
+            if end_positions(self.journal).await? == wanted {
                 return Ok(());
             }
         }
     }
 
     async fn stalled(&self) -> Result<Difference, Difference> {
-        let end = end(self.journal).await?;
+        let end = end_positions(self.journal).await?;
         Ok(Difference::Stalled { end })
     }
 }
 
-fn as_asked(ended: anyhow::Result<()>, shutdown: &CancellationToken) -> Result<(), Difference> {
+fn check_clean_shutdown(
+    ended: anyhow::Result<()>,
+    shutdown: &CancellationToken,
+) -> Result<(), Difference> {
     match ended {
-        Err(error) => Err(Difference::Ended(chain(error.as_ref()))),
+        Err(error) => Err(Difference::Ended(format_error_chain(error.as_ref()))),
         Ok(()) if shutdown.is_cancelled() => Ok(()),
         Ok(()) => Err(Difference::Ended("no shutdown was requested".to_owned())),
     }
@@ -213,85 +222,89 @@ fn as_asked(ended: anyhow::Result<()>, shutdown: &CancellationToken) -> Result<(
 
 /// The planned crash of a process. It triggers on the thread of the database connection, which then blocks until
 /// the process is gone.
-struct Doom {
-    strike: Option<oneshot::Sender<()>>,
+struct CrashInjector {
+    trigger: Option<oneshot::Sender<()>>,
     released: Receiver<()>,
     shutdown: CancellationToken,
-    /// Dropped when the connection is closed, which notifies [`Life::live`].
+    /// Dropped when the connection is closed, which notifies [`ProjectorRun::run`].
     _open: mpsc::Sender<()>,
 }
 
-impl Doom {
-    async fn hang_over(mut self, writer: &mut Writer, death: Death) -> Result<(), sqlx::Error> {
+impl CrashInjector {
+    async fn install_hooks(
+        mut self,
+        writer: &mut Writer,
+        death: CrashPoint,
+    ) -> Result<(), sqlx::Error> {
         let mut handle = writer.connection.lock_handle().await?;
         let mut count = 0;
         match death {
-            Death::AtRow(row) => handle.set_update_hook(move |_| {
+            CrashPoint::AtRow(row) => handle.set_update_hook(move |_| {
                 count += 1;
                 if count == row {
-                    self.strike_and_wait();
+                    self.crash_and_wait();
                 }
             }),
-            Death::Never
-            | Death::BeforeCommit(_)
-            | Death::AfterCommit(_)
-            | Death::Stopped(_)
-            | Death::Refused(_) => handle.set_commit_hook(move || {
+            CrashPoint::Never
+            | CrashPoint::BeforeCommit(_)
+            | CrashPoint::AfterCommit(_)
+            | CrashPoint::Stopped(_)
+            | CrashPoint::Refused(_) => handle.set_commit_hook(move || {
                 count += 1;
-                self.commits(death, count)
+                self.on_commit(death, count)
             }),
         }
         Ok(())
     }
 
     /// Handles the commit with the number `count`, and returns whether it may proceed.
-    fn commits(&mut self, death: Death, count: u64) -> bool {
+    fn on_commit(&mut self, death: CrashPoint, count: u64) -> bool {
         match death {
-            Death::BeforeCommit(commit) if commit == count => {
-                self.strike_and_wait();
+            CrashPoint::BeforeCommit(commit) if commit == count => {
+                self.crash_and_wait();
                 false
             }
-            Death::AfterCommit(commit) if commit == count => {
-                self.strike_and_wait();
+            CrashPoint::AfterCommit(commit) if commit == count => {
+                self.crash_and_wait();
                 true
             }
-            Death::Stopped(commit) if commit == count => {
+            CrashPoint::Stopped(commit) if commit == count => {
                 self.shutdown.cancel();
                 true
             }
-            Death::Refused(commit) if commit == count => {
-                self.strike();
+            CrashPoint::Refused(commit) if commit == count => {
+                self.crash();
                 false
             }
-            Death::Never
-            | Death::AtRow(_)
-            | Death::BeforeCommit(_)
-            | Death::AfterCommit(_)
-            | Death::Stopped(_)
-            | Death::Refused(_) => true,
+            CrashPoint::Never
+            | CrashPoint::AtRow(_)
+            | CrashPoint::BeforeCommit(_)
+            | CrashPoint::AfterCommit(_)
+            | CrashPoint::Stopped(_)
+            | CrashPoint::Refused(_) => true,
         }
     }
 
-    fn strike(&mut self) {
-        if let Some(strike) = self.strike.take() {
+    fn crash(&mut self) {
+        if let Some(strike) = self.trigger.take() {
             // There is no receiver if the run has already ended.
             let _ = strike.send(());
         }
     }
 
-    fn strike_and_wait(&mut self) {
-        self.strike();
+    fn crash_and_wait(&mut self) {
+        self.crash();
         // The thread is released by dropping the sender, which yields an error.
         let _ = self.released.recv();
     }
 }
 
-/// Fires after [`PATIENCE`] of real time, even if the runtime's clock is paused. Dropping the sender cancels it.
-fn alarm() -> (std::sync::mpsc::Sender<()>, oneshot::Receiver<()>) {
+/// Fires after [`RUN_TIMEOUT`] of real time, even if the runtime's clock is paused. Dropping the sender cancels it.
+fn start_watchdog() -> (std::sync::mpsc::Sender<()>, oneshot::Receiver<()>) {
     let (cancel, cancelled) = std::sync::mpsc::channel();
     let (bell, rung) = oneshot::channel();
     std::thread::spawn(move || {
-        if cancelled.recv_timeout(PATIENCE) == Err(std::sync::mpsc::RecvTimeoutError::Timeout) {
+        if cancelled.recv_timeout(RUN_TIMEOUT) == Err(std::sync::mpsc::RecvTimeoutError::Timeout) {
             let _ = bell.send(());
         }
     });
@@ -299,12 +312,12 @@ fn alarm() -> (std::sync::mpsc::Sender<()>, oneshot::Receiver<()>) {
 }
 
 /// A fixed time and fixed random bytes, for a process that makes no decisions.
-struct Still {
+struct FixedAmbient {
     now: Timestamp,
     bytes: [u8; 32],
 }
 
-impl Ambient for Still {
+impl Ambient for FixedAmbient {
     fn now(&self) -> Timestamp {
         self.now
     }
@@ -315,8 +328,8 @@ impl Ambient for Still {
 }
 
 /// Returns the last position of each non-empty stream.
-pub async fn end(journal: &MemoryJournal) -> Result<Positions, TailError> {
-    let mut end = Positions::beginning();
+pub async fn end_positions(journal: &MemoryJournal) -> Result<Positions, TailError> {
+    let mut end = Positions::start();
     for stream in journal.streams() {
         let sequence = journal.last_sequence(stream).await?;
         if sequence > 0 {

@@ -8,13 +8,13 @@ use std::{
 };
 
 /// A private temporary directory, in memory if the system supports that. It is removed on drop.
-pub struct Place {
+pub struct DatabaseDir {
     directory: PathBuf,
     /// The number of times that a process has left its files behind.
     copies: u32,
 }
 
-impl Place {
+impl DatabaseDir {
     pub fn new() -> io::Result<Self> {
         static PLACES: AtomicU64 = AtomicU64::new(0);
         let memory = Path::new("/dev/shm");
@@ -47,7 +47,7 @@ impl Place {
 
     /// Switches to a copy of the files in their current state. Later writes to the originals have no effect, as
     /// after `kill -9`.
-    pub fn leave_behind(&mut self) -> io::Result<()> {
+    pub fn switch_to_copy(&mut self) -> io::Result<()> {
         let wal = |database: PathBuf| database.with_extension("db-wal");
         let before = self.database();
         self.copies += 1;
@@ -59,7 +59,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for DatabaseDir {
     fn drop(&mut self) {
         // At worst a small directory remains.
         let _ = fs::remove_dir_all(&self.directory);

@@ -11,7 +11,7 @@ use contracts::{
     event::Service,
     ids::WorkspaceId,
     position::{Position, Positions, StreamId},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -19,7 +19,7 @@ use journal::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::AppendError,
     delivery::{ConsumerSpec, Deliveries},
-    history::{LoadError, Page, Read},
+    history::{LoadError, Page, ReadConsistency},
     layout::StreamCount,
     memory::MemoryJournal,
     object::ObjectError,
@@ -32,31 +32,31 @@ use journal::{
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 
 /// The possible batch sizes. Small batches are typical of a quiet log, and large ones of a long log.
-const PORTIONS: [u64; 6] = [1, 2, 5, 20, 100, 512];
+const BATCH_SIZES: [u64; 6] = [1, 2, 5, 20, 100, 512];
 
 /// The percentage of batches before which the connection is lost.
-const LOST_PERCENT: u64 = 10;
+const DISCONNECT_PERCENT: u64 = 10;
 
 /// A message, with its position and the time at which the broker stored it.
-type Stored = (Position, Option<Timestamp>, Raw);
+type StoredMessage = (Position, Option<Timestamp>, Raw);
 
-pub struct Portions {
+pub struct BatchingJournal {
     journal: MemoryJournal,
-    stored: Vec<Stored>,
-    chance: Chance,
+    stored: Vec<StoredMessage>,
+    rng: SeededRng,
     epoch: watch::Sender<u64>,
     /// Cancelled when the process stops. The projection then receives no more events.
     shutdown: CancellationToken,
 }
 
-impl Portions {
+impl BatchingJournal {
     pub fn new(
         journal: &MemoryJournal,
         entries: &[Entry],
-        chance: Chance,
+        chance: SeededRng,
         shutdown: CancellationToken,
     ) -> Self {
         let stored = entries
@@ -65,31 +65,31 @@ impl Portions {
         Self {
             journal: journal.clone(),
             stored: stored.collect(),
-            chance,
+            rng: chance,
             epoch: watch::Sender::new(0),
             shutdown,
         }
     }
 }
 
-struct Cut {
+struct BatchingTail {
     /// The events that were stored before the projection started, by stream.
-    unread: BTreeMap<StreamId, VecDeque<Stored>>,
+    unread: BTreeMap<StreamId, VecDeque<StoredMessage>>,
     /// The events that are stored later.
     after: Box<dyn Tail>,
-    chance: Chance,
+    rng: SeededRng,
     epoch: watch::Sender<u64>,
     shutdown: CancellationToken,
 }
 
-impl Cut {
+impl BatchingTail {
     /// Takes a few events from one stream at a time, because events are totally ordered only within a stream.
-    fn portion(&mut self, size: usize) -> Vec<Entry> {
+    fn next_batch(&mut self, size: usize) -> Vec<Entry> {
         let mut portion = Vec::new();
         while portion.len() < size && !self.unread.is_empty() {
             let streams: Vec<StreamId> = self.unread.keys().copied().collect();
-            let stream = self.chance.pick(&streams, StreamId::Catalogue);
-            let run = usize::try_from(self.chance.between(1, 8)).unwrap_or(1);
+            let stream = self.rng.pick(&streams, StreamId::Catalogue);
+            let run = usize::try_from(self.rng.between(1, 8)).unwrap_or(1);
             let run = run.min(size - portion.len());
             if let Some(unread) = self.unread.get_mut(&stream) {
                 let taken = unread.drain(..run.min(unread.len()));
@@ -104,9 +104,9 @@ impl Cut {
 }
 
 #[async_trait]
-impl Tail for Cut {
+impl Tail for BatchingTail {
     async fn next(&mut self) -> Entry {
-        match self.portion(1).pop() {
+        match self.next_batch(1).pop() {
             Some(entry) => entry,
             None => self.after.next().await,
         }
@@ -119,16 +119,16 @@ impl Tail for Cut {
         if self.unread.is_empty() {
             return self.after.next_batch(max).await;
         }
-        if self.chance.percent(LOST_PERCENT) {
+        if self.rng.percent(DISCONNECT_PERCENT) {
             self.epoch.send_modify(|epoch| *epoch += 1);
         }
-        let size = usize::try_from(self.chance.pick(&PORTIONS, 1)).unwrap_or(max);
-        self.portion(size.min(max))
+        let size = usize::try_from(self.rng.pick(&BATCH_SIZES, 1)).unwrap_or(max);
+        self.next_batch(size.min(max))
     }
 }
 
 #[async_trait]
-impl Connection for Portions {
+impl Connection for BatchingJournal {
     fn epoch(&self) -> u64 {
         *self.epoch.borrow()
     }
@@ -143,8 +143,8 @@ impl Connection for Portions {
         self.journal.is_connected()
     }
 
-    async fn waiting(&self) -> Result<u64, Unavailable> {
-        self.journal.waiting().await
+    async fn backlog(&self) -> Result<u64, Unavailable> {
+        self.journal.backlog().await
     }
 
     async fn close(&self) {
@@ -153,7 +153,7 @@ impl Connection for Portions {
 }
 
 #[async_trait]
-impl Aggregates for Portions {
+impl Aggregates for BatchingJournal {
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError> {
         self.journal.append(envelope).await
     }
@@ -161,8 +161,8 @@ impl Aggregates for Portions {
     async fn load(
         &self,
         aggregate: &AggregateId,
-        read: Read,
-    ) -> Result<Vec<(Position, Recorded)>, LoadError> {
+        read: ReadConsistency,
+    ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
         self.journal.load(aggregate, read).await
     }
 
@@ -180,10 +180,10 @@ impl Aggregates for Portions {
 }
 
 #[async_trait]
-impl Streams for Portions {
+impl Streams for BatchingJournal {
     async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError> {
         let mut known = after.clone();
-        let mut unread: BTreeMap<StreamId, VecDeque<Stored>> = BTreeMap::new();
+        let mut unread: BTreeMap<StreamId, VecDeque<StoredMessage>> = BTreeMap::new();
         for (position, stored_at, raw) in &self.stored {
             if after.get(position.stream) < position.sequence {
                 known.advance(*position);
@@ -191,10 +191,10 @@ impl Streams for Portions {
                 unread.push_back((*position, *stored_at, raw.clone()));
             }
         }
-        Ok(Box::new(Cut {
+        Ok(Box::new(BatchingTail {
             unread,
             after: self.journal.tail(&known, scope).await?,
-            chance: self.chance.clone(),
+            rng: self.rng.clone(),
             epoch: self.epoch.clone(),
             shutdown: self.shutdown.clone(),
         }))
@@ -223,7 +223,7 @@ impl Streams for Portions {
 }
 
 #[async_trait]
-impl Timers for Portions {
+impl Timers for BatchingJournal {
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
         self.journal.arm(timer).await
     }
@@ -239,7 +239,7 @@ impl Timers for Portions {
 }
 
 #[async_trait]
-impl Objects for Portions {
+impl Objects for BatchingJournal {
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
         self.journal.put_object(bytes).await
     }
@@ -250,7 +250,7 @@ impl Objects for Portions {
 }
 
 #[async_trait]
-impl Messaging for Portions {
+impl Messaging for BatchingJournal {
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {
         self.journal.request(request).await
     }
@@ -259,8 +259,8 @@ impl Messaging for Portions {
         self.journal.serve(subject, queue).await
     }
 
-    async fn tell_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
-        self.journal.tell_turn(turn).await
+    async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
+        self.journal.announce_turn(turn).await
     }
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {

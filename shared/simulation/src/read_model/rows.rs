@@ -75,7 +75,7 @@ pub enum Cell {
 
 /// The expected value of a column.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Expected {
+pub enum ExpectedCell {
     Is(Cell),
     /// JSON with the same content.
     Says(Value),
@@ -112,7 +112,7 @@ impl fmt::Display for Cell {
     }
 }
 
-impl fmt::Display for Expected {
+impl fmt::Display for ExpectedCell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Is(cell) => cell.fmt(f),
@@ -122,14 +122,14 @@ impl fmt::Display for Expected {
     }
 }
 
-impl From<Cell> for Expected {
+impl From<Cell> for ExpectedCell {
     fn from(cell: Cell) -> Self {
         Self::Is(cell)
     }
 }
 
-impl Expected {
-    fn holds_for(&self, found: &Cell) -> bool {
+impl ExpectedCell {
+    fn matches(&self, found: &Cell) -> bool {
         match (self, found) {
             (Self::Any, _) => true,
             (Self::Is(expected), found) => expected == found,
@@ -144,18 +144,18 @@ impl Expected {
 /// The rows of one table, by key.
 pub struct Rows {
     pub table: &'static Table,
-    pub rows: BTreeMap<Vec<Cell>, Vec<Expected>>,
+    pub rows: BTreeMap<Vec<Cell>, Vec<ExpectedCell>>,
 }
 
 impl Rows {
-    pub fn none(table: &'static Table) -> Self {
+    pub fn empty(table: &'static Table) -> Self {
         Self {
             table,
             rows: BTreeMap::new(),
         }
     }
 
-    pub fn insert<const KEY: usize>(&mut self, key: [Cell; KEY], rest: Vec<Expected>) {
+    pub fn insert<const KEY: usize>(&mut self, key: [Cell; KEY], rest: Vec<ExpectedCell>) {
         self.rows.insert(key.into(), rest);
     }
 }
@@ -195,15 +195,15 @@ fn compare_table(expected: &Rows, found: &[SqliteRow]) -> Result<(), Difference>
         let Some(expected) = expected.rows.get(&key) else {
             return Err(Difference::Invented {
                 table: table.name,
-                key: named(&key),
+                key: format_key(&key),
             });
         };
         let columns = table.columns.iter().skip(table.key);
         for ((column, expected), found) in columns.zip(expected).zip(&rest) {
-            if !expected.holds_for(found) {
+            if !expected.matches(found) {
                 return Err(Difference::Column {
                     table: table.name,
-                    key: named(&key),
+                    key: format_key(&key),
                     column,
                     expected: expected.to_string(),
                     found: found.to_string(),
@@ -220,7 +220,7 @@ fn compare_table(expected: &Rows, found: &[SqliteRow]) -> Result<(), Difference>
         let missing = expected.rows.keys().find(|key| !keys.contains(*key));
         return Err(Difference::Missing {
             table: table.name,
-            key: missing.map(|key| named(key)).unwrap_or_default(),
+            key: missing.map(|key| format_key(key)).unwrap_or_default(),
         });
     }
     Ok(())
@@ -239,7 +239,7 @@ fn cell(row: &SqliteRow, index: usize) -> Result<Cell, sqlx::Error> {
     })
 }
 
-fn named(key: &[Cell]) -> String {
+fn format_key(key: &[Cell]) -> String {
     let parts: Vec<String> = key.iter().map(Cell::to_string).collect();
     parts.join(" ")
 }

@@ -8,16 +8,17 @@ use contracts::{
 };
 
 use super::{
-    Action, Again, Bundle, Control, Covered, Ending, INSTANCES, Instance, Name, Person, Plan,
-    Point, Said, Script, Shown, Skill, Submit, Timed, Told, Vote, When, Wire, Workers,
+    Action, Bundle, Control, CrashSite, EndingBehavior, ExecutionName, HoldTarget, INSTANCES,
+    Instance, LatencyProfile, MessageKind, Person, Plan, RedeliveryScope, ReviewedContent, Script,
+    Skill, Submit, SubmittedResolution, TimedAction, Vote, When, Workers,
 };
 
 /// A line that cannot be parsed.
 #[derive(Debug, thiserror::Error)]
-#[error("line {line}: {why}")]
+#[error("line {line}: {reason}")]
 pub struct InvalidScript {
     line: usize,
-    why: String,
+    reason: String,
 }
 
 /// Assigns a keyword to each variant of an enum, for formatting and parsing.
@@ -51,19 +52,19 @@ macro_rules! words {
 }
 
 words! {
-    Wire { "prompt" = Prompt, "noisy" = Noisy }
+    LatencyProfile { "prompt" = Prompt, "noisy" = Noisy }
     Workers { "honest" = Honest, "moody" = Moody }
-    Again { "held" = Held, "everything" = Everything }
-    Ending { "answered" = Promise, "silence" = Silence }
-    Shown {
+    RedeliveryScope { "held" = Held, "everything" = Everything }
+    EndingBehavior { "answered" = Promise, "silence" = Silence }
+    ReviewedContent {
         "everything" = Everything,
         "nothing" = Nothing,
         "other-plan" = OtherPlan,
         "other-inputs" = OtherInputs,
         "other-block" = OtherBlock,
     }
-    Said { "done" = Done, "misfit" = Misfit, "not-done" = NotDone, "again" = Again }
-    Point {
+    SubmittedResolution { "done" = Done, "misfit" = Misfit, "not-done" = NotDone, "again" = Again }
+    CrashSite {
         "now" = Now,
         "before-append" = BeforeAppend,
         "after-append" = AfterAppend,
@@ -107,7 +108,7 @@ words! {
         "saga" = Saga,
         "payout" = Payout,
     }
-    Told { "signal" = Signal, "other" = Other, "comment" = Comment, "caller" = Caller, "correction" = Correction }
+    MessageKind { "signal" = Signal, "other" = Other, "comment" = Comment, "caller" = Caller, "correction" = Correction }
     Control {
         "pause-run" = Pause,
         "resume-run" = Resume,
@@ -125,17 +126,17 @@ words! {
         "budgeted-deputies" = BudgetedDeputies,
         "broken" = Broken,
     }
-    Covered { "everywhere" = Everywhere, "all" = All, "shop" = Shop, "publisher" = Publisher, "ada" = Ada }
+    HoldTarget { "everywhere" = Everywhere, "all" = All, "shop" = Shop, "publisher" = Publisher, "ada" = Ada }
     Skill { "shop" = Shop, "shop-2" = Shop2, "mail" = Mail, "forged" = Forged }
 }
 
-impl fmt::Display for Name {
+impl fmt::Display for ExecutionName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "e{}", self.0)
     }
 }
 
-impl FromStr for Name {
+impl FromStr for ExecutionName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -180,9 +181,9 @@ impl fmt::Display for Script {
         writeln!(
             f,
             "world seed={} wire={} workers={} ending={} streams={}",
-            self.seed, self.wire, self.workers, self.ending, self.streams
+            self.seed, self.latency, self.workers, self.ending, self.streams
         )?;
-        for Timed { when, action } in &self.actions {
+        for TimedAction { when, action } in &self.actions {
             writeln!(f, "{when} {action}")?;
         }
         Ok(())
@@ -238,7 +239,7 @@ impl fmt::Display for Action {
                     by,
                     plan,
                     keyed,
-                    by_hand,
+                    manual_start: by_hand,
                     mode: asked,
                     deadline_ms,
                     via,
@@ -275,7 +276,7 @@ impl fmt::Display for Action {
                 write!(
                     f,
                     "{verb} {} by={} thinks={} shows={} via={}",
-                    vote.of, vote.by, vote.thinks_ms, vote.shows, vote.via
+                    vote.execution, vote.by, vote.delay_ms, vote.reviewed, vote.via
                 )
             }
             Self::Cancel { of, by, via } => write!(f, "cancel {of} by={by} via={via}"),
@@ -332,13 +333,13 @@ impl FromStr for Script {
             .zip(text.lines())
             .map(|(line, text)| (line, text.trim()))
             .filter(|(_, text)| !text.is_empty() && !text.starts_with('#'));
-        let at = |line: usize| move |why: String| InvalidScript { line, why };
+        let at = |line: usize| move |why: String| InvalidScript { line, reason: why };
         let (line, head) = lines
             .next()
             .ok_or_else(|| at(1)("a script must start with `world …`".to_owned()))?;
-        let mut script = world(head).map_err(at(line))?;
+        let mut script = parse_world(head).map_err(at(line))?;
         for (line, text) in lines {
-            let timed = timed(text).map_err(at(line))?;
+            let timed = parse_timed_action(text).map_err(at(line))?;
             if script
                 .actions
                 .last()
@@ -357,12 +358,12 @@ impl FromStr for Script {
 /// The words of a line: a verb, its object, and named values.
 struct Words<'a> {
     verb: &'a str,
-    about: Option<&'a str>,
+    object: Option<&'a str>,
     named: BTreeMap<&'a str, &'a str>,
 }
 
 impl<'a> Words<'a> {
-    fn of(text: &'a str) -> Result<Self, String> {
+    fn parse(text: &'a str) -> Result<Self, String> {
         let mut words = text.split_whitespace();
         let verb = words.next().ok_or("missing action")?;
         let mut about = None;
@@ -376,12 +377,16 @@ impl<'a> Words<'a> {
                 None => return Err(format!("unexpected word `{word}`: expected `name=value`")),
             }
         }
-        Ok(Self { verb, about, named })
+        Ok(Self {
+            verb,
+            object: about,
+            named,
+        })
     }
 
-    fn about<T: FromStr<Err = String>>(&self) -> Result<T, String> {
+    fn object<T: FromStr<Err = String>>(&self) -> Result<T, String> {
         let about = self
-            .about
+            .object
             .ok_or_else(|| format!("`{}` requires an argument", self.verb))?;
         about.parse()
     }
@@ -406,19 +411,19 @@ impl<'a> Words<'a> {
         self.named.remove("mode").map(parse_mode).transpose()
     }
 
-    fn yes(&mut self, name: &str) -> bool {
+    fn flag(&mut self, name: &str) -> bool {
         self.named.remove(name) == Some("yes")
     }
 }
 
-fn world(text: &str) -> Result<Script, String> {
-    let mut words = Words::of(text)?;
+fn parse_world(text: &str) -> Result<Script, String> {
+    let mut words = Words::parse(text)?;
     if words.verb != "world" {
         return Err("a script must start with `world …`".to_owned());
     }
     Ok(Script {
         seed: words.number("seed")?,
-        wire: words.word("wire")?,
+        latency: words.word("wire")?,
         workers: words.word("workers")?,
         ending: words.word("ending")?,
         streams: words.number("streams")?,
@@ -426,28 +431,28 @@ fn world(text: &str) -> Result<Script, String> {
     })
 }
 
-fn timed(text: &str) -> Result<Timed, String> {
+fn parse_timed_action(text: &str) -> Result<TimedAction, String> {
     let (at, rest) = text
         .split_once(' ')
         .ok_or("expected a time followed by an action")?;
     let when = at.parse()?;
-    let mut words = Words::of(rest)?;
-    let action = action(&mut words)?;
+    let mut words = Words::parse(rest)?;
+    let action = parse_action(&mut words)?;
     match words.named.keys().next() {
         Some(name) => Err(format!("`{}` does not accept `{name}=`", words.verb)),
-        None => Ok(Timed { when, action }),
+        None => Ok(TimedAction { when, action }),
     }
 }
 
 #[expect(clippy::too_many_lines, reason = "one match arm per verb")]
-fn action(words: &mut Words<'_>) -> Result<Action, String> {
+fn parse_action(words: &mut Words<'_>) -> Result<Action, String> {
     Ok(match words.verb {
         "submit" => Action::Submit(Submit {
-            name: words.about()?,
+            name: words.object()?,
             by: words.word("by")?,
             plan: words.word("plan")?,
-            keyed: words.yes("keyed"),
-            by_hand: words.yes("by-hand"),
+            keyed: words.flag("keyed"),
+            manual_start: words.flag("by-hand"),
             mode: words.mode()?.unwrap_or(Mode::Autonomous),
             deadline_ms: words
                 .named
@@ -457,77 +462,77 @@ fn action(words: &mut Words<'_>) -> Result<Action, String> {
             via: words.number("via")?,
         }),
         "repeat" => Action::Repeat {
-            of: words.about()?,
+            of: words.object()?,
             other_body: words.text("body")? == "other",
             via: words.number("via")?,
         },
         "offer-draft" => Action::OfferDraft {
-            of: words.about()?,
+            of: words.object()?,
             plan: words.word("plan")?,
             via: words.number("via")?,
         },
         "ask-plan" => Action::AskPlan {
-            of: words.about()?,
+            of: words.object()?,
             via: words.number("via")?,
         },
         verb @ ("approve" | "reject") => Action::Vote(Vote {
-            of: words.about()?,
+            execution: words.object()?,
             approves: verb == "approve",
             by: words.word("by")?,
-            thinks_ms: words.number("thinks")?,
-            shows: words.word("shows")?,
+            delay_ms: words.number("thinks")?,
+            reviewed: words.word("shows")?,
             via: words.number("via")?,
         }),
         "cancel" => Action::Cancel {
-            of: words.about()?,
+            of: words.object()?,
             by: words.word("by")?,
             via: words.number("via")?,
         },
         "tell" => Action::Tell {
-            of: words.about()?,
+            of: words.object()?,
             what: words.word("what")?,
             via: words.number("via")?,
         },
         "start" => Action::Start {
-            of: words.about()?,
+            of: words.object()?,
             mode: words.mode()?,
             via: words.number("via")?,
         },
         "verify" => Action::Verify {
-            of: words.about()?,
+            of: words.object()?,
             via: words.number("via")?,
         },
         verb @ ("pause-run" | "resume-run" | "retry-run" | "redo-run" | "abort-run") => {
             Action::Control {
-                of: words.about()?,
+                of: words.object()?,
                 what: verb.parse()?,
                 via: words.number("via")?,
             }
         }
         "resolve" => Action::Resolve {
-            of: words.about()?,
+            of: words.object()?,
             by: words.word("by")?,
             said: words.word("said")?,
             via: words.number("via")?,
         },
         "activate" => Action::Activate {
-            bundle: words.about()?,
+            bundle: words.object()?,
             via: words.number("via")?,
         },
         "install" => Action::Install {
-            skill: words.about()?,
+            skill: words.object()?,
             via: words.number("via")?,
         },
         "disable" => Action::Disable {
-            skill: words.about()?,
+            skill: words.object()?,
             via: words.number("via")?,
         },
         "hold" => Action::Hold {
-            what: words.about()?,
+            what: words.object()?,
             via: words.number("via")?,
         },
         "lift" => Action::Lift {
-            what: words.about()?,
+            what: words.object()?,
             via: words.number("via")?,
         },
         "schedule" => Action::Schedule {
@@ -539,22 +544,22 @@ fn action(words: &mut Words<'_>) -> Result<Action, String> {
             via: words.number("via")?,
         },
         "crash" => Action::Crash {
-            who: words.about()?,
+            who: words.object()?,
             at: words.word("at")?,
         },
         "pause" => Action::Pause {
-            who: words.about()?,
+            who: words.object()?,
             ms: words.number("for")?,
         },
         "hesitate" => Action::Hesitate {
-            who: words.about()?,
+            who: words.object()?,
             ms: words.number("for")?,
         },
         "restart" => Action::Restart {
-            who: words.about()?,
+            who: words.object()?,
         },
         "step-clock" => Action::StepClock {
-            who: words.about()?,
+            who: words.object()?,
             ms: words.number("by")?,
         },
         "outage" => Action::Outage {
@@ -564,11 +569,11 @@ fn action(words: &mut Words<'_>) -> Result<Action, String> {
             ms: words.number("for")?,
         },
         "lose-answers" => Action::LoseAnswers {
-            who: words.about()?,
+            who: words.object()?,
             count: words.number("count")?,
         },
         "lose-acks" => Action::LoseAcks {
-            who: words.about()?,
+            who: words.object()?,
             count: words.number("count")?,
         },
         "deliver-again" => Action::DeliverAgain {

@@ -3,7 +3,7 @@
 use contracts::limit::{Limit, Window};
 use serde_json::{Value, json};
 
-use super::DEPUTIES;
+use super::DEPUTY_ANNOTATIONS;
 use crate::script::Bundle;
 
 /// The daily payment budget, in minor units.
@@ -41,7 +41,7 @@ unless {{ context has limits.payments.amount && context.limits.payments.amount.m
         return format!(
             r#"{budget}
 @id("deputies-approve-payments")
-{DEPUTIES}
+{DEPUTY_ANNOTATIONS}
 permit (principal, action == Action::"runAssisted", resource == SkillAction::"shop/pay");
 "#
         );

@@ -5,51 +5,51 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use journal::{
     Unavailable,
-    delivery::{Acknowledge, Deliveries, Delivery, Handle, Unanswered},
+    delivery::{Acknowledge, Deliveries, Delivery, Handle, OutstandingCounter},
     stored::Entry,
     tail::Tail,
     turn::{Turn, Turns},
 };
 use tokio::time::{Duration, sleep_until};
 
-use super::{Call, Line};
+use super::{CallKind, ProcessLink};
 
-pub(super) struct Consumed {
+pub(super) struct FaultyDeliveries {
     inner: Box<dyn Deliveries>,
-    line: Arc<Line>,
+    link: Arc<ProcessLink>,
     /// A delivery that has arrived and has not been returned yet. If the process is paused in between, it receives
     /// the delivery afterward.
     waiting: Option<Delivery>,
 }
 
-impl Consumed {
-    pub fn new(inner: Box<dyn Deliveries>, line: Arc<Line>) -> Self {
+impl FaultyDeliveries {
+    pub fn new(inner: Box<dyn Deliveries>, line: Arc<ProcessLink>) -> Self {
         Self {
             inner,
-            line,
+            link: line,
             waiting: None,
         }
     }
 }
 
 #[async_trait]
-impl Deliveries for Consumed {
+impl Deliveries for FaultyDeliveries {
     async fn next(&mut self) -> Delivery {
         if self.waiting.is_none() {
-            self.line.awake().await;
-            while self.line.sea.is_out() {
-                sleep_until(self.line.sea.outage_until()).await;
+            self.link.wait_until_running().await;
+            while self.link.network.is_in_outage() {
+                sleep_until(self.link.network.outage_until()).await;
             }
             self.waiting = Some(self.inner.next().await);
         }
-        self.line.awake().await;
+        self.link.wait_until_running().await;
         match self.waiting.take() {
             Some(delivery) => {
-                self.line.heard(&delivery.message);
+                self.link.notify_delivered(&delivery.message);
                 Delivery {
-                    handle: Arc::new(Answering {
+                    handle: Arc::new(FaultyAcknowledger {
                         inner: Arc::clone(&delivery.handle),
-                        line: Arc::clone(&self.line),
+                        link: Arc::clone(&self.link),
                     }),
                     ..delivery
                 }
@@ -58,36 +58,36 @@ impl Deliveries for Consumed {
         }
     }
 
-    fn unanswered(&self) -> Unanswered {
-        self.inner.unanswered()
+    fn outstanding_counter(&self) -> OutstandingCounter {
+        self.inner.outstanding_counter()
     }
 
     async fn stop(self: Box<Self>) -> Result<(), Unavailable> {
-        let number = self.line.out(Call::Other).await;
+        let number = self.link.transmit_call(CallKind::Other).await;
         let stopped = self.inner.stop().await;
-        self.line.back(Call::Other, number).await;
+        self.link.transmit_response(CallKind::Other, number).await;
         stopped
     }
 }
 
-struct Answering {
+struct FaultyAcknowledger {
     inner: Handle,
-    line: Arc<Line>,
+    link: Arc<ProcessLink>,
 }
 
 #[async_trait]
-impl Acknowledge for Answering {
+impl Acknowledge for FaultyAcknowledger {
     async fn ack(&self) -> Result<(), Unavailable> {
-        self.line.out(Call::Ack).await;
-        if self.line.loses_ack() {
+        self.link.transmit_call(CallKind::Ack).await;
+        if self.link.should_drop_ack() {
             return Ok(());
         }
         self.inner.ack().await
     }
 
     async fn in_progress(&self) -> Result<(), Unavailable> {
-        self.line.out(Call::Other).await;
-        self.line.reached("report progress")?;
+        self.link.transmit_call(CallKind::Other).await;
+        self.link.check_available("report progress")?;
         self.inner.in_progress().await
     }
 
@@ -96,53 +96,53 @@ impl Acknowledge for Answering {
     }
 
     async fn retry_later(&self, delay: Duration) -> Result<(), Unavailable> {
-        self.line.out(Call::Other).await;
-        if self.line.loses_ack() {
+        self.link.transmit_call(CallKind::Other).await;
+        if self.link.should_drop_ack() {
             return Ok(());
         }
         self.inner.retry_later(delay).await
     }
 }
 
-pub(super) struct Followed {
+pub(super) struct FaultyTail {
     inner: Box<dyn Tail>,
-    line: Arc<Line>,
+    link: Arc<ProcessLink>,
 }
 
-impl Followed {
-    pub fn new(inner: Box<dyn Tail>, line: Arc<Line>) -> Self {
-        Self { inner, line }
+impl FaultyTail {
+    pub fn new(inner: Box<dyn Tail>, line: Arc<ProcessLink>) -> Self {
+        Self { inner, link: line }
     }
 }
 
 #[async_trait]
-impl Tail for Followed {
+impl Tail for FaultyTail {
     async fn next(&mut self) -> Entry {
-        self.line.awake().await;
+        self.link.wait_until_running().await;
         self.inner.next().await
     }
 
     async fn next_batch(&mut self, max: usize) -> Vec<Entry> {
-        self.line.awake().await;
+        self.link.wait_until_running().await;
         self.inner.next_batch(max).await
     }
 }
 
-pub(super) struct Heard {
+pub(super) struct FaultyTurns {
     inner: Box<dyn Turns>,
-    line: Arc<Line>,
+    link: Arc<ProcessLink>,
 }
 
-impl Heard {
-    pub fn new(inner: Box<dyn Turns>, line: Arc<Line>) -> Self {
-        Self { inner, line }
+impl FaultyTurns {
+    pub fn new(inner: Box<dyn Turns>, line: Arc<ProcessLink>) -> Self {
+        Self { inner, link: line }
     }
 }
 
 #[async_trait]
-impl Turns for Heard {
+impl Turns for FaultyTurns {
     async fn next(&mut self) -> Turn {
-        self.line.awake().await;
+        self.link.wait_until_running().await;
         self.inner.next().await
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! Implementations disagree on ideographs. ICU builds order them either by radical and stroke, as Node.js does, or
 //! by code point, and the first order changes with the Unicode version. Some keys also compare as equal, so they
-//! stay in the order in which the signer inserted them. Keys whose order depends on either case are [`Unsettled`].
+//! stay in the order in which the signer inserted them. Keys whose order depends on either case are [`AmbiguousOrder`].
 
 use std::{array, cmp::Ordering, fmt, sync::LazyLock};
 
@@ -15,12 +15,12 @@ use unicode_normalization::UnicodeNormalization as _;
 
 /// The reason why the signing order of two keys is ambiguous.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Unsettled {
+pub enum AmbiguousOrder {
     Equal,
     Ideographs,
 }
 
-impl fmt::Display for Unsettled {
+impl fmt::Display for AmbiguousOrder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Equal => "sort as equal, so their signing order is ambiguous",
@@ -32,29 +32,29 @@ impl fmt::Display for Unsettled {
 }
 
 /// Compares two different keys in an object.
-pub fn compare(left: &str, right: &str) -> Result<Ordering, Unsettled> {
+pub fn compare(left: &str, right: &str) -> Result<Ordering, AmbiguousOrder> {
     if array_index(left).is_some() || array_index(right).is_some() {
-        return Ok(total(left, right));
+        return Ok(total_order(left, right));
     }
-    if ideographs_decide(left, right) {
-        return Err(Unsettled::Ideographs);
+    if differ_in_ideographs(left, right) {
+        return Err(AmbiguousOrder::Ideographs);
     }
-    let order = collated(left, right);
+    let order = collate(left, right);
     if order.is_eq() && left != right {
-        return Err(Unsettled::Equal);
+        return Err(AmbiguousOrder::Equal);
     }
     Ok(order)
 }
 
 /// Compares keys by a total order that agrees with [`compare`] wherever that succeeds.
-pub(super) fn total(left: &str, right: &str) -> Ordering {
+pub(super) fn total_order(left: &str, right: &str) -> Ordering {
     // JavaScript lists array-index keys first, in numeric order, regardless of insertion order. Only the other
     // keys keep their sorted order.
     match (array_index(left), array_index(right)) {
         (Some(left), Some(right)) => left.cmp(&right),
         (Some(_), None) => Ordering::Less,
         (None, Some(_)) => Ordering::Greater,
-        (None, None) => collated(left, right).then_with(|| left.cmp(right)),
+        (None, None) => collate(left, right).then_with(|| left.cmp(right)),
     }
 }
 
@@ -68,22 +68,22 @@ fn array_index(key: &str) -> Option<u32> {
 
 /// Compares two keys by the root collation. Nearly all keys are printable ASCII, which is compared without Unicode
 /// tables, because the digests that plans are pinned to must not change with the Unicode version.
-fn collated(left: &str, right: &str) -> Ordering {
+fn collate(left: &str, right: &str) -> Ordering {
     if is_printable_ascii(left) && is_printable_ascii(right) {
-        return collated_ascii(left, right);
+        return collate_ascii(left, right);
     }
-    WHOLE
+    FULL_COLLATOR
         .as_ref()
         .map_or(Ordering::Equal, |collator| collator.compare(left, right))
 }
 
 /// The root collation. It is `None` if the build omits its data, in which case every order that needs it is
 /// ambiguous.
-static WHOLE: LazyLock<Option<CollatorBorrowed<'static>>> =
+static FULL_COLLATOR: LazyLock<Option<CollatorBorrowed<'static>>> =
     LazyLock::new(|| collator(Strength::Tertiary));
 
 /// The root collation, ignoring accents and case.
-static LETTERS: LazyLock<Option<CollatorBorrowed<'static>>> =
+static PRIMARY_COLLATOR: LazyLock<Option<CollatorBorrowed<'static>>> =
     LazyLock::new(|| collator(Strength::Primary));
 
 fn collator(strength: Strength) -> Option<CollatorBorrowed<'static>> {
@@ -113,7 +113,7 @@ static WEIGHTS: LazyLock<[Option<usize>; 128]> = LazyLock::new(|| {
 
 /// Compares the whole strings case-insensitively. Ties are broken at the first difference in case, with lower case
 /// first.
-fn collated_ascii(left: &str, right: &str) -> Ordering {
+fn collate_ascii(left: &str, right: &str) -> Ordering {
     let weights = &*WEIGHTS;
     let weight = |byte: u8| weights.get(usize::from(byte)).copied().flatten();
     let upper = |byte: u8| byte.is_ascii_uppercase();
@@ -123,16 +123,16 @@ fn collated_ascii(left: &str, right: &str) -> Ordering {
 
 /// Returns true if the first differing letters are ideographs in both keys. Accents and case matter only if all
 /// letters are equal.
-fn ideographs_decide(left: &str, right: &str) -> bool {
+fn differ_in_ideographs(left: &str, right: &str) -> bool {
     if left.is_ascii() || right.is_ascii() {
         return false;
     }
     let (left, right): (String, String) = (left.nfkd().collect(), right.nfkd().collect());
     let (mut left, mut right) = (left.as_str(), right.as_str());
     while let (Some((before, ideograph, rest)), Some((other_before, other, other_rest))) =
-        (at_ideograph(left), at_ideograph(right))
+        (split_at_ideograph(left), split_at_ideograph(right))
     {
-        let same = LETTERS
+        let same = PRIMARY_COLLATOR
             .as_ref()
             .is_none_or(|letters| letters.compare(before, other_before).is_eq());
         if !same {
@@ -146,7 +146,7 @@ fn ideographs_decide(left: &str, right: &str) -> bool {
     false
 }
 
-fn at_ideograph(text: &str) -> Option<(&str, char, &str)> {
+fn split_at_ideograph(text: &str) -> Option<(&str, char, &str)> {
     let (at, ideograph) = text.char_indices().find(|(_, c)| is_ideograph(*c))?;
     let (before, rest) = text.split_at(at);
     Some((before, ideograph, rest.get(ideograph.len_utf8()..)?))

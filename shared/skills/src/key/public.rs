@@ -18,7 +18,7 @@ use ed25519_dalek::{
 };
 use rsa::{BoxedUint, pss, sha2::Sha256, signature::Verifier as _, traits::PublicKeyParts as _};
 
-use super::spelling::bytes_of;
+use super::spelling::decode_key_text;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Algorithm {
@@ -56,7 +56,7 @@ pub enum InvalidPublicKey {
         "invalid public key: expected an Ed25519 or RSA key as SPKI in PEM or base64, or the 32 raw bytes \
          of an Ed25519 key in base64"
     )]
-    Form,
+    Malformed,
     #[error(
         "this is a private key, and anyone who can read it can sign with it: generate a new key and keep it secret"
     )]
@@ -175,15 +175,16 @@ impl PublicKey {
 
 /// Parses a key in any format that a manifest or trust document may contain.
 pub fn public_key_from_text(text: &str) -> Result<PublicKey, InvalidPublicKey> {
-    let bytes = bytes_of(text)?;
+    let bytes = decode_key_text(text)?;
     if bytes.len() == ed25519_dalek::PUBLIC_KEY_LENGTH {
         return ed25519(&bytes);
     }
-    let spki = SubjectPublicKeyInfoRef::from_der(&bytes).map_err(|_| InvalidPublicKey::Form)?;
+    let spki =
+        SubjectPublicKeyInfoRef::from_der(&bytes).map_err(|_| InvalidPublicKey::Malformed)?;
     let key = spki
         .subject_public_key
         .as_bytes()
-        .ok_or(InvalidPublicKey::Form)?;
+        .ok_or(InvalidPublicKey::Malformed)?;
     let AlgorithmIdentifierRef { oid, parameters } = spki.algorithm;
     // RFC 8410 §3, RFC 3279 §2.3.1, RFC 4055 §3.1. RSASSA-PSS parameters would restrict the key to a specific hash
     // and salt. They are not supported, so a key that has them is rejected.
@@ -196,7 +197,7 @@ pub fn public_key_from_text(text: &str) -> Result<PublicKey, InvalidPublicKey> {
 }
 
 fn ed25519(bytes: &[u8]) -> Result<PublicKey, InvalidPublicKey> {
-    let key = VerifyingKey::try_from(bytes).map_err(|_| InvalidPublicKey::Form)?;
+    let key = VerifyingKey::try_from(bytes).map_err(|_| InvalidPublicKey::Malformed)?;
     if key.is_weak() {
         return Err(InvalidPublicKey::Weak);
     }
@@ -212,7 +213,7 @@ fn rsa(bytes: &[u8]) -> Result<PublicKey, InvalidPublicKey> {
         .and_then(|key| {
             key.sequence(|members| Ok((UintRef::decode(members)?, UintRef::decode(members)?)))
         })
-        .map_err(|_| InvalidPublicKey::Form)?;
+        .map_err(|_| InvalidPublicKey::Malformed)?;
     let bits = bits(modulus.as_bytes());
     if !(RSA_BITS_MIN..=RSA_BITS_MAX).contains(&bits) {
         return Err(InvalidPublicKey::RsaSize(bits));

@@ -2,13 +2,13 @@
 //! plan compiled from an invalid draft is rejected later.
 
 use compiler::{
-    binding::{self, Bound, Place, Reference},
+    binding::{self, LocatedBinding, Reference, ReferenceTarget},
     condition,
     draft::{self, DraftStep, Findings},
     schema::{
-        Described, at,
+        SchemaLookup,
         findings::{INVALID_VALUE, finding, nearest},
-        join,
+        join, subschema_at,
     },
 };
 use contracts::{
@@ -34,13 +34,13 @@ pub(super) fn check(path: &str, manifest: &SkillManifest, playbook: &Value, revi
     };
     found.retain(|found| !is_filled(&found.path));
     for step in &steps {
-        own_action(step, manifest, &mut found);
+        check_own_action(step, manifest, &mut found);
     }
     for bound in &bound {
-        targets(bound, &params, &steps, &mut found);
+        check_references(bound, &params, &steps, &mut found);
     }
     for step in &steps {
-        templates(&join(&step.path, "with"), &step.with, &mut found);
+        check_templates(&join(&step.path, "with"), &step.with, &mut found);
         if let Some(Err(error)) = step.when.as_deref().map(condition::parse) {
             let path = join(&step.path, "when");
             found.push(finding(path, "WHEN_INVALID", error.to_string()));
@@ -55,7 +55,7 @@ pub(super) fn check(path: &str, manifest: &SkillManifest, playbook: &Value, revi
 }
 
 /// Checks that a step that uses this skill refers to an action in its manifest.
-fn own_action(step: &DraftStep, manifest: &SkillManifest, found: &mut Vec<Finding>) {
+fn check_own_action(step: &DraftStep, manifest: &SkillManifest, found: &mut Vec<Finding>) {
     let Some(uses) = &step.uses else { return };
     let metadata = manifest.metadata.given();
     let actions = metadata.and_then(|all| all.get("actions")?.as_object());
@@ -71,7 +71,7 @@ fn own_action(step: &DraftStep, manifest: &SkillManifest, found: &mut Vec<Findin
 }
 
 /// Finds strings that look like templates but are sent literally.
-fn templates(path: &str, value: &Value, found: &mut Vec<Finding>) {
+fn check_templates(path: &str, value: &Value, found: &mut Vec<Finding>) {
     match value {
         Value::String(text) if text.contains("{{") => {
             let message = "`{{` is sent literally: to interpolate values, write `{\"$text\": \"Dear {{/params/name}}\"}`";
@@ -80,36 +80,49 @@ fn templates(path: &str, value: &Value, found: &mut Vec<Finding>) {
         Value::Object(members) if members.keys().any(|name| name.starts_with('$')) => {}
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                templates(&join(path, &index.to_string()), item, found);
+                check_templates(&join(path, &index.to_string()), item, found);
             }
         }
         Value::Object(members) => {
             for (name, item) in members {
-                templates(&join(path, name), item, found);
+                check_templates(&join(path, name), item, found);
             }
         }
         Value::String(_) | Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
-fn targets(bound: &Bound, params: &Value, steps: &[DraftStep], found: &mut Vec<Finding>) {
+fn check_references(
+    bound: &LocatedBinding,
+    params: &Value,
+    steps: &[DraftStep],
+    found: &mut Vec<Finding>,
+) {
     let mut add = |code, message| found.push(finding(bound.path.clone(), code, message));
     let binding = match &bound.binding {
         Ok(binding) => binding,
         Err(error) => return add("BINDING_INVALID", error.to_string()),
     };
-    for Reference { place, default } in binding.references() {
+    for Reference {
+        target: place,
+        default,
+    } in binding.references()
+    {
         match place {
-            Place::Param(pointer)
-                if default.is_none() && at(params, pointer) == Described::Absent =>
+            ReferenceTarget::Param(pointer)
+                if default.is_none() && subschema_at(params, pointer) == SchemaLookup::Absent =>
             {
                 let message = format!("`params` defines no parameter at `{pointer}`");
                 add("PARAM_MISSING", message);
             }
-            Place::Output { step, .. } if !steps.iter().any(|known| known.id == *step) => {
+            ReferenceTarget::Output { step, .. }
+                if !steps.iter().any(|known| known.id == *step) =>
+            {
                 add("BINDING_UNKNOWN_STEP", format!("unknown step `{step}`"));
             }
-            Place::Param(_) | Place::Item(_) | Place::Output { .. } => {}
+            ReferenceTarget::Param(_)
+            | ReferenceTarget::Item(_)
+            | ReferenceTarget::Output { .. } => {}
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Checks that a skill is compatible with this control plane.
 
-use compiler::schema::{Spelling, manifest_patterns_bytes_max};
+use compiler::schema::{SchemaDialect, manifest_patterns_bytes_max};
 use contracts::{
     canonical,
-    events::RULES,
+    events::RULES_VERSION,
     manifest::{CONTRACTS_SPEC_VERSION, CONTROL_PLANE_VERSION, SkillManifest, VersionRange},
 };
 use semver::Version;
 
-use crate::fault::Fault;
+use crate::fault::ManifestError;
 
 /// The versions and features of a control plane.
 #[derive(Debug, Clone, Copy)]
@@ -18,7 +18,7 @@ pub struct Runtime<'a> {
     /// The key and version of each capability.
     pub capabilities: &'a [(&'a str, &'a str)],
     /// The kinds of schemas that a manifest may contain.
-    pub schemas: Spelling,
+    pub dialect: SchemaDialect,
     /// The total size limit for a manifest's compiled patterns.
     pub patterns_bytes: usize,
     /// The encoding of the signed bytes.
@@ -40,8 +40,8 @@ impl Runtime<'static> {
             contracts_spec: Some(CONTRACTS_SPEC_VERSION),
             control_plane: Some(CONTROL_PLANE_VERSION),
             capabilities: CAPABILITIES,
-            schemas: Spelling::Usual,
-            patterns_bytes: manifest_patterns_bytes_max(RULES),
+            dialect: SchemaDialect::Extended,
+            patterns_bytes: manifest_patterns_bytes_max(RULES_VERSION),
             canonical: canonical::Version::Lossless,
         }
     }
@@ -49,15 +49,15 @@ impl Runtime<'static> {
     /// Returns this build's runtime for requests made under the given rules version.
     pub const fn of_rules(rules: u32) -> Self {
         Self {
-            schemas: Spelling::of_rules(rules),
+            dialect: SchemaDialect::of_rules(rules),
             patterns_bytes: manifest_patterns_bytes_max(rules),
-            canonical: canonical::Version::of_rules(rules),
+            canonical: canonical::Version::for_rules(rules),
             ..Self::this_build()
         }
     }
 }
 
-pub(super) fn ranges(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
+pub(super) fn ranges(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
     let compatibility = &manifest.compatibility;
     let spec = compatibility.contracts_spec.given();
     let plane = compatibility.control_plane_feature.given();
@@ -82,7 +82,7 @@ pub(super) fn ranges(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
         if let Some(version) = version
             && Version::parse(version).is_err()
         {
-            faults.push(Fault::Version {
+            faults.push(ManifestError::Version {
                 member,
                 version: version.chars().take(64).collect(),
             });
@@ -93,57 +93,57 @@ pub(super) fn ranges(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
 pub(super) fn contracts_spec(
     manifest: &SkillManifest,
     runtime: &Runtime<'_>,
-    faults: &mut Vec<Fault>,
+    faults: &mut Vec<ManifestError>,
 ) {
     let Some(range) = manifest.compatibility.contracts_spec.given() else {
         return;
     };
     let Some(found) = version(runtime.contracts_spec) else {
-        faults.push(Fault::ContractsSpecUnknown);
+        faults.push(ManifestError::ContractsSpecUnknown);
         return;
     };
     let needs = |needed: String| (needed, found.to_string());
     faults.extend(
-        below(&found, range)
+        unmet_minimum(&found, range)
             .map(needs)
-            .map(|(needed, found)| Fault::ContractsSpecTooOld { needed, found }),
+            .map(|(needed, found)| ManifestError::ContractsSpecTooOld { needed, found }),
     );
     faults.extend(
-        above(&found, range)
+        exceeded_maximum(&found, range)
             .map(needs)
-            .map(|(needed, found)| Fault::ContractsSpecTooNew { needed, found }),
+            .map(|(needed, found)| ManifestError::ContractsSpecTooNew { needed, found }),
     );
 }
 
 pub(super) fn control_plane(
     manifest: &SkillManifest,
     runtime: &Runtime<'_>,
-    faults: &mut Vec<Fault>,
+    faults: &mut Vec<ManifestError>,
 ) {
     let Some(range) = manifest.compatibility.control_plane_feature.given() else {
         return;
     };
     let Some(found) = version(runtime.control_plane) else {
-        faults.push(Fault::ControlPlaneUnknown);
+        faults.push(ManifestError::ControlPlaneUnknown);
         return;
     };
     let needs = |needed: String| (needed, found.to_string());
     faults.extend(
-        below(&found, range)
+        unmet_minimum(&found, range)
             .map(needs)
-            .map(|(needed, found)| Fault::ControlPlaneTooOld { needed, found }),
+            .map(|(needed, found)| ManifestError::ControlPlaneTooOld { needed, found }),
     );
     faults.extend(
-        above(&found, range)
+        exceeded_maximum(&found, range)
             .map(needs)
-            .map(|(needed, found)| Fault::ControlPlaneTooNew { needed, found }),
+            .map(|(needed, found)| ManifestError::ControlPlaneTooNew { needed, found }),
     );
 }
 
 pub(super) fn capabilities(
     manifest: &SkillManifest,
     runtime: &Runtime<'_>,
-    faults: &mut Vec<Fault>,
+    faults: &mut Vec<ManifestError>,
 ) {
     for needed in manifest
         .compatibility
@@ -158,7 +158,7 @@ pub(super) fn capabilities(
         });
         if !offered {
             let at = version.map_or_else(String::new, |version| format!("@{version}"));
-            faults.push(Fault::Capability(
+            faults.push(ManifestError::Capability(
                 format!("{}{at}", needed.key).chars().take(200).collect(),
             ));
         }
@@ -171,7 +171,7 @@ fn version(text: Option<&str>) -> Option<Version> {
 
 /// Returns the minimum version of a range if `found` is below it. An invalid bound is reported separately and
 /// ignored here.
-fn below(found: &Version, range: &VersionRange) -> Option<String> {
+fn unmet_minimum(found: &Version, range: &VersionRange) -> Option<String> {
     let needed = range.min_version.given()?;
     let min = Version::parse(needed).ok()?;
     // Compare by precedence, because all builds of one version have the same features.
@@ -179,7 +179,7 @@ fn below(found: &Version, range: &VersionRange) -> Option<String> {
 }
 
 /// Returns the maximum version of a range if `found` is above it.
-fn above(found: &Version, range: &VersionRange) -> Option<String> {
+fn exceeded_maximum(found: &Version, range: &VersionRange) -> Option<String> {
     let needed = range.max_version.given()?;
     let max = Version::parse(needed).ok()?;
     found.cmp_precedence(&max).is_gt().then(|| needed.clone())

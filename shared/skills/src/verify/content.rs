@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use compiler::schema::{self, Spelling};
+use compiler::schema::{self, SchemaDialect};
 use contracts::manifest::{ActionDefinition, AmountPointer, ArtifactFile, Playbook, SkillManifest};
 use serde_json::Value;
 
 use super::{Request, Runtime};
 use crate::{
     entry_point::{self, is_reserved},
-    fault::Fault,
+    fault::ManifestError,
 };
 
 const SCHEMA_VERSION: &str = "1.0.0";
@@ -26,22 +26,22 @@ const NAME_BYTES_MAX: usize = 64;
 /// The minimum phrase length. A shorter phrase would match unrelated text by chance.
 const PHRASE_CHARS_MIN: usize = 3;
 
-pub(super) fn schema_version(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
+pub(super) fn schema_version(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
     if manifest.schema_version != SCHEMA_VERSION {
-        faults.push(Fault::SchemaVersion(
+        faults.push(ManifestError::SchemaVersion(
             manifest.schema_version.chars().take(40).collect(),
         ));
     }
 }
 
-pub(super) fn identity(request: &Request<'_>, faults: &mut Vec<Fault>) {
+pub(super) fn identity(request: &Request<'_>, faults: &mut Vec<ManifestError>) {
     let skill = &request.manifest.skill;
     for (member, asked, found) in [
         ("skill.key", request.skill_key.as_str(), &skill.key),
         ("skill.version", request.version.as_str(), &skill.version),
     ] {
         if asked != found {
-            faults.push(Fault::NotAsRequested {
+            faults.push(ManifestError::RequestMismatch {
                 member,
                 asked: asked.to_owned(),
                 found: found.chars().take(200).collect(),
@@ -50,19 +50,19 @@ pub(super) fn identity(request: &Request<'_>, faults: &mut Vec<Fault>) {
     }
 }
 
-pub(super) fn reserved_key(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
+pub(super) fn reserved_key(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
     if is_reserved(&manifest.skill.key) {
-        faults.push(Fault::ReservedKey(manifest.skill.key.clone()));
+        faults.push(ManifestError::ReservedKey(manifest.skill.key.clone()));
     }
 }
 
-pub(super) fn entry_point(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
+pub(super) fn entry_point(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
     if let Err(error) = entry_point::check(&manifest.skill.entry_point, &manifest.skill.key) {
         faults.push(error.into());
     }
 }
 
-pub(super) fn publisher(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
+pub(super) fn publisher(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
     text("publisher.id", &manifest.publisher.id, faults);
     text(
         "publisher.provenance",
@@ -71,12 +71,12 @@ pub(super) fn publisher(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
     );
 }
 
-pub(super) fn artifact(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
+pub(super) fn artifact(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
     text("artifact.digest", &manifest.artifact.digest, faults);
     let mut seen = BTreeSet::new();
     for file in manifest.artifact.files.given().into_iter().flatten() {
         if let Some(problem) = file_problem(file, &mut seen) {
-            faults.push(Fault::ArtifactFile {
+            faults.push(ManifestError::ArtifactFile {
                 path: file.path.chars().take(200).collect(),
                 problem,
             });
@@ -98,10 +98,10 @@ fn file_problem<'a>(file: &'a ArtifactFile, seen: &mut BTreeSet<&'a str>) -> Opt
     (!seen.insert(&file.path)).then_some("it is listed twice")
 }
 
-pub(super) fn artifact_digest(request: &Request<'_>, faults: &mut Vec<Fault>) {
+pub(super) fn artifact_digest(request: &Request<'_>, faults: &mut Vec<ManifestError>) {
     let signed = &request.manifest.artifact.digest;
     if request.artifact_digest != signed {
-        faults.push(Fault::ArtifactDigest {
+        faults.push(ManifestError::ArtifactDigest {
             found: request.artifact_digest.chars().take(200).collect(),
             signed: signed.chars().take(200).collect(),
         });
@@ -109,20 +109,24 @@ pub(super) fn artifact_digest(request: &Request<'_>, faults: &mut Vec<Fault>) {
 }
 
 /// The kinds of schemas that a manifest may contain, and the remaining bytes for their patterns.
-struct Room {
-    schemas: Spelling,
-    bytes: usize,
+struct SchemaLimits {
+    dialect: SchemaDialect,
+    remaining_bytes: usize,
 }
 
-pub(super) fn metadata(manifest: &SkillManifest, runtime: &Runtime<'_>, faults: &mut Vec<Fault>) {
+pub(super) fn metadata(
+    manifest: &SkillManifest,
+    runtime: &Runtime<'_>,
+    faults: &mut Vec<ManifestError>,
+) {
     match manifest.skill_metadata() {
-        Err(error) => faults.push(Fault::Metadata(
+        Err(error) => faults.push(ManifestError::Metadata(
             error.to_string().chars().take(300).collect(),
         )),
         Ok(metadata) => {
-            let mut room = Room {
-                schemas: runtime.schemas,
-                bytes: runtime.patterns_bytes,
+            let mut room = SchemaLimits {
+                dialect: runtime.dialect,
+                remaining_bytes: runtime.patterns_bytes,
             };
             for (name, definition) in &metadata.actions {
                 let path = format!("metadata/actions/{name}");
@@ -137,7 +141,12 @@ pub(super) fn metadata(manifest: &SkillManifest, runtime: &Runtime<'_>, faults: 
     }
 }
 
-fn action(path: &str, action: &ActionDefinition, room: &mut Room, faults: &mut Vec<Fault>) {
+fn action(
+    path: &str,
+    action: &ActionDefinition,
+    room: &mut SchemaLimits,
+    faults: &mut Vec<ManifestError>,
+) {
     json_schema(format!("{path}/input"), &action.input, room, faults);
     json_schema(format!("{path}/output"), &action.output, room, faults);
     if let Some(amount) = &action.amount {
@@ -174,7 +183,7 @@ fn action(path: &str, action: &ActionDefinition, room: &mut Room, faults: &mut V
         ),
     ] {
         if !holds {
-            faults.push(Fault::Limit {
+            faults.push(ManifestError::Limit {
                 path: format!("{path}/{member}"),
                 expected,
             });
@@ -182,7 +191,7 @@ fn action(path: &str, action: &ActionDefinition, room: &mut Room, faults: &mut V
     }
 }
 
-fn amount(path: &str, amount: &AmountPointer, faults: &mut Vec<Fault>) {
+fn amount(path: &str, amount: &AmountPointer, faults: &mut Vec<ManifestError>) {
     for (field, pointer) in [
         ("minor", &amount.minor),
         ("decimal", &amount.decimal),
@@ -211,7 +220,7 @@ fn amount(path: &str, amount: &AmountPointer, faults: &mut Vec<Fault>) {
         ),
     ] {
         if !holds {
-            faults.push(Fault::Limit {
+            faults.push(ManifestError::Limit {
                 path: format!("{path}/{field}"),
                 expected,
             });
@@ -219,11 +228,16 @@ fn amount(path: &str, amount: &AmountPointer, faults: &mut Vec<Fault>) {
     }
 }
 
-fn playbook(path: &str, playbook: &Playbook, room: &mut Room, faults: &mut Vec<Fault>) {
+fn playbook(
+    path: &str,
+    playbook: &Playbook,
+    room: &mut SchemaLimits,
+    faults: &mut Vec<ManifestError>,
+) {
     json_schema(format!("{path}/params"), &playbook.params, room, faults);
     for (index, phrase) in playbook.phrases.iter().enumerate() {
         if phrase.chars().filter(|c| !c.is_whitespace()).count() < PHRASE_CHARS_MIN {
-            faults.push(Fault::Phrase {
+            faults.push(ManifestError::Phrase {
                 path: format!("{path}/phrases/{index}"),
                 min: PHRASE_CHARS_MIN,
             });
@@ -231,21 +245,27 @@ fn playbook(path: &str, playbook: &Playbook, room: &mut Room, faults: &mut Vec<F
     }
     let steps = playbook.draft.get("steps").and_then(Value::as_array);
     if steps.is_none_or(Vec::is_empty) {
-        faults.push(Fault::PlaybookDraft {
+        faults.push(ManifestError::PlaybookDraft {
             path: format!("{path}/draft"),
         });
     }
 }
 
-fn json_schema(path: String, schema: &Value, room: &mut Room, faults: &mut Vec<Fault>) {
-    if let Err(source) = schema::check_spelt(room.schemas, schema, &mut room.bytes) {
-        faults.push(Fault::Schema { path, source });
+fn json_schema(
+    path: String,
+    schema: &Value,
+    room: &mut SchemaLimits,
+    faults: &mut Vec<ManifestError>,
+) {
+    if let Err(source) = schema::check_with_dialect(room.dialect, schema, &mut room.remaining_bytes)
+    {
+        faults.push(ManifestError::Schema { path, source });
     }
 }
 
-fn json_pointer(path: String, pointer: &str, faults: &mut Vec<Fault>) {
+fn json_pointer(path: String, pointer: &str, faults: &mut Vec<ManifestError>) {
     if !is_json_pointer(pointer) {
-        faults.push(Fault::Pointer {
+        faults.push(ManifestError::Pointer {
             path,
             pointer: pointer.chars().take(200).collect(),
         });
@@ -262,10 +282,10 @@ fn is_json_pointer(text: &str) -> bool {
     (text.is_empty() || text.starts_with('/')) && escapes()
 }
 
-fn text(member: &str, value: &str, faults: &mut Vec<Fault>) {
+fn text(member: &str, value: &str, faults: &mut Vec<ManifestError>) {
     let allowed = |c: char| !c.is_whitespace() && !c.is_control();
     if value.is_empty() || value.chars().count() > TEXT_CHARS_MAX || !value.chars().all(allowed) {
-        faults.push(Fault::Text {
+        faults.push(ManifestError::InvalidString {
             member: member.chars().take(200).collect(),
             max: TEXT_CHARS_MAX,
         });

@@ -7,7 +7,7 @@ use contracts::{
 };
 
 use crate::{
-    fault::Fault,
+    fault::ManifestError,
     key::{self, PublicKey},
     signature,
 };
@@ -17,9 +17,13 @@ const CLOCK_SKEW_MS_MAX: u64 = 5 * 60 * 1000;
 
 /// Verifies the signature over `signed`, the canonical bytes. If the manifest has no canonical form, that is
 /// reported elsewhere and the signature is not verified.
-pub(super) fn signature(manifest: &SkillManifest, signed: Option<&[u8]>, faults: &mut Vec<Fault>) {
+pub(super) fn signature(
+    manifest: &SkillManifest,
+    signed: Option<&[u8]>,
+    faults: &mut Vec<ManifestError>,
+) {
     let Some(given) = &manifest.signature else {
-        faults.push(Fault::Unsigned);
+        faults.push(ManifestError::Unsigned);
         return;
     };
     let checked = signature::key_of(given)
@@ -28,11 +32,11 @@ pub(super) fn signature(manifest: &SkillManifest, signed: Option<&[u8]>, faults:
 }
 
 /// Checks the timestamps in a signature. The signature does not cover them, so they can only cause a rejection.
-pub(super) fn signed_instants(
+pub(super) fn signature_timestamps(
     manifest: &SkillManifest,
     trust: &Trust,
     now: Timestamp,
-    faults: &mut Vec<Fault>,
+    faults: &mut Vec<ManifestError>,
 ) {
     let Some(given) = &manifest.signature else {
         return;
@@ -40,7 +44,7 @@ pub(super) fn signed_instants(
     if let Some(issued_at) = given.issued_at
         && issued_at > now.plus_ms(CLOCK_SKEW_MS_MAX)
     {
-        faults.push(Fault::SignedLater { issued_at, now });
+        faults.push(ManifestError::SignedInFuture { issued_at, now });
     }
     let allowed =
         publisher_of(manifest, trust).is_some_and(|publisher| publisher.allow_expired_signatures);
@@ -48,7 +52,7 @@ pub(super) fn signed_instants(
         && expires_at <= now
         && !allowed
     {
-        faults.push(Fault::SignatureExpired(expires_at));
+        faults.push(ManifestError::SignatureExpired(expires_at));
     }
 }
 
@@ -56,11 +60,13 @@ pub(super) fn publisher(
     manifest: &SkillManifest,
     trust: &Trust,
     now: Timestamp,
-    faults: &mut Vec<Fault>,
+    faults: &mut Vec<ManifestError>,
 ) {
     let Some(trusted) = publisher_of(manifest, trust) else {
         let id = &manifest.publisher.id;
-        faults.push(Fault::Publisher(id.chars().take(200).collect()));
+        faults.push(ManifestError::UntrustedPublisher(
+            id.chars().take(200).collect(),
+        ));
         return;
     };
     // A signature without a valid key has already been reported, and has no signer to look up.
@@ -74,7 +80,7 @@ pub(super) fn publisher(
     if !trusted.provenances.contains(provenance)
         && !prefixes.any(|prefix| provenance.starts_with(prefix.as_str()))
     {
-        faults.push(Fault::Provenance {
+        faults.push(ManifestError::Provenance {
             provenance: provenance.chars().take(200).collect(),
             publisher: trusted.id.clone(),
         });
@@ -93,17 +99,17 @@ fn key(
     signature: &ManifestSignature,
     signer: &PublicKey,
     now: Timestamp,
-    faults: &mut Vec<Fault>,
+    faults: &mut Vec<ManifestError>,
 ) {
     let publisher_id = || publisher.id.clone();
-    let Some(key) = publisher.keys.iter().find(|key| is_key(key, signer)) else {
-        faults.push(Fault::Key(publisher_id()));
+    let Some(key) = publisher.keys.iter().find(|key| is_same_key(key, signer)) else {
+        faults.push(ManifestError::UntrustedKey(publisher_id()));
         return;
     };
     if let Some(not_before) = key.not_before
         && now < not_before
     {
-        faults.push(Fault::KeyNotYet {
+        faults.push(ManifestError::KeyNotYetValid {
             publisher: publisher_id(),
             not_before,
         });
@@ -111,7 +117,7 @@ fn key(
     if let Some(not_after) = key.not_after
         && not_after < now
     {
-        faults.push(Fault::KeyRetired {
+        faults.push(ManifestError::KeyRetired {
             publisher: publisher_id(),
             not_after,
         });
@@ -119,7 +125,7 @@ fn key(
     if let (Some(stated), Some(trusted)) = (&signature.key_id, &key.key_id)
         && stated != trusted
     {
-        faults.push(Fault::KeyName {
+        faults.push(ManifestError::KeyIdMismatch {
             stated: stated.chars().take(200).collect(),
             trusted: trusted.clone(),
         });
@@ -127,6 +133,6 @@ fn key(
 }
 
 /// Compares two keys by their bytes, regardless of their text encoding. An invalid key matches no signer.
-fn is_key(trusted: &TrustedKey, signer: &PublicKey) -> bool {
+fn is_same_key(trusted: &TrustedKey, signer: &PublicKey) -> bool {
     key::public_key_from_text(&trusted.public_key).is_ok_and(|key| key == *signer)
 }

@@ -5,7 +5,7 @@ use contracts::{canonical::Digest, manifest::SkillManifest};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use skills::{
-    canonical::{NoCanonicalForm, Unsettled, canonical_bytes, compare, digest, json_bytes},
+    canonical::{AmbiguousOrder, NoCanonicalForm, canonical_bytes, compare, digest, json_bytes},
     signature::{Validity, sign},
 };
 
@@ -109,8 +109,8 @@ fn keys_with_an_ambiguous_order_are_rejected_with_their_path() {
         };
         assert_eq!(json_bytes(&value), Err(expected));
     };
-    refused("住所", "名前", Unsettled::Ideographs);
-    refused("e\u{301}", "é", Unsettled::Equal);
+    refused("住所", "名前", AmbiguousOrder::Ideographs);
+    refused("e\u{301}", "é", AmbiguousOrder::Equal);
     assert!(json_bytes(&json!({ "straße": 1, "strasse": 2, "tab\t": 3 })).is_ok());
 }
 

@@ -6,7 +6,7 @@ use std::{
     path::PathBuf,
 };
 
-use compiler::compile::{Source, compile, playbook_of};
+use compiler::compile::{Source, compile, find_playbook};
 use contracts::{
     bundle::{Trust, TrustedKey, TrustedPublisher},
     canonical::Digest,
@@ -140,7 +140,7 @@ fn compiled(intent: &str) -> Result<Plan, Vec<String>> {
             draft,
             origin: PlanSource::Intent,
         },
-        None => playbook_of(
+        None => find_playbook(
             intent["text"].as_str().unwrap(),
             intent["metadata"].as_object(),
             &workspace,

@@ -13,7 +13,7 @@ use contracts::{
 use serde::Deserialize;
 use serde_json::Value;
 use skills::{
-    canonical::{Unsettled, canonical_bytes, compare, digest},
+    canonical::{AmbiguousOrder, canonical_bytes, compare, digest},
     fault::Code,
     key::public_key_from_text,
     verify::{Request, Runtime, verify_on},
@@ -84,7 +84,7 @@ fn stated<'a>(said: &'a Optional<String>, here: Option<&'a str>) -> Option<&'a s
     match said {
         Optional::Absent => here,
         Optional::Null => None,
-        Optional::Given(said) => Some(said),
+        Optional::Present(said) => Some(said),
     }
 }
 
@@ -242,8 +242,8 @@ fn keys_are_ordered_as_locale_compare_orders_them_or_not_at_all() {
                 assert_eq!(order as i8, *node, "{left:?} {right:?}");
                 assert_eq!(compare(right, left), Ok(order.reverse()));
             }
-            Err(Unsettled::Equal) => assert_eq!(*node, 0, "{left:?} {right:?}"),
-            Err(Unsettled::Ideographs) => {
+            Err(AmbiguousOrder::Equal) => assert_eq!(*node, 0, "{left:?} {right:?}"),
+            Err(AmbiguousOrder::Ideographs) => {
                 assert!(ideograph(left) && ideograph(right), "{left:?} {right:?}");
             }
         }

@@ -45,7 +45,7 @@ fn an_invalid_key_is_rejected_with_the_reason() {
     for text in ["", "AAAA", "not base64!", "MCowBQYDK2VwAyEA"] {
         assert_eq!(
             public_key_from_text(text),
-            Err(InvalidPublicKey::Form),
+            Err(InvalidPublicKey::Malformed),
             "{text}"
         );
     }

@@ -2,7 +2,7 @@
 
 use contracts::{manifest::SkillManifest, plan::Finding};
 use serde_json::{Value, json};
-use skills::review::{complete, placed, review};
+use skills::review::{full_review, review, with_paths};
 
 use crate::case::in_order;
 
@@ -33,14 +33,14 @@ fn told(findings: &[Finding]) -> Vec<String> {
 #[track_caller]
 fn refused(pointer: &str, value: Value, expected: &[&str]) {
     let review = review(&changed(pointer, value));
-    assert_eq!(told(&review.faults), expected, "{review:#?}");
+    assert_eq!(told(&review.errors), expected, "{review:#?}");
 }
 
 #[track_caller]
 fn warned(pointer: &str, value: Value, expected: &[&str]) {
     let review = review(&changed(pointer, value));
     assert_eq!(told(&review.warnings), expected, "{review:#?}");
-    assert_eq!(review.faults, []);
+    assert_eq!(review.errors, []);
 }
 
 #[test]
@@ -80,8 +80,8 @@ fn misspelled_fields_are_errors_and_other_unknown_fields_are_warnings() {
     metadata.insert("playbook".to_owned(), playbooks);
     metadata.insert("homepage".to_owned(), json!("https://example.com"));
     let review = review(&serde_json::from_value(manifest).unwrap());
-    assert_eq!(told(&review.faults), ["UNKNOWN_MEMBER /metadata/playbook"]);
-    assert!(review.faults[0].message.contains("`playbooks`"));
+    assert_eq!(told(&review.errors), ["UNKNOWN_MEMBER /metadata/playbook"]);
+    assert!(review.errors[0].message.contains("`playbooks`"));
     assert_eq!(
         told(&review.warnings),
         ["UNKNOWN_MEMBER /metadata/homepage"]
@@ -203,7 +203,7 @@ fn a_complete_review_reports_each_error_once() {
     refund["retry"] = json!({ "maxAttempts": 0 });
     refund["amount"]["minor"] = json!("amount");
     let manifest = serde_json::from_value(manifest).unwrap();
-    let all = complete(&manifest).faults;
+    let all = full_review(&manifest).errors;
     assert_eq!(
         told(&all),
         [
@@ -217,5 +217,5 @@ fn a_complete_review_reports_each_error_once() {
         path: String::new(),
         ..it.clone()
     });
-    assert_eq!(placed(&manifest, unplaced.collect()), all);
+    assert_eq!(with_paths(&manifest, unplaced.collect()), all);
 }

@@ -289,7 +289,7 @@ fn a_schema_may_have_64_bit_bounds_since_rules_3() {
     let mut manifest = in_order().manifest;
     manifest["metadata"]["actions"]["refund"]["input"] = json!({ "maximum": i64::MAX });
     let manifest = serde_json::from_value(manifest).unwrap();
-    assert_eq!(skills::verify::of_manifest(&manifest).len(), 0);
+    assert_eq!(skills::verify::manifest_errors(&manifest).len(), 0);
     let before = skills::verify::Runtime::of_rules(2).canonical;
     let rejected = skills::canonical::canonical_bytes_in(before, &manifest).unwrap_err();
     assert_eq!(

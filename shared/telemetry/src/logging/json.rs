@@ -17,9 +17,9 @@ use tracing_subscriber::{
     registry::LookupSpan,
 };
 
-pub(super) struct Lines;
+pub(super) struct JsonFormatter;
 
-impl<S> FormatEvent<S, JsonFields> for Lines
+impl<S> FormatEvent<S, JsonFields> for JsonFormatter
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {

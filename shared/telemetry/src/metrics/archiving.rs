@@ -7,7 +7,7 @@ use journal::jetstream::Server;
 use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use tokio::sync::Notify;
 
-use super::described::{Described, Stream, labels};
+use super::described::{MetricRegistry, Stream, labels};
 
 labels!(OfArchived { stream: Stream });
 labels!(
@@ -17,22 +17,22 @@ labels!(
 
 /// The archiving progress of each stream, and the broker's storage usage.
 #[derive(Debug, Default)]
-pub struct Archiving {
+pub struct ArchiveMetrics {
     live: Family<OfArchived, Gauge>,
     sealed: Family<OfArchived, Gauge>,
     purged: Family<OfArchived, Gauge>,
     failing: Gauge,
     store: Gauge,
     store_max: Gauge,
-    server_stores: Family<OfServer, Gauge>,
+    server_can_store: Family<OfServer, Gauge>,
     server_bytes: Family<OfServer, Gauge>,
     server_bytes_max: Family<OfServer, Gauge>,
     /// Notified when the metrics are scraped, to trigger a refresh of the broker's storage usage.
-    pub store_asked: Notify,
+    pub store_refresh: Notify,
 }
 
-impl Archiving {
-    pub(super) fn describe(&self, described: &mut Described) {
+impl ArchiveMetrics {
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
         described.family(
             "log_live_events",
             "Number of unpurged events in a stream, as last observed by the archiver",
@@ -68,7 +68,7 @@ impl Archiving {
             "broker_server_stores",
             "1 if a broker server can store data; 0 if its disk is full, `JetStream` is disabled, or the \
              other servers cannot reach it",
-            &self.server_stores,
+            &self.server_can_store,
         );
         described.family(
             "broker_server_bytes",
@@ -82,7 +82,7 @@ impl Archiving {
         );
     }
 
-    pub fn stands(&self, stream: StreamId, first: u64, last: u64, sealed: u64) {
+    pub fn set_progress(&self, stream: StreamId, first: u64, last: u64, sealed: u64) {
         let of = OfArchived {
             stream: Stream::Log(stream),
         };
@@ -95,21 +95,21 @@ impl Archiving {
         set(&self.purged, first.saturating_sub(1));
     }
 
-    pub fn fails(&self, failing: bool) {
+    pub fn set_failing(&self, failing: bool) {
         self.failing.set(i64::from(failing));
     }
 
-    pub fn stores(&self, bytes: u64, max: Option<u64>) {
+    pub fn set_storage(&self, bytes: u64, max: Option<u64>) {
         let number = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
         self.store.set(number(bytes));
         self.store_max.set(number(max.unwrap_or(0)));
     }
 
     /// Replaces the values for all broker servers, keyed by name.
-    pub fn servers(&self, servers: BTreeMap<String, Server>) {
+    pub fn set_servers(&self, servers: BTreeMap<String, Server>) {
         let number = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
         for family in [
-            &self.server_stores,
+            &self.server_can_store,
             &self.server_bytes,
             &self.server_bytes_max,
         ] {
@@ -120,7 +120,7 @@ impl Archiving {
             let set = |family: &Family<OfServer, Gauge>, value| {
                 family.get_or_create(&of).set(value);
             };
-            set(&self.server_stores, i64::from(known.stores));
+            set(&self.server_can_store, i64::from(known.can_store));
             set(&self.server_bytes, number(known.bytes));
             set(&self.server_bytes_max, number(known.bytes_max));
         }

@@ -8,10 +8,10 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use journal::delivery::{Delivery, Purpose, Unanswered};
+use journal::delivery::{Delivery, OutstandingCounter, Purpose};
 use prometheus_client::metrics::{counter::Counter, family::Family, gauge::Gauge};
 
-use super::described::{Counts, Described, Stream, labels};
+use super::described::{Counts, MetricRegistry, Stream, labels};
 
 labels!(OfConsumer { consumer: &'static str });
 labels!(OfStream {
@@ -26,18 +26,18 @@ pub struct Consumption {
     deliveries: Counts<OfConsumer>,
     redeliveries: Counts<OfConsumer>,
     pending: Family<OfStream, Gauge>,
-    unanswered: Family<OfConsumer, Gauge>,
-    troubles: Counts<OfTrouble>,
-    held: Mutex<BTreeMap<&'static str, Held>>,
+    outstanding: Family<OfConsumer, Gauge>,
+    errors: Counts<OfTrouble>,
+    outstanding_gauges: Mutex<BTreeMap<&'static str, OutstandingGauge>>,
 }
 
-struct Held {
+struct OutstandingGauge {
     gauge: Gauge,
-    now: Unanswered,
+    count: OutstandingCounter,
 }
 
 impl Consumption {
-    pub(super) fn describe(&self, described: &mut Described) {
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
         described.family(
             "deliveries",
             "Messages that the broker delivered to this process",
@@ -57,30 +57,30 @@ impl Consumption {
         described.family(
             "consumer_unanswered",
             "Messages delivered to this process that it has not yet acknowledged or returned",
-            &self.unanswered,
+            &self.outstanding,
         );
         described.family(
             "troubles",
             "Messages that could not be processed: `transient` (will be redelivered), `newer` (requires an \
              upgrade), `stuck` (requires operator action), `poison` (raises an incident), `fatal` (the \
              process exits)",
-            &self.troubles,
+            &self.errors,
         );
     }
 
     /// Registers the metrics for one of this process's consumers.
-    pub fn consumer(&self, purpose: Purpose, unanswered: Unanswered) -> Consumer {
+    pub fn consumer(&self, purpose: Purpose, unanswered: OutstandingCounter) -> Consumer {
         let consumer = purpose.as_str();
         let label = OfConsumer { consumer };
         for trouble in ["transient", "newer", "stuck", "poison", "fatal"] {
-            drop(self.troubles.get_or_create(&OfTrouble { trouble }));
+            drop(self.errors.get_or_create(&OfTrouble { trouble }));
         }
-        let held = Held {
-            gauge: self.unanswered.get_or_create_owned(&label),
-            now: unanswered,
+        let held = OutstandingGauge {
+            gauge: self.outstanding.get_or_create_owned(&label),
+            count: unanswered,
         };
         // A restarted consumer replaces its predecessor.
-        self.held().insert(consumer, held);
+        self.lock_gauges().insert(consumer, held);
         Consumer {
             name: consumer,
             deliveries: self.deliveries.get_or_create_owned(&label),
@@ -90,20 +90,22 @@ impl Consumption {
     }
 
     /// Counts a message that could not be processed. `trouble` is one of the kinds in the metric's description.
-    pub fn trouble(&self, trouble: &'static str) {
-        self.troubles.get_or_create(&OfTrouble { trouble }).inc();
+    pub fn record_error(&self, trouble: &'static str) {
+        self.errors.get_or_create(&OfTrouble { trouble }).inc();
     }
 
-    pub(super) fn look(&self) {
-        for held in self.held().values() {
+    pub(super) fn refresh(&self) {
+        for held in self.lock_gauges().values() {
             held.gauge
-                .set(i64::try_from((held.now)()).unwrap_or(i64::MAX));
+                .set(i64::try_from((held.count)()).unwrap_or(i64::MAX));
         }
     }
 
-    fn held(&self) -> MutexGuard<'_, BTreeMap<&'static str, Held>> {
+    fn lock_gauges(&self) -> MutexGuard<'_, BTreeMap<&'static str, OutstandingGauge>> {
         // A panic cannot leave this map partially updated, so a poisoned lock is safe to use.
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+        self.outstanding_gauges
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -117,9 +119,9 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    pub fn delivered(&self, delivery: &Delivery) {
+    pub fn record_delivery(&self, delivery: &Delivery) {
         self.deliveries.inc();
-        if delivery.delivered > 1 {
+        if delivery.delivery_count > 1 {
             self.redeliveries.inc();
         }
         if let Some(pending) = delivery.pending {

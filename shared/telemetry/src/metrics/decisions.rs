@@ -1,6 +1,6 @@
 //! Decision counts by input and outcome.
 
-use super::described::{Counts, Described, labels};
+use super::described::{Counts, MetricRegistry, labels};
 
 labels!(OfDecision {
     input: &'static str,
@@ -23,7 +23,7 @@ pub enum Outcome {
 pub struct Decisions(Counts<OfDecision>);
 
 impl Decisions {
-    pub(super) fn describe(&self, described: &mut Described) {
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
         described.family(
             "decisions",
             "Decisions by input (the triggering event, `timer`, or the command) and outcome: `appended`, \
@@ -32,7 +32,7 @@ impl Decisions {
         );
     }
 
-    pub fn made(&self, input: &'static str, outcome: Outcome) {
+    pub fn record(&self, input: &'static str, outcome: Outcome) {
         let outcome = match outcome {
             Outcome::Appended => "appended",
             Outcome::Nothing => "nothing",

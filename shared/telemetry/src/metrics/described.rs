@@ -34,7 +34,7 @@ pub struct Description {
     pub kind: &'static str,
     /// The labels, except `service`.
     pub labels: &'static [&'static str],
-    pub meaning: &'static str,
+    pub help: &'static str,
 }
 
 /// The label names of a label set.
@@ -61,12 +61,12 @@ macro_rules! labels {
 pub(super) use labels;
 
 /// Registers metrics together with their descriptions, so that every metric is documented.
-pub(super) struct Described {
+pub(super) struct MetricRegistry {
     registry: Registry,
     all: Vec<Description>,
 }
 
-impl Described {
+impl MetricRegistry {
     pub fn new(service: Option<Service>) -> Self {
         let service = service.map(|service| (Cow::from(SERVICE), Cow::from(service.as_str())));
         Self {
@@ -84,8 +84,9 @@ impl Described {
     where
         M: EncodeMetric + TypedMetric + Clone + Send + Sync + std::fmt::Debug + 'static,
     {
-        self.note(named(name), M::TYPE, &[], meaning);
-        self.registry.register(named(name), meaning, metric.clone());
+        self.add_description(prefixed_name(name), M::TYPE, &[], meaning);
+        self.registry
+            .register(prefixed_name(name), meaning, metric.clone());
     }
 
     /// Adds a metric with labels.
@@ -96,28 +97,37 @@ impl Described {
         M: EncodeMetric + TypedMetric + Send + Sync + std::fmt::Debug + 'static,
         C: MetricConstructor<M> + Clone + Send + Sync + 'static,
     {
-        self.note(named(name), M::TYPE, L::NAMES, meaning);
-        self.registry.register(named(name), meaning, family.clone());
+        self.add_description(prefixed_name(name), M::TYPE, L::NAMES, meaning);
+        self.registry
+            .register(prefixed_name(name), meaning, family.clone());
     }
 
     /// Adds a histogram of seconds with labels. The unit is appended to the name.
-    pub fn times<L>(&mut self, name: &str, meaning: &'static str, family: &Times<L>)
+    pub fn duration_family<L>(&mut self, name: &str, meaning: &'static str, family: &Durations<L>)
     where
         L: Labels + EncodeLabelSet + Clone + std::hash::Hash + Eq + Send + Sync + 'static,
         L: std::fmt::Debug,
     {
-        let full = format!("{}_seconds", named(name));
-        self.note(full, MetricType::Histogram, L::NAMES, meaning);
-        self.registry
-            .register_with_unit(named(name), meaning, Unit::Seconds, family.clone());
+        let full = format!("{}_seconds", prefixed_name(name));
+        self.add_description(full, MetricType::Histogram, L::NAMES, meaning);
+        self.registry.register_with_unit(
+            prefixed_name(name),
+            meaning,
+            Unit::Seconds,
+            family.clone(),
+        );
     }
 
     /// Adds a histogram of seconds without labels.
-    pub fn time(&mut self, name: &str, meaning: &'static str, histogram: &Histogram) {
-        let full = format!("{}_seconds", named(name));
-        self.note(full, MetricType::Histogram, &[], meaning);
-        self.registry
-            .register_with_unit(named(name), meaning, Unit::Seconds, histogram.clone());
+    pub fn duration(&mut self, name: &str, meaning: &'static str, histogram: &Histogram) {
+        let full = format!("{}_seconds", prefixed_name(name));
+        self.add_description(full, MetricType::Histogram, &[], meaning);
+        self.registry.register_with_unit(
+            prefixed_name(name),
+            meaning,
+            Unit::Seconds,
+            histogram.clone(),
+        );
     }
 
     pub fn info<const N: usize>(
@@ -128,21 +138,26 @@ impl Described {
         info: Info<[(&'static str, &'static str); N]>,
     ) {
         self.all.push(Description {
-            name: format!("{}_info", named(name)),
+            name: format!("{}_info", prefixed_name(name)),
             kind: "info",
             labels,
-            meaning,
+            help: meaning,
         });
-        self.registry.register(named(name), meaning, info);
+        self.registry.register(prefixed_name(name), meaning, info);
     }
 
     /// Adds a metric with a standard name, without the prefix.
-    pub fn usual(&mut self, name: &str, meaning: &'static str, metric: impl Metric + TypedMetric) {
-        self.note(name.to_owned(), MetricType::Gauge, &[], meaning);
+    pub fn standard(
+        &mut self,
+        name: &str,
+        meaning: &'static str,
+        metric: impl Metric + TypedMetric,
+    ) {
+        self.add_description(name.to_owned(), MetricType::Gauge, &[], meaning);
         self.registry.register(name, meaning, metric);
     }
 
-    fn note(
+    fn add_description(
         &mut self,
         name: String,
         kind: MetricType,
@@ -160,17 +175,17 @@ impl Described {
             name,
             kind,
             labels,
-            meaning,
+            help: meaning,
         });
     }
 }
 
-fn named(name: &str) -> String {
+fn prefixed_name(name: &str) -> String {
     format!("{PREFIX}_{name}")
 }
 
 /// Histograms of durations, by label.
-pub type Times<L> = Family<L, Histogram, fn() -> Histogram>;
+pub type Durations<L> = Family<L, Histogram, fn() -> Histogram>;
 
 /// Histograms of quantities, by label.
 pub type Sizes<L> = Family<L, Histogram, fn() -> Histogram>;
@@ -179,7 +194,7 @@ pub type Sizes<L> = Family<L, Histogram, fn() -> Histogram>;
 pub type Counts<L> = Family<L, Counter>;
 
 /// Renders the content of `schemas/metrics.md`.
-pub fn table(all: &[Description]) -> String {
+pub fn render_table(all: &[Description]) -> String {
     let mut text = String::from(
         "# Metrics\n\nEvery service exposes metrics at `GET /metrics` in the OpenMetrics text format. Each \
          series also has the label `service`. Labels never contain IDs or caller input, so the endpoint is \
@@ -192,7 +207,7 @@ pub fn table(all: &[Description]) -> String {
         name,
         kind,
         labels,
-        meaning,
+        help: meaning,
     } in all
     {
         let labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();
@@ -217,7 +232,7 @@ impl Stream {
         match message {
             Message::Event { position, .. } => Self::Log(position.stream),
             Message::Timer(_) => Self::Timers,
-            Message::Letter { .. } => Self::Inbox,
+            Message::Inbox { .. } => Self::Inbox,
             Message::Unreadable { position, .. } => {
                 position.map_or(Self::Timers, |position| Self::Log(position.stream))
             }

@@ -6,7 +6,7 @@ use contracts::{event::Event, events::executor::FailureCode};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
 
 use super::{
-    described::{Counts, Described, Times, labels},
+    described::{Counts, Durations, MetricRegistry, labels},
     requests::InFlight,
 };
 
@@ -36,27 +36,27 @@ const FAILURES: [FailureCode; 8] = [
 
 /// The outcome of a skill call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Brought {
+pub enum SkillCallOutcome {
     Completed,
     /// The worker will report the completion later.
     Accepted,
     /// The effect definitely did not happen.
-    NotDone,
+    NotExecuted,
     /// The effect may have happened.
     Unknown,
 }
 
 #[derive(Debug)]
-pub struct Driving {
+pub struct ExecutorMetrics {
     drivers: Gauge,
     in_flight: Gauge,
-    calls: Times<OfCall>,
+    calls: Durations<OfCall>,
     failures: Counts<OfCode>,
     takeovers: Counter,
     unserved: Counter,
 }
 
-impl Default for Driving {
+impl Default for ExecutorMetrics {
     fn default() -> Self {
         let failures = Counts::<OfCode>::default();
         for code in FAILURES.map(FailureCode::as_str) {
@@ -68,15 +68,15 @@ impl Default for Driving {
             unserved: Counter::default(),
             drivers: Gauge::default(),
             in_flight: Gauge::default(),
-            calls: Times::new_with_constructor(
+            calls: Durations::new_with_constructor(
                 (|| Histogram::new(CALL_SECONDS)) as fn() -> Histogram,
             ),
         }
     }
 }
 
-impl Driving {
-    pub(super) fn describe(&self, described: &mut Described) {
+impl ExecutorMetrics {
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
         described.plain(
             "drivers",
             "Executions that this process is currently driving",
@@ -87,7 +87,7 @@ impl Driving {
             "Skill calls that are awaiting a reply",
             &self.in_flight,
         );
-        described.times(
+        described.duration_family(
             "call",
             "Duration of skill calls by outcome: `completed`, `accepted` (will complete later), `not_done` \
              (definitely no effect), `unknown` (the effect may have happened)",
@@ -110,7 +110,7 @@ impl Driving {
         );
     }
 
-    pub(super) fn stored(&self, event: &Event) {
+    pub(super) fn record_stored(&self, event: &Event) {
         if let Event::StepStarted(started) = event
             && started.takeover
         {
@@ -130,21 +130,21 @@ impl Driving {
     }
 
     /// Counts an execution as being driven until the returned guard is dropped.
-    pub fn drives(&self) -> InFlight {
+    pub fn track_execution(&self) -> InFlight {
         InFlight::of(&self.drivers)
     }
 
     /// Counts a skill call as in flight until the returned guard is dropped.
-    pub fn calls(&self) -> InFlight {
+    pub fn track_call(&self) -> InFlight {
         InFlight::of(&self.in_flight)
     }
 
-    pub fn called(&self, brought: Brought, took: Duration) {
+    pub fn record_call(&self, brought: SkillCallOutcome, took: Duration) {
         let outcome = match brought {
-            Brought::Completed => "completed",
-            Brought::Accepted => "accepted",
-            Brought::NotDone => "not_done",
-            Brought::Unknown => "unknown",
+            SkillCallOutcome::Completed => "completed",
+            SkillCallOutcome::Accepted => "accepted",
+            SkillCallOutcome::NotExecuted => "not_done",
+            SkillCallOutcome::Unknown => "unknown",
         };
         let calls = self.calls.get_or_create(&OfCall { outcome });
         calls.observe(took.as_secs_f64());

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use contracts::event::{EventName, Service};
-use journal::{append::AppendError, jetstream::Fate};
+use journal::{append::AppendError, jetstream::CommitOutcome};
 use prometheus_client::metrics::{counter::Counter, histogram::Histogram};
 use tokio::time::Duration;
 
-use super::described::{Counts, Described, Sizes, Times, labels};
+use super::described::{Counts, Durations, MetricRegistry, Sizes, labels};
 
 labels!(
     /// The outcome of an append.
@@ -35,16 +35,16 @@ const INCIDENTS: [&str; 4] = [
 /// Metrics of appends and stored events.
 #[derive(Debug)]
 pub struct Log {
-    appends: Times<OfOutcome>,
+    appends: Durations<OfOutcome>,
     groups: Sizes<OfOutcome>,
     events: Counts<OfEvent>,
     incidents: Counts<OfCode>,
     /// Metrics that every event updates, cached to avoid a lookup by label.
-    quick: Quick,
+    cached: CachedMetrics,
 }
 
 #[derive(Debug)]
-struct Quick {
+struct CachedMetrics {
     stored: Histogram,
     by_event: BTreeMap<EventName, Counter>,
 }
@@ -52,8 +52,9 @@ struct Quick {
 impl Log {
     /// Creates the metrics. The series for every event that `services` may write is initialized to zero.
     pub(super) fn new(services: &[Service]) -> Self {
-        let appends =
-            Times::new_with_constructor((|| Histogram::new(APPEND_SECONDS)) as fn() -> Histogram);
+        let appends = Durations::new_with_constructor(
+            (|| Histogram::new(APPEND_SECONDS)) as fn() -> Histogram,
+        );
         let outcome = |outcome| appends.get_or_create_owned(&OfOutcome { outcome });
         for seen in ["conflict", "refused", "unknown"] {
             drop(outcome(seen));
@@ -67,7 +68,7 @@ impl Log {
         let events = Counts::<OfEvent>::default();
         let by_event = services
             .iter()
-            .flat_map(|service| service.writes())
+            .flat_map(|service| service.writable_events())
             .map(|name| {
                 let event = name.as_str();
                 (name, events.get_or_create_owned(&OfEvent { event }))
@@ -78,7 +79,7 @@ impl Log {
             drop(incidents.get_or_create(&OfCode { code }));
         }
         Self {
-            quick: Quick { stored, by_event },
+            cached: CachedMetrics { stored, by_event },
             appends,
             groups,
             events,
@@ -86,8 +87,8 @@ impl Log {
         }
     }
 
-    pub(super) fn describe(&self, described: &mut Described) {
-        described.times(
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
+        described.duration_family(
             "append",
             "Duration of event appends by outcome: `stored`, `conflict` (another event has that version, so \
              the decision is repeated), `refused` (requires operator action), `unknown` (no usable response \
@@ -110,39 +111,39 @@ impl Log {
     }
 
     /// Counts a stored event.
-    pub(super) fn stored(&self, event: EventName, took: Duration) {
-        self.quick.stored.observe(took.as_secs_f64());
-        if let Some(count) = self.quick.by_event.get(&event) {
+    pub(super) fn record_stored(&self, event: EventName, took: Duration) {
+        self.cached.stored.observe(took.as_secs_f64());
+        if let Some(count) = self.cached.by_event.get(&event) {
             count.inc();
         }
     }
 
     /// Counts an event that was not stored, or whose outcome is unknown.
-    pub fn not_stored(&self, error: &AppendError, took: Duration) {
+    pub fn record_failure(&self, error: &AppendError, took: Duration) {
         let outcome = match error {
             AppendError::Conflict { .. } => "conflict",
             AppendError::Unavailable { .. } => "unknown",
             AppendError::NotClaimChecked { .. }
-            | AppendError::DigestDiffers { .. }
+            | AppendError::DigestMismatch { .. }
             | AppendError::Payload { .. }
-            | AppendError::Refused { .. } => "refused",
+            | AppendError::Rejected { .. } => "refused",
         };
         let appends = self.appends.get_or_create(&OfOutcome { outcome });
         appends.observe(took.as_secs_f64());
     }
 
     /// Counts a group of events that were appended together.
-    pub fn grouped(&self, events: u32, fate: Fate) {
+    pub fn record_group(&self, events: u32, fate: CommitOutcome) {
         let outcome = match fate {
-            Fate::Stored => "stored",
-            Fate::Refused => "refused",
-            Fate::Unknown => "unknown",
+            CommitOutcome::Stored => "stored",
+            CommitOutcome::Rejected => "refused",
+            CommitOutcome::Unknown => "unknown",
         };
         let groups = self.groups.get_or_create(&OfOutcome { outcome });
         groups.observe(f64::from(events));
     }
 
-    pub fn incident(&self, code: &'static str) {
+    pub fn record_incident(&self, code: &'static str) {
         self.incidents.get_or_create(&OfCode { code }).inc();
     }
 }

@@ -1,6 +1,6 @@
 //! Metrics of the notifier.
 
-use super::described::{Counts, Described, labels};
+use super::described::{Counts, MetricRegistry, labels};
 
 labels!(
     /// The operator defines the destination names.
@@ -9,43 +9,43 @@ labels!(
 
 /// The outcome of a message or of one delivery attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum NoticeOutcome {
     Sent,
     /// Delivery failed and will be retried.
     Failed,
     /// The message was not sent, because it was outdated or no longer wanted.
     Outdated,
     /// The message was dropped after a day of retries.
-    GivenUp,
+    Dropped,
 }
 
 #[derive(Debug, Default)]
 pub struct Notices {
-    ended: Counts<OfNotice>,
+    outcomes: Counts<OfNotice>,
 }
 
 impl Notices {
-    pub(super) fn describe(&self, described: &mut Described) {
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
         described.family(
             "notices",
             "Notifications by destination and outcome: `sent`, `failed` (will be retried), `outdated` \
              (obsolete before delivery), `given_up` (dropped after a day)",
-            &self.ended,
+            &self.outcomes,
         );
     }
 
-    pub fn ended(&self, destination: &str, fate: Fate) {
+    pub fn record(&self, destination: &str, fate: NoticeOutcome) {
         let outcome = match fate {
-            Fate::Sent => "sent",
-            Fate::Failed => "failed",
-            Fate::Outdated => "outdated",
-            Fate::GivenUp => "given_up",
+            NoticeOutcome::Sent => "sent",
+            NoticeOutcome::Failed => "failed",
+            NoticeOutcome::Outdated => "outdated",
+            NoticeOutcome::Dropped => "given_up",
         };
         let destination = destination.to_owned();
         let of = OfNotice {
             destination,
             outcome,
         };
-        self.ended.get_or_create(&of).inc();
+        self.outcomes.get_or_create(&of).inc();
     }
 }

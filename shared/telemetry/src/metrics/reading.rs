@@ -6,7 +6,7 @@ use prometheus_client::metrics::{
 };
 
 use super::{
-    described::{Described, Stream, labels},
+    described::{MetricRegistry, Stream, labels},
     requests::InFlight,
 };
 
@@ -19,10 +19,10 @@ const DELAY_SECONDS: [f64; 12] = [
 ];
 
 /// The number of waiting executions for each wait reason.
-pub type Waiting = [(WaitingFor, i64); WaitingFor::ALL.len()];
+pub type WaitingCounts = [(WaitingFor, i64); WaitingFor::ALL.len()];
 
 #[derive(Debug)]
-pub struct Reading {
+pub struct ReadModelMetrics {
     position: Family<OfPosition, Gauge>,
     events: Counter,
     delay: Histogram,
@@ -30,7 +30,7 @@ pub struct Reading {
     readers: Gauge,
 }
 
-impl Default for Reading {
+impl Default for ReadModelMetrics {
     fn default() -> Self {
         Self {
             position: Family::default(),
@@ -42,8 +42,8 @@ impl Default for Reading {
     }
 }
 
-impl Reading {
-    pub(super) fn describe(&self, described: &mut Described) {
+impl ReadModelMetrics {
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
         described.family(
             "projection_position",
             "Last sequence number of each stream applied to the read model",
@@ -54,7 +54,7 @@ impl Reading {
             "Events applied to the read model",
             &self.events,
         );
-        described.time(
+        described.duration(
             "projection_delay",
             "Time from when the broker stored the oldest event of a batch until the batch was applied to \
              the read model, measured across the broker's clock and this process's clock",
@@ -75,16 +75,16 @@ impl Reading {
     }
 
     /// Counts a batch of events applied to the read model. `oldest_ms` is the age of its oldest event.
-    pub fn projected(&self, events: usize, reached: &Positions, oldest_ms: Option<u64>) {
+    pub fn record_batch(&self, events: usize, reached: &Positions, oldest_ms: Option<u64>) {
         self.events.inc_by(events as u64);
-        self.reached(reached);
+        self.set_positions(reached);
         if let Some(ms) = oldest_ms {
             self.delay
                 .observe(std::time::Duration::from_millis(ms).as_secs_f64());
         }
     }
 
-    pub fn reached(&self, reached: &Positions) {
+    pub fn set_positions(&self, reached: &Positions) {
         for position in reached.iter() {
             let stream = Stream::Log(position.stream);
             let gauge = self.position.get_or_create(&OfPosition { stream });
@@ -92,7 +92,7 @@ impl Reading {
         }
     }
 
-    pub fn waiting(&self, waiting: Waiting) {
+    pub fn set_waiting(&self, waiting: WaitingCounts) {
         for (kind, executions) in waiting {
             let reason = kind.as_str();
             self.waiting
@@ -102,7 +102,7 @@ impl Reading {
     }
 
     /// Counts a feed as open until the returned guard is dropped.
-    pub fn reads(&self) -> InFlight {
+    pub fn track_feed(&self) -> InFlight {
         InFlight::of(&self.readers)
     }
 }

@@ -6,7 +6,7 @@ use contracts::registry::{FeedName, OperationName};
 use prometheus_client::metrics::{family::Family, gauge::Gauge, histogram::Histogram};
 use reqwest::StatusCode;
 
-use super::described::{Counts, Described, Times, labels};
+use super::described::{Counts, Durations, MetricRegistry, labels};
 
 labels!(OfRequest {
     operation: &'static str,
@@ -42,13 +42,13 @@ pub enum Interface {
 
 /// The reason why a request was not admitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TurnedAway {
+pub enum RejectionReason {
     /// The credential is missing or invalid.
     Unauthenticated,
     /// The request exceeds a limit.
     Limited,
     /// The path or method is not supported.
-    NotServed,
+    Unsupported,
     /// Authentication is temporarily unavailable.
     Failed,
     /// Other reasons.
@@ -57,9 +57,9 @@ pub enum TurnedAway {
 
 #[derive(Debug)]
 pub struct Requests {
-    times: Times<OfRequest>,
+    durations: Durations<OfRequest>,
     in_flight: Family<OfInterface, Gauge>,
-    turned_away: Counts<OfTurnedAway>,
+    rejected: Counts<OfTurnedAway>,
 }
 
 impl Default for Requests {
@@ -67,7 +67,7 @@ impl Default for Requests {
     fn default() -> Self {
         let turned_away = Counts::<OfTurnedAway>::default();
         for interface in [Interface::Http, Interface::Nats] {
-            for why in TurnedAway::ALL {
+            for why in RejectionReason::ALL {
                 drop(turned_away.get_or_create(&OfTurnedAway {
                     interface: interface.as_str(),
                     reason: why.as_str(),
@@ -75,8 +75,8 @@ impl Default for Requests {
             }
         }
         Self {
-            turned_away,
-            times: Times::new_with_constructor(
+            rejected: turned_away,
+            durations: Durations::new_with_constructor(
                 (|| Histogram::new(REQUEST_SECONDS)) as fn() -> Histogram,
             ),
             in_flight: Family::default(),
@@ -85,12 +85,12 @@ impl Default for Requests {
 }
 
 impl Requests {
-    pub(super) fn describe(&self, described: &mut Described) {
-        described.times(
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
+        described.duration_family(
             "request",
             "Duration of requests by operation, interface (`http`, `nats`) and HTTP status. For a feed, the \
              time to open it",
-            &self.times,
+            &self.durations,
         );
         described.family(
             "requests_in_flight",
@@ -102,20 +102,20 @@ impl Requests {
             "Requests that were not admitted, by interface and reason: `unauthenticated`, `limited` \
              (concurrency limit exceeded), `not_served` (unknown path or method), `failed` (the caller could \
              not be identified), `other`. They appear in no other metric and in no trace",
-            &self.turned_away,
+            &self.rejected,
         );
     }
 
-    pub fn turned_away(&self, interface: Interface, why: TurnedAway) {
+    pub fn record_rejection(&self, interface: Interface, why: RejectionReason) {
         let label = OfTurnedAway {
             interface: interface.as_str(),
             reason: why.as_str(),
         };
-        self.turned_away.get_or_create(&label).inc();
+        self.rejected.get_or_create(&label).inc();
     }
 
     /// Counts a request as in flight until the returned guard is dropped.
-    pub fn came(&self, interface: Interface) -> InFlight {
+    pub fn track_request(&self, interface: Interface) -> InFlight {
         let interface = interface.as_str();
         let gauge = self
             .in_flight
@@ -123,7 +123,7 @@ impl Requests {
         InFlight::of(&gauge)
     }
 
-    pub fn answered(
+    pub fn record_response(
         &self,
         asked: RequestTarget,
         interface: Interface,
@@ -133,17 +133,19 @@ impl Requests {
         let label = OfRequest {
             operation: asked.as_str(),
             interface: interface.as_str(),
-            status: known(status),
+            status: status_label(status),
         };
-        self.times.get_or_create(&label).observe(took.as_secs_f64());
+        self.durations
+            .get_or_create(&label)
+            .observe(took.as_secs_f64());
     }
 }
 
-impl TurnedAway {
+impl RejectionReason {
     const ALL: [Self; 5] = [
         Self::Unauthenticated,
         Self::Limited,
-        Self::NotServed,
+        Self::Unsupported,
         Self::Failed,
         Self::Other,
     ];
@@ -156,7 +158,7 @@ impl TurnedAway {
         match status.as_u16() {
             401 => Some(Self::Unauthenticated),
             429 => Some(Self::Limited),
-            404 | 405 => Some(Self::NotServed),
+            404 | 405 => Some(Self::Unsupported),
             500.. => Some(Self::Failed),
             _ => Some(Self::Other),
         }
@@ -166,7 +168,7 @@ impl TurnedAway {
         match self {
             Self::Unauthenticated => "unauthenticated",
             Self::Limited => "limited",
-            Self::NotServed => "not_served",
+            Self::Unsupported => "not_served",
             Self::Failed => "failed",
             Self::Other => "other",
         }
@@ -211,7 +213,7 @@ impl Interface {
 }
 
 /// Maps a status to a closed set of label values: the status itself if it is known, and otherwise its class.
-fn known(status: StatusCode) -> &'static str {
+fn status_label(status: StatusCode) -> &'static str {
     match status.as_u16() {
         200 => "200",
         201 => "201",

@@ -2,19 +2,19 @@
 
 use prometheus_client::metrics::counter::Counter;
 
-use super::described::{Counts, Described, labels};
+use super::described::{Counts, MetricRegistry, labels};
 
 labels!(OfReason { reason: &'static str });
 
 /// The reason why a span was dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lost {
+pub enum DropReason {
     /// Spans were produced faster than the collector accepted them.
     QueueFull,
     /// The collector was unreachable or busy too many times in a row.
     Unreachable,
     /// The collector rejected the span.
-    Refused,
+    Rejected,
 }
 
 #[derive(Debug, Clone)]
@@ -27,7 +27,11 @@ impl Default for Spans {
     /// Initializes the series for every reason to zero.
     fn default() -> Self {
         let dropped = Counts::<OfReason>::default();
-        for why in [Lost::QueueFull, Lost::Unreachable, Lost::Refused] {
+        for why in [
+            DropReason::QueueFull,
+            DropReason::Unreachable,
+            DropReason::Rejected,
+        ] {
             let reason = why.as_str();
             drop(dropped.get_or_create(&OfReason { reason }));
         }
@@ -38,18 +42,18 @@ impl Default for Spans {
     }
 }
 
-impl Lost {
+impl DropReason {
     const fn as_str(self) -> &'static str {
         match self {
             Self::QueueFull => "queue_full",
             Self::Unreachable => "unreachable",
-            Self::Refused => "refused",
+            Self::Rejected => "refused",
         }
     }
 }
 
 impl Spans {
-    pub(super) fn describe(&self, described: &mut Described) {
+    pub(super) fn register(&self, described: &mut MetricRegistry) {
         described.plain(
             "spans_exported",
             "Spans accepted by the collector",
@@ -62,11 +66,11 @@ impl Spans {
         );
     }
 
-    pub fn exported(&self, spans: usize) {
+    pub fn record_exported(&self, spans: usize) {
         self.exported.inc_by(spans as u64);
     }
 
-    pub fn dropped(&self, why: Lost, spans: usize) {
+    pub fn record_dropped(&self, why: DropReason, spans: usize) {
         let reason = why.as_str();
         let count = self.dropped.get_or_create(&OfReason { reason });
         count.inc_by(spans as u64);

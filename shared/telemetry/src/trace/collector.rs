@@ -19,35 +19,35 @@ use prost::Message as _;
 use reqwest::{Client, StatusCode, Url};
 use tokio::runtime::Handle;
 
-use super::{export::StartError, lost::Losses};
-use crate::{metrics::spans::Lost, trace::settings::Collector};
+use super::{export::StartError, lost::DropReporter};
+use crate::{metrics::spans::DropReason, trace::settings::Collector};
 
 /// The maximum response size that is read. A response contains the number of rejected spans and the reason.
-const ANSWER_BYTES_MAX: usize = 64 * 1024;
+const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 
 /// The result of the latest request, shared between the HTTP client and the exporter.
 #[derive(Debug, Clone, Default)]
-pub struct Reported(Arc<Mutex<Option<Report>>>);
+pub struct LastReport(Arc<Mutex<Option<ExportReport>>>);
 
 #[derive(Debug)]
-enum Report {
+enum ExportReport {
     /// The batch was accepted, except for `without` spans.
-    Taken {
+    Accepted {
         without: usize,
         reason: String,
     },
-    Not {
-        why: Lost,
+    Failed {
+        why: DropReason,
         reason: String,
     },
 }
 
-impl Reported {
-    fn put(&self, report: Report) {
+impl LastReport {
+    fn put(&self, report: ExportReport) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(report);
     }
 
-    fn take(&self) -> Option<Report> {
+    fn take(&self) -> Option<ExportReport> {
         let mut report = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         report.take()
     }
@@ -59,11 +59,11 @@ pub struct Http {
     client: Client,
     /// The runtime for the requests. The SDK calls from its own thread, which has no runtime.
     runtime: Handle,
-    reported: Reported,
+    last_report: LastReport,
 }
 
 impl Http {
-    pub fn open(to: &Collector, runtime: Handle, reported: Reported) -> Result<Self, StartError> {
+    pub fn open(to: &Collector, runtime: Handle, reported: LastReport) -> Result<Self, StartError> {
         let url = Url::parse(&to.endpoint).map_err(|_| StartError::Address)?;
         let (certificate_file, key_file) = to.client.clone().unzip();
         let options = Options::unguarded(Tls {
@@ -78,7 +78,7 @@ impl Http {
         Ok(Self {
             client: builder.build().map_err(SetupError::Client)?,
             runtime,
-            reported,
+            last_report: reported,
         })
     }
 }
@@ -93,10 +93,10 @@ impl HttpClient for Http {
             Ok(Err(error)) => Err(error.without_url().into()),
             Err(ended) => Err(HttpError::from(ended)),
         };
-        self.reported.put(match &answered {
-            Ok(answer) => report(answer),
-            Err(error) => Report::Not {
-                why: Lost::Unreachable,
+        self.last_report.put(match &answered {
+            Ok(answer) => parse_report(answer),
+            Err(error) => ExportReport::Failed {
+                why: DropReason::Unreachable,
                 reason: cause(error.as_ref()),
             },
         });
@@ -110,7 +110,7 @@ async fn send(client: Client, request: Request<Bytes>) -> reqwest::Result<Respon
     let mut answer = asked.body(body).send().await?;
     let mut said = Vec::new();
     while let Some(part) = answer.chunk().await? {
-        if said.len() + part.len() > ANSWER_BYTES_MAX {
+        if said.len() + part.len() > RESPONSE_BYTES_MAX {
             said.clear();
             break;
         }
@@ -122,17 +122,17 @@ async fn send(client: Client, request: Request<Bytes>) -> reqwest::Result<Respon
     Ok(response)
 }
 
-fn report(answer: &Response<Bytes>) -> Report {
+fn parse_report(answer: &Response<Bytes>) -> ExportReport {
     let status = answer.status();
     if status.is_success() {
         let said = ExportTraceServiceResponse::decode(answer.body().clone());
         let partial = said.ok().and_then(|said| said.partial_success);
         let partial = partial.unwrap_or_default();
-        return Report::Taken {
+        return ExportReport::Accepted {
             without: usize::try_from(partial.rejected_spans).unwrap_or(0),
             reason: format!(
                 "the collector rejected some spans: {}",
-                clipped(&partial.error_message)
+                truncate_for_log(&partial.error_message)
             ),
         };
     }
@@ -142,47 +142,53 @@ fn report(answer: &Response<Bytes>) -> Report {
         StatusCode::SERVICE_UNAVAILABLE,
         StatusCode::GATEWAY_TIMEOUT,
     ];
-    Report::Not {
+    ExportReport::Failed {
         why: if passing.contains(&status) {
-            Lost::Unreachable
+            DropReason::Unreachable
         } else {
-            Lost::Refused
+            DropReason::Rejected
         },
         reason: format!("the collector returned {}", status.as_u16()),
     }
 }
 
 /// Truncates external text to fit in one log line.
-fn clipped(text: &str) -> String {
+fn truncate_for_log(text: &str) -> String {
     text.chars().take(200).collect()
 }
 
 /// An exporter that counts accepted and dropped spans.
 #[derive(Debug)]
-pub struct Counted {
+pub struct CountingExporter {
     pub exporter: opentelemetry_otlp::SpanExporter,
-    pub reported: Reported,
-    pub waiting: Arc<AtomicUsize>,
-    pub losses: Arc<Losses>,
+    pub last_report: LastReport,
+    pub queued: Arc<AtomicUsize>,
+    pub drops: Arc<DropReporter>,
 }
 
-impl SpanExporter for Counted {
+impl SpanExporter for CountingExporter {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         let spans = batch.len();
-        self.waiting.fetch_sub(spans, Ordering::Relaxed);
+        self.queued.fetch_sub(spans, Ordering::Relaxed);
         let exported = self.exporter.export(batch).await;
-        match (&exported, self.reported.take()) {
-            (Ok(()), Some(Report::Taken { without, reason })) => {
+        match (&exported, self.last_report.take()) {
+            (Ok(()), Some(ExportReport::Accepted { without, reason })) => {
                 let without = without.min(spans);
-                self.losses.taken(spans - without);
+                self.drops.record_exported(spans - without);
                 if without > 0 {
-                    self.losses.lost(Lost::Refused, without, &reason);
+                    self.drops
+                        .record_dropped(DropReason::Rejected, without, &reason);
                 }
             }
-            (Ok(()), _) => self.losses.taken(spans),
-            (Err(_), Some(Report::Not { why, reason })) => self.losses.lost(why, spans, &reason),
+            (Ok(()), _) => self.drops.record_exported(spans),
+            (Err(_), Some(ExportReport::Failed { why, reason })) => {
+                self.drops.record_dropped(why, spans, &reason)
+            }
             // An error without a response means that the batch was never sent.
-            (Err(error), _) => self.losses.lost(Lost::Refused, spans, &error.to_string()),
+            (Err(error), _) => {
+                self.drops
+                    .record_dropped(DropReason::Rejected, spans, &error.to_string())
+            }
         }
         exported
     }

@@ -27,17 +27,17 @@ use opentelemetry_sdk::{
 use tokio::runtime::Handle;
 
 use super::{
-    collector::{Counted, Http, Reported},
-    lost::Losses,
+    collector::{CountingExporter, Http, LastReport},
+    lost::DropReporter,
     span::Span,
 };
 use crate::{
-    metrics::{Metrics, spans::Lost},
+    metrics::{Metrics, spans::DropReason},
     trace::settings::Collector,
 };
 
 /// The timeout for flushing the remaining spans on shutdown.
-const FINISH_WITHIN: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A handle to the span queue. Clones share the same queue.
 #[derive(Debug, Clone)]
@@ -48,21 +48,21 @@ struct Queue {
     processor: BatchSpanProcessor,
     /// The number of queued spans. It is tracked here because the SDK drops excess spans without reporting how
     /// many.
-    waiting: Arc<AtomicUsize>,
-    waiting_max: usize,
-    losses: Arc<Losses>,
+    span_count: Arc<AtomicUsize>,
+    capacity: usize,
+    drops: Arc<DropReporter>,
     scope: InstrumentationScope,
     sampler: Sampler,
 }
 
 impl Tracer {
     /// Adds a span to the queue without blocking. If the queue is full, the span is dropped and counted.
-    pub fn tell(&self, span: Span) {
+    pub fn record(&self, span: Span) {
         let queue = &self.0;
-        if queue.waiting.fetch_add(1, Ordering::Relaxed) >= queue.waiting_max {
-            queue.waiting.fetch_sub(1, Ordering::Relaxed);
+        if queue.span_count.fetch_add(1, Ordering::Relaxed) >= queue.capacity {
+            queue.span_count.fetch_sub(1, Ordering::Relaxed);
             let reason = "spans are produced faster than the collector accepts them";
-            queue.losses.lost(Lost::QueueFull, 1, reason);
+            queue.drops.record_dropped(DropReason::QueueFull, 1, reason);
             return;
         }
         queue.processor.on_end(span.data(queue.scope.clone()));
@@ -99,7 +99,7 @@ pub fn start(
     resource: &Resource,
     metrics: &Arc<Metrics>,
 ) -> Result<Tracer, StartError> {
-    let reported = Reported::default();
+    let reported = LastReport::default();
     let http = Http::open(to, Handle::current(), reported.clone())?;
     let mut exporter = SpanExporter::builder()
         .with_http()
@@ -111,12 +111,12 @@ pub fn start(
         .map_err(|_| StartError::Address)?;
     exporter.set_resource(resource);
     let waiting = Arc::<AtomicUsize>::default();
-    let losses = Arc::new(Losses::new(metrics.spans.clone()));
-    let counted = Counted {
+    let losses = Arc::new(DropReporter::new(metrics.spans.clone()));
+    let counted = CountingExporter {
         exporter,
-        reported,
-        waiting: Arc::clone(&waiting),
-        losses: Arc::clone(&losses),
+        last_report: reported,
+        queued: Arc::clone(&waiting),
+        drops: Arc::clone(&losses),
     };
     let config = BatchConfigBuilder::default()
         .with_max_queue_size(to.queue_max)
@@ -127,9 +127,9 @@ pub fn start(
         .build();
     Ok(Tracer(Arc::new(Queue {
         processor: BatchSpanProcessor::new(counted, config),
-        waiting,
-        waiting_max: to.queue_max,
-        losses,
+        span_count: waiting,
+        capacity: to.queue_max,
+        drops: losses,
         scope,
         sampler: to.sampler.clone(),
     })))
@@ -141,7 +141,7 @@ impl Tracer {
         let queue = Arc::clone(&self.0);
         // The call blocks on the SDK's thread, which in turn needs this runtime.
         let finishing = tokio::task::spawn_blocking(move || {
-            queue.processor.shutdown_with_timeout(FINISH_WITHIN)
+            queue.processor.shutdown_with_timeout(FLUSH_TIMEOUT)
         });
         if !matches!(finishing.await, Ok(Ok(()))) {
             tracing::info!("dropping spans that the collector did not accept before shutdown");

@@ -7,58 +7,66 @@ use std::{
 
 use tokio::time::Instant;
 
-use crate::metrics::spans::{Lost, Spans};
+use crate::metrics::spans::{DropReason, Spans};
 
 /// The minimum interval between log lines about dropped spans.
-const SAY_EVERY: Duration = Duration::from_mins(1);
+const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
-pub struct Losses {
+pub struct DropReporter {
     counts: Spans,
-    untold: Mutex<Untold>,
+    unreported: Mutex<UnreportedDrops>,
 }
 
 /// Losses that have not been logged yet.
 #[derive(Debug, Default)]
-struct Untold {
-    said: Option<Instant>,
+struct UnreportedDrops {
+    last_logged: Option<Instant>,
     spans: usize,
 }
 
-impl Losses {
+impl DropReporter {
     pub fn new(counts: Spans) -> Self {
         Self {
             counts,
-            untold: Mutex::default(),
+            unreported: Mutex::default(),
         }
     }
 
     /// Counts dropped spans and logs at most one line per minute, however many are dropped.
-    pub fn lost(&self, why: Lost, spans: usize, reason: &str) {
-        self.counts.dropped(why, spans);
-        let mut untold = self.untold();
+    pub fn record_dropped(&self, why: DropReason, spans: usize, reason: &str) {
+        self.counts.record_dropped(why, spans);
+        let mut untold = self.lock_unreported();
         untold.spans += spans;
-        if untold.said.is_some_and(|said| said.elapsed() < SAY_EVERY) {
+        if untold
+            .last_logged
+            .is_some_and(|said| said.elapsed() < LOG_INTERVAL)
+        {
             return;
         }
         let spans = std::mem::take(&mut untold.spans);
-        untold.said = Some(Instant::now());
+        untold.last_logged = Some(Instant::now());
         drop(untold);
         tracing::warn!(reason, spans, "failed to export spans to the collector");
     }
 
-    pub fn taken(&self, spans: usize) {
-        self.counts.exported(spans);
-        let mut untold = self.untold();
-        if untold.said.is_some_and(|said| said.elapsed() >= SAY_EVERY) {
+    pub fn record_exported(&self, spans: usize) {
+        self.counts.record_exported(spans);
+        let mut untold = self.lock_unreported();
+        if untold
+            .last_logged
+            .is_some_and(|said| said.elapsed() >= LOG_INTERVAL)
+        {
             let lost = std::mem::take(&mut *untold).spans;
             drop(untold);
             tracing::info!(spans_lost = lost, "the collector is accepting spans again");
         }
     }
 
-    fn untold(&self) -> MutexGuard<'_, Untold> {
+    fn lock_unreported(&self) -> MutexGuard<'_, UnreportedDrops> {
         // A panic cannot leave this state partially updated, so a poisoned lock is safe to use.
-        self.untold.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unreported
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -12,8 +12,8 @@ use opentelemetry_sdk::trace::Sampler;
 
 /// The trace export settings.
 #[derive(Debug, Clone, Default)]
-pub struct Traces {
-    pub to: Option<Collector>,
+pub struct TraceSettings {
+    pub collector: Option<Collector>,
     /// A warning for each ignored value, including the reason.
     pub ignored: Vec<String>,
 }
@@ -99,18 +99,18 @@ const QUEUE_MAX: usize = 2048;
 const DELAY: Duration = Duration::from_secs(5);
 
 /// The maximum accepted queue size. It is ample for any process, and a much larger queue would only waste memory.
-const QUEUE_MOST: usize = 1 << 20;
+const QUEUE_SIZE_LIMIT: usize = 1 << 20;
 
-impl Traces {
+impl TraceSettings {
     /// Reads the settings, using `var` to look up environment variables.
     pub fn read(var: &dyn Fn(&str) -> Option<String>) -> Self {
-        let mut reading = Reading {
+        let mut reading = EnvReader {
             var,
             ignored: Vec::new(),
         };
         let to = reading.collector();
         Self {
-            to,
+            collector: to,
             ignored: reading.ignored,
         }
     }
@@ -140,15 +140,15 @@ impl Collector {
     }
 }
 
-struct Reading<'a> {
+struct EnvReader<'a> {
     var: &'a dyn Fn(&str) -> Option<String>,
     ignored: Vec<String>,
 }
 
-impl Reading<'_> {
+impl EnvReader<'_> {
     fn collector(&mut self) -> Option<Collector> {
-        let off = self.first(&[names::DISABLED], "use `true` or `false`", flag);
-        let asked = self.first(&[names::EXPORTER], "use `otlp` or `none`", exporter);
+        let off = self.first(&[names::DISABLED], "use `true` or `false`", parse_flag);
+        let asked = self.first(&[names::EXPORTER], "use `otlp` or `none`", parse_exporter);
         if off == Some(true) || asked == Some(false) {
             return None;
         }
@@ -163,7 +163,7 @@ impl Reading<'_> {
                 .any(|known| text.eq_ignore_ascii_case(known))
                 .then_some(())
         });
-        let _ = self.secret(&names::HEADERS, PAIRS, pairs);
+        let _ = self.secret(&names::HEADERS, PAIRS_HINT, parse_pairs);
         let passed_on = "only `tracecontext` is propagated";
         let _ = self.first(&[names::PROPAGATORS], passed_on, |text| {
             let names: Vec<&str> = text.split(',').map(str::trim).collect();
@@ -195,7 +195,7 @@ impl Reading<'_> {
                     "use a number from 1 to 1048576",
                     |text| {
                         let spans = text.parse().ok()?;
-                        (1..=QUEUE_MOST).contains(&spans).then_some(spans)
+                        (1..=QUEUE_SIZE_LIMIT).contains(&spans).then_some(spans)
                     },
                 )
                 .unwrap_or(collector.queue_max),
@@ -208,7 +208,7 @@ impl Reading<'_> {
             ca_file: self.file(&names::CERTIFICATE),
             client: client.0.zip(client.1),
             resource: self
-                .secret(&[names::RESOURCE_ATTRIBUTES], PAIRS, pairs)
+                .secret(&[names::RESOURCE_ATTRIBUTES], PAIRS_HINT, parse_pairs)
                 .unwrap_or_default(),
             service_name: (self.var)(names::SERVICE_NAME),
             ..collector
@@ -302,13 +302,13 @@ impl Reading<'_> {
     }
 }
 
-fn flag(text: &str) -> Option<bool> {
+fn parse_flag(text: &str) -> Option<bool> {
     let is = |word: &str| text.eq_ignore_ascii_case(word);
     (is("true") || is("false")).then(|| is("true"))
 }
 
 /// Returns `Some(true)` if the exporters include OTLP, and `Some(false)` for `none`.
-fn exporter(text: &str) -> Option<bool> {
+fn parse_exporter(text: &str) -> Option<bool> {
     let names = || text.split(',').map(str::trim);
     if names().any(|name| name == "otlp") {
         return Some(true);
@@ -321,9 +321,9 @@ fn is_http(endpoint: &str) -> bool {
         .is_ok_and(|url| matches!(url.scheme(), "http" | "https") && url.has_host())
 }
 
-const PAIRS: &str = "use `key=value,key=value` with percent-encoded values";
+const PAIRS_HINT: &str = "use `key=value,key=value` with percent-encoded values";
 
-fn pairs(text: &str) -> Option<Vec<(String, String)>> {
+fn parse_pairs(text: &str) -> Option<Vec<(String, String)>> {
     let parts = text.split(',').filter(|part| !part.trim().is_empty());
     parts
         .map(|part| {

@@ -19,10 +19,10 @@ use super::is_well_formed;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Span {
     pub context: SpanContext,
-    pub parent: Option<Above>,
+    pub parent: Option<ParentSpan>,
     pub name: Cow<'static, str>,
     pub kind: SpanKind,
-    pub began: Timestamp,
+    pub started: Timestamp,
     pub ended: Timestamp,
     pub attributes: Vec<KeyValue>,
     /// The error description, if the operation failed.
@@ -31,15 +31,15 @@ pub struct Span {
 
 /// The parent of a span.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Above {
+pub struct ParentSpan {
     pub id: SpanId,
     /// True if the parent came from a request or a message.
     pub is_remote: bool,
 }
 
-impl Above {
+impl ParentSpan {
     /// Returns a parent in this process.
-    pub fn here(id: SpanId) -> Self {
+    pub fn local(id: SpanId) -> Self {
         Self {
             id,
             is_remote: false,
@@ -63,8 +63,8 @@ impl Span {
             parent_span_is_remote: self.parent.is_some_and(|above| above.is_remote),
             span_kind: self.kind,
             name: self.name,
-            start_time: instant(self.began),
-            end_time: instant(self.ended),
+            start_time: system_time(self.started),
+            end_time: system_time(self.ended),
             attributes: self.attributes,
             dropped_attributes_count: 0,
             events: SpanEvents::default(),
@@ -75,7 +75,7 @@ impl Span {
     }
 }
 
-fn instant(at: Timestamp) -> SystemTime {
+fn system_time(at: Timestamp) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_millis(u64::try_from(at.as_millis()).unwrap_or(0))
 }
 
@@ -95,7 +95,7 @@ pub fn context(traceparent: &str, tracestate: Option<&str>) -> Option<SpanContex
 }
 
 /// Returns the context of another span in the same trace, in this process.
-pub fn beside(context: &SpanContext, span: SpanId) -> SpanContext {
+pub fn context_in_trace(context: &SpanContext, span: SpanId) -> SpanContext {
     let (trace, flags) = (context.trace_id(), context.trace_flags());
     SpanContext::new(trace, span, flags, false, context.trace_state().clone())
 }
@@ -107,23 +107,23 @@ pub fn traceparent(context: &SpanContext) -> String {
 }
 
 /// Returns an event's span ID: the first 8 bytes of the event ID.
-pub fn of_event(id: EventId) -> SpanId {
-    first_of(id.uuid().as_bytes())
+pub fn event_span_id(id: EventId) -> SpanId {
+    span_id_from_bytes(id.uuid().as_bytes())
 }
 
 /// Returns the span ID of the call that follows a stored `step.started`.
-pub fn of_call(started: EventId) -> SpanId {
+pub fn call_span_id(started: EventId) -> SpanId {
     let digest = Digest::of_parts([b"call".as_slice(), started.uuid().as_bytes()]);
-    first_of(digest.bytes())
+    span_id_from_bytes(digest.bytes())
 }
 
 /// Returns a random span ID, for spans that have no event.
-pub fn of_random(bytes: [u8; 32]) -> SpanId {
-    first_of(&bytes)
+pub fn random_span_id(bytes: [u8; 32]) -> SpanId {
+    span_id_from_bytes(&bytes)
 }
 
 /// Builds a span ID from the first 8 bytes. An all-zero ID is invalid, but too unlikely to occur by chance.
-fn first_of(bytes: &[u8]) -> SpanId {
+fn span_id_from_bytes(bytes: &[u8]) -> SpanId {
     let mut id = [0; 8];
     for (to, from) in id.iter_mut().zip(bytes) {
         *to = *from;

@@ -6,7 +6,7 @@ use contracts::{
     event::Event,
     events::executor::EffectOutcome,
     ids::{Pin, StepId},
-    record::{Cause, Head, Recorded},
+    record::{Cause, Head, RecordedEvent},
     subject::AggregateKind,
     time::Timestamp,
 };
@@ -15,7 +15,7 @@ use opentelemetry::{
     trace::{SpanId, SpanKind},
 };
 
-use super::span::{self, Above, Span};
+use super::span::{self, ParentSpan, Span};
 
 /// The parent of an event's span.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,7 +36,7 @@ type Attributes = Vec<KeyValue>;
 /// Returns the span of an event that was stored after `before`, or `None` if the event has no trace or its trace is
 /// not sampled.
 pub fn span(
-    recorded: &Recorded,
+    recorded: &RecordedEvent,
     before: Option<&Head>,
     cause: &Cause,
     parent: Parent,
@@ -49,22 +49,22 @@ pub fn span(
     if !own.is_sampled() {
         return None;
     }
-    let own = span::beside(&own, own.span_id());
+    let own = span::context_in_trace(&own, own.span_id());
     let named = || {
-        Some(Above::remote(
+        Some(ParentSpan::remote(
             span::context(cause.traceparent.as_deref()?, None)?.span_id(),
         ))
     };
-    let led_to = |id| Above::remote(span::of_event(id));
+    let led_to = |id| ParentSpan::remote(span::event_span_id(id));
     let ended = recorded.time();
     let began = before.map_or(ended, |head| head.time);
     let (parent, began) = match parent {
         Parent::Cause => (cause.id.map(led_to).or_else(named), began),
         Parent::Trace => (named(), began),
         Parent::Root => (None, began),
-        Parent::Span { id, ended } => (Some(Above::here(id)), began.max(ended)),
+        Parent::Span { id, ended } => (Some(ParentSpan::local(id)), began.max(ended)),
     };
-    let (mut attributes, error) = said(&recorded.event);
+    let (mut attributes, error) = event_attributes(&recorded.event);
     let aggregate = &recorded.subject.aggregate;
     let id = match aggregate.kind() {
         AggregateKind::Execution | AggregateKind::Incident => EXECUTION,
@@ -74,9 +74,12 @@ pub fn span(
         | AggregateKind::Hold
         | AggregateKind::Schedule => AGGREGATE,
     };
-    attributes.push(text(id, aggregate.id()));
-    attributes.push(text(WORKSPACE, aggregate.workspace().as_str()));
-    attributes.push(text("control_plane.event.id", &recorded.id().to_string()));
+    attributes.push(string_attribute(id, aggregate.id()));
+    attributes.push(string_attribute(WORKSPACE, aggregate.workspace().as_str()));
+    attributes.push(string_attribute(
+        "control_plane.event.id",
+        &recorded.id().to_string(),
+    ));
     let version = i64::try_from(recorded.version()).unwrap_or(i64::MAX);
     attributes.push(KeyValue::new("control_plane.event.version", version));
     Some(Span {
@@ -84,7 +87,7 @@ pub fn span(
         parent,
         name: Cow::Borrowed(recorded.event.name().as_str()),
         kind: SpanKind::Internal,
-        began: began.min(ended),
+        started: began.min(ended),
         ended,
         attributes,
         error,
@@ -103,7 +106,7 @@ const TIER: &str = "control_plane.risk_tier";
 pub const CODE: &str = "error.type";
 
 /// Formats a pinned skill as `key@version` for traces.
-pub fn pinned(pin: &Pin) -> String {
+pub fn format_pin(pin: &Pin) -> String {
     format!("{}@{}", pin.key, pin.version)
 }
 
@@ -113,8 +116,8 @@ pub fn pinned(pin: &Pin) -> String {
     clippy::wildcard_enum_match_arm,
     reason = "the other events have no additional attributes"
 )]
-fn said(event: &Event) -> (Attributes, Option<String>) {
-    let step = |step: &StepId| text(STEP, step.as_str());
+fn event_attributes(event: &Event) -> (Attributes, Option<String>) {
+    let step = |step: &StepId| string_attribute(STEP, step.as_str());
     let attempt = |attempt: u32| KeyValue::new(ATTEMPT, i64::from(attempt));
     match event {
         Event::PlanCompiled(event) => {
@@ -124,22 +127,22 @@ fn said(event: &Event) -> (Attributes, Option<String>) {
         }
         Event::PlanVerified(event) => (
             vec![
-                text(VERDICT, event.verdict.as_str()),
-                text(TIER, event.risk_tier.as_str()),
+                string_attribute(VERDICT, event.verdict.as_str()),
+                string_attribute(TIER, event.risk_tier.as_str()),
             ],
             None,
         ),
         Event::PlanRejected(event) => {
             let findings = event.findings.first();
             let code = findings.map_or("plan.rejected", |finding| finding.code.as_str());
-            (vec![text(CODE, code)], Some(code.to_owned()))
+            (vec![string_attribute(CODE, code)], Some(code.to_owned()))
         }
         Event::StepProposed(event) => (vec![step(&event.step_id)], None),
         Event::StepJudged(event) => (
             vec![
                 step(&event.step_id),
-                text(VERDICT, event.verdict.verdict.as_str()),
-                text(TIER, event.verdict.tier.as_str()),
+                string_attribute(VERDICT, event.verdict.verdict.as_str()),
+                string_attribute(TIER, event.verdict.tier.as_str()),
             ],
             None,
         ),
@@ -149,13 +152,16 @@ fn said(event: &Event) -> (Attributes, Option<String>) {
         Event::StepCorrected(event) => (vec![step(&event.step_id)], None),
         Event::StepReopened(event) => (vec![step(&event.step_id)], None),
         Event::ExecutionSignalled(event) => (
-            vec![text("control_plane.signal", event.name.as_str())],
+            vec![string_attribute(
+                "control_plane.signal",
+                event.name.as_str(),
+            )],
             None,
         ),
         Event::StepResolved(event) => (
             vec![
                 step(&event.step_id),
-                text("control_plane.step.resolution", event.resolution.as_str()),
+                string_attribute("control_plane.step.resolution", event.resolution.as_str()),
             ],
             None,
         ),
@@ -163,7 +169,7 @@ fn said(event: &Event) -> (Attributes, Option<String>) {
             vec![
                 step(&event.step_id),
                 attempt(event.attempt),
-                KeyValue::new(SKILL, pinned(&event.pin)),
+                KeyValue::new(SKILL, format_pin(&event.pin)),
                 KeyValue::new("control_plane.step.takeover", event.takeover),
             ],
             None,
@@ -180,7 +186,7 @@ fn said(event: &Event) -> (Attributes, Option<String>) {
                 vec![
                     step(&event.step_id),
                     attempt(event.attempt),
-                    text(CODE, event.error_code.as_str()),
+                    string_attribute(CODE, event.error_code.as_str()),
                     KeyValue::new("control_plane.step.outcome", outcome),
                 ],
                 Some(event.error_code.clone()),
@@ -188,20 +194,20 @@ fn said(event: &Event) -> (Attributes, Option<String>) {
         }
         Event::ExecutionStopping(event) => {
             let code = event.code.as_str();
-            (vec![text(CODE, code)], Some(code.to_owned()))
+            (vec![string_attribute(CODE, code)], Some(code.to_owned()))
         }
         Event::ExecutionFailed(event) => {
             let code = event.error_code.as_str();
-            (vec![text(CODE, code)], Some(code.to_owned()))
+            (vec![string_attribute(CODE, code)], Some(code.to_owned()))
         }
         Event::SkillRejected(_) | Event::PolicyRefused(_) => {
             let code = event.name().as_str();
-            (vec![text(CODE, code)], Some(code.to_owned()))
+            (vec![string_attribute(CODE, code)], Some(code.to_owned()))
         }
         _ => (Vec::new(), None),
     }
 }
 
-fn text(key: &'static str, value: &str) -> KeyValue {
+fn string_attribute(key: &'static str, value: &str) -> KeyValue {
     KeyValue::new(key, value.to_owned())
 }

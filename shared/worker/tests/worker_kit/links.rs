@@ -49,7 +49,7 @@ async fn executor(server: &NatsServer) -> Client {
 async fn stops_without_losing_a_call(users: &str) {
     const ROUNDS: usize = 30;
     let server = broker(users).await;
-    let wire = Relay::to(&server.url()).await;
+    let wire = Relay::start(&server.url()).await;
     wire.delay(Duration::from_millis(2));
     let worker = Worker::connect(&wire.url(), "worker", "secret", Limits::default())
         .await
@@ -114,8 +114,8 @@ async fn a_stopping_worker_loses_no_calls_with_an_older_broker_configuration() {
 async fn a_worker_fails_over_from_an_unresponsive_broker() {
     let server = broker(ASKING).await;
     let wires = [
-        Relay::to(&server.url()).await,
-        Relay::to(&server.url()).await,
+        Relay::start(&server.url()).await,
+        Relay::start(&server.url()).await,
     ];
     let url = wires.each_ref().map(Relay::url).join(",");
     let worker = Worker::connect(&url, "worker", "secret", Limits::default());
@@ -129,7 +129,7 @@ async fn a_worker_fails_over_from_an_unresponsive_broker() {
         worker.serve("demo", "orders", handler, stopped).await
     });
     let silent = wires.iter().position(Relay::is_used).unwrap();
-    wires[silent].silence();
+    wires[silent].stall();
     let other = &wires[1 - silent];
     let caller = executor(&server).await;
     let call = call("k", "read");

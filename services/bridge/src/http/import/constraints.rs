@@ -6,7 +6,7 @@ use compiler::schema::{self, SMALL_PATTERN_BYTES};
 use serde_json::{Map, Value, json};
 
 use super::document::Node;
-use crate::proposal::shortened;
+use crate::proposal::truncate_text;
 
 const TYPES: [&str; 7] = [
     "null", "boolean", "integer", "number", "string", "array", "object",
@@ -50,7 +50,7 @@ pub fn translate(
 ) -> Map<String, Value> {
     let mut schema = Map::new();
     schema.extend(types(node).map(|types| ("type".to_owned(), types)));
-    let description = node.text("description").map(shortened);
+    let description = node.text("description").map(truncate_text);
     schema.extend(description.map(|it| ("description".to_owned(), it.into())));
     for (keyword, Node { value, .. }) in node.fields() {
         let mut keyword = keyword;
@@ -60,7 +60,7 @@ pub fn translate(
                     "minimum" => "exclusiveMinimum",
                     _ => "exclusiveMaximum",
                 };
-                if node.is(exclusive) {
+                if node.is_true(exclusive) {
                     keyword = exclusive;
                 }
                 value.is_number()

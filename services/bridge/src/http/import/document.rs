@@ -119,7 +119,7 @@ impl<'a> Node<'a> {
         self.value.get(name)?.as_bool()
     }
 
-    pub fn is(self, name: &str) -> bool {
+    pub fn is_true(self, name: &str) -> bool {
         self.flag(name) == Some(true)
     }
 
@@ -277,7 +277,8 @@ fn parse(path: &Path) -> Result<Value, String> {
         return Err(format!("`{name}` is larger than {FILE_BYTES_MAX} bytes"));
     }
     let bytes = fs::read(path).map_err(|error| format!("cannot read `{name}`: {error}"))?;
-    let text = text::decoded(&bytes).map_err(|error| format!("cannot read `{name}`: {error}"))?;
+    let text =
+        text::decode_text(&bytes).map_err(|error| format!("cannot read `{name}`: {error}"))?;
     // YAML parsers reject some valid JSON, such as escaped surrogate pairs.
     serde_json::from_str(&text).or_else(|json_error| {
         yaml::parse(&text).map_err(|yaml_error| {

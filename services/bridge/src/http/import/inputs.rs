@@ -8,7 +8,7 @@ use super::{
     document::Node,
     operation::Operation,
     responses,
-    schemas::{self, Needs, Translator},
+    schemas::{self, SchemaDependencies, Translator},
 };
 use crate::{
     file::{BodyFormat, Encoding, Parameter, Place, Remote, Style},
@@ -17,7 +17,7 @@ use crate::{
         request::{BODY, MEDIA_TYPE},
         response::RAW_RESPONSE,
     },
-    proposal::shortened,
+    proposal::truncate_text,
 };
 
 /// Headers that the bridge sets itself. OpenAPI specifies that parameters for the first three are
@@ -36,14 +36,14 @@ pub struct Inputs {
     pub schema: Value,
     pub parameters: BTreeMap<String, Parameter>,
     pub bodies: Vec<BodyFormat>,
-    pub takes_idempotency_key: bool,
+    pub accepts_idempotency_key: bool,
     pub notes: BTreeSet<String>,
 }
 
 struct Builder<'a, 'b> {
     operation: &'b Operation<'a>,
     translator: &'b mut Translator<'a>,
-    needs: Needs,
+    dependencies: SchemaDependencies,
     properties: Map<String, Value>,
     required: BTreeSet<String>,
     inputs: Inputs,
@@ -60,7 +60,7 @@ pub fn describe<'a>(
     let mut builder = Builder {
         operation,
         translator,
-        needs: Needs::default(),
+        dependencies: SchemaDependencies::default(),
         properties: Map::new(),
         required: BTreeSet::new(),
         inputs: Inputs::default(),
@@ -75,7 +75,9 @@ pub fn describe<'a>(
             _ if omitted.iter().any(|it| it == name) => {}
             "query" if server.query.contains_key(name) => {}
             "query" => builder.parameter(name, Place::Query, parameter)?,
-            "header" if is_named("idempotency-key") => builder.inputs.takes_idempotency_key = true,
+            "header" if is_named("idempotency-key") => {
+                builder.inputs.accepts_idempotency_key = true
+            }
             "header" if OWN_HEADERS.into_iter().any(is_named) => {}
             "header" if server.headers.keys().any(|it| is_named(it)) => {}
             "header" => builder.parameter(name, Place::Header, parameter)?,
@@ -106,7 +108,7 @@ impl<'a> Builder<'a, '_> {
         if place == Place::Path && !self.operation.path.contains(&format!("{{{name}}}")) {
             let message =
                 format!("the path parameter `{name}` is ignored: the path does not use it");
-            self.needs.notes.insert(message);
+            self.dependencies.notes.insert(message);
             return Ok(());
         }
         let (schema, encoding) = if self.operation.is_swagger() {
@@ -127,7 +129,11 @@ impl<'a> Builder<'a, '_> {
             name: name.to_owned(),
             encoding,
         };
-        self.add(parameter, described(schema, node), node.is("required"));
+        self.add(
+            parameter,
+            add_description(schema, node),
+            node.is_true("required"),
+        );
         Ok(())
     }
 
@@ -209,7 +215,7 @@ impl<'a> Builder<'a, '_> {
             [schema] => schema.clone(),
             _ => json!({ "anyOf": schemas }),
         };
-        self.set_body(described(schema, body), body.is("required"));
+        self.set_body(add_description(schema, body), body.is_true("required"));
         Ok(())
     }
 
@@ -233,7 +239,7 @@ impl<'a> Builder<'a, '_> {
         for &(name, node) in parameters {
             let schema = self.schema(Some(node), true)?;
             properties.insert(name.to_owned(), schema);
-            required.extend(node.is("required").then_some(name));
+            required.extend(node.is_true("required").then_some(name));
             let encoding = collection_format(node, Place::Query);
             if schemas::is_file(node) {
                 format.files.insert(name.to_owned());
@@ -264,7 +270,7 @@ impl<'a> Builder<'a, '_> {
     fn schema(&mut self, schema: Option<Node<'a>>, has_files: bool) -> Result<Value, String> {
         schema.map_or(Ok(json!({})), |schema| {
             self.translator
-                .translate(schema, has_files, &mut self.needs)
+                .translate(schema, has_files, &mut self.dependencies)
         })
     }
 
@@ -276,7 +282,7 @@ impl<'a> Builder<'a, '_> {
                 let note = format!(
                     "the path parameter `{name}` is not declared, so it is treated as a string"
                 );
-                self.needs.notes.insert(note);
+                self.dependencies.notes.insert(note);
                 let parameter = Parameter {
                     place: Place::Path,
                     name: name.to_owned(),
@@ -291,7 +297,7 @@ impl<'a> Builder<'a, '_> {
             let option = self.properties.entry(RAW_RESPONSE);
             option.or_insert_with(|| json!({ "type": "boolean", "description": description }));
         }
-        let definitions = self.translator.definitions(&mut self.needs)?;
+        let definitions = self.translator.definitions(&mut self.dependencies)?;
         let mut schema = json!({
             "type": "object",
             "properties": self.properties,
@@ -303,7 +309,7 @@ impl<'a> Builder<'a, '_> {
         }
         Ok(Inputs {
             schema,
-            notes: self.needs.notes,
+            notes: self.dependencies.notes,
             ..self.inputs
         })
     }
@@ -321,7 +327,7 @@ fn media_of<'n>(name: &'n str, schema: Option<Node<'_>>) -> (Media, &'n str) {
 }
 
 fn is_object(schema: Node<'_>) -> bool {
-    schemas::composed(schema).iter().any(|part| {
+    schemas::composed_schemas(schema).iter().any(|part| {
         part.get("properties").is_some() || matches!(part.text("type"), Some("object" | "array"))
     })
 }
@@ -335,10 +341,10 @@ fn is_empty_form(media: Media, schema: Node<'_>) -> bool {
 }
 
 /// Adds the description of a parameter or body to its schema.
-fn described(mut schema: Value, owner: Node<'_>) -> Value {
+fn add_description(mut schema: Value, owner: Node<'_>) -> Value {
     if let (Some(fields), Some(text)) = (schema.as_object_mut(), owner.text("description")) {
         let description = fields.entry("description");
-        description.or_insert_with(|| shortened(text).into());
+        description.or_insert_with(|| truncate_text(text).into());
     }
     schema
 }
@@ -351,7 +357,7 @@ fn encoding(node: Node<'_>) -> Result<Encoding, String> {
     Ok(Encoding {
         style: style.transpose()?,
         explode: node.flag("explode"),
-        allow_reserved: node.is("allowReserved"),
+        allow_reserved: node.is_true("allowReserved"),
         content_type: node.text("contentType").map(str::to_owned),
     })
 }

@@ -5,14 +5,14 @@ use std::collections::HashSet;
 use contracts::{canonical::Digest, ids::ActionName};
 
 use super::document::Node;
-use crate::proposal::{LeftOut, action_name};
+use crate::proposal::{SkippedTool, action_name};
 
 const METHODS: [&str; 8] = [
     "get", "put", "post", "delete", "options", "head", "patch", "trace",
 ];
 
 /// The length of the prefix kept from a long name. With the digest suffix, the name has 64 characters.
-const KEPT_CHARS: usize = 55;
+const PREFIX_CHARS: usize = 55;
 const DIGEST_CHARS: usize = 8;
 
 pub struct Operation<'a> {
@@ -26,9 +26,9 @@ pub struct Operation<'a> {
 }
 
 /// Returns the operations in document order, and the entries that cannot be read.
-pub fn list(root: Node<'_>) -> (Vec<Operation<'_>>, Vec<LeftOut>) {
+pub fn list(root: Node<'_>) -> (Vec<Operation<'_>>, Vec<SkippedTool>) {
     let (mut operations, mut skipped) = (Vec::new(), Vec::new());
-    let mut skip = |name: String, reason: String| skipped.push(LeftOut { name, reason });
+    let mut skip = |name: String, reason: String| skipped.push(SkippedTool { name, reason });
     for (name, _) in root.entries("webhooks") {
         let reason = "it is a webhook, which the API sends rather than receives";
         skip(name.to_owned(), reason.to_owned());
@@ -71,12 +71,12 @@ pub fn list(root: Node<'_>) -> (Vec<Operation<'_>>, Vec<LeftOut>) {
 
 /// Assigns each operation a unique action name. A name that is too long or already taken gets a digest of the
 /// method and path as a suffix, so it is stable across imports.
-pub fn names(operations: &[Operation<'_>]) -> Vec<Option<ActionName>> {
+pub fn assign_names(operations: &[Operation<'_>]) -> Vec<Option<ActionName>> {
     let mut taken = HashSet::new();
     let name = |operation: &Operation<'_>| {
         let plain = action_name(&operation.id).filter(|name| taken.insert(name.clone()));
         plain.or_else(|| {
-            let start: String = operation.id.chars().take(KEPT_CHARS).collect();
+            let start: String = operation.id.chars().take(PREFIX_CHARS).collect();
             let digest = Digest::of(operation.route().as_bytes()).to_string();
             let name = action_name(&format!("{start}_{}", digest.get(..DIGEST_CHARS)?));
             name.filter(|name| taken.insert(name.clone()))

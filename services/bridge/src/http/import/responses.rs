@@ -58,7 +58,7 @@ pub fn describe(
         let is_json = |media_type: &str| Media::of(media_type) == Media::Json;
         let json = content.iter().find(|(media_type, _)| is_json(media_type));
         let body = match json.and_then(|(_, schema)| *schema) {
-            Some(schema) => outlines.of(schema),
+            Some(schema) => outlines.outline_for(schema),
             None => json!({}),
         };
         if !bodies.contains(&body) {
@@ -120,7 +120,7 @@ fn content<'a>(operation: &Operation<'a>, response: Node<'a>) -> Vec<(&'a str, O
 }
 
 impl Outlines {
-    fn of(&mut self, schema: Node<'_>) -> Value {
+    fn outline_for(&mut self, schema: Node<'_>) -> Value {
         let is_plain_reference = schema.fields().count() == 1;
         let target = schema.resolved().ok().filter(|_| is_plain_reference);
         let schema = target.unwrap_or(schema);
@@ -179,7 +179,7 @@ fn outline(node: Node<'_>, levels: usize, nesting: usize, budget: &mut usize) ->
     }
     let mut properties = Map::new();
     for (name, field) in node.entries("properties").filter(|_| levels > 0) {
-        if !field.resolved().unwrap_or(field).is("writeOnly") {
+        if !field.resolved().unwrap_or(field).is_true("writeOnly") {
             let field = outline(field, levels - 1, nesting + 1, budget)?;
             properties.insert(name.to_owned(), field);
         }

@@ -15,7 +15,7 @@ use super::{
     constraints::{self, Patterns},
     document::Node,
 };
-use crate::proposal::{Size, shortened};
+use crate::proposal::{Size, truncate_text};
 
 /// The maximum nesting depth of subschemas, not counting references. A manifest has at most 64 levels, and a
 /// subschema takes up to four.
@@ -45,7 +45,7 @@ const SUBSCHEMAS: [&str; 9] = [
 pub struct Translator<'a> {
     /// Definition names, keyed by target and by whether binary strings are treated as files.
     names: HashMap<(usize, bool), String>,
-    taken: HashSet<String>,
+    used_names: HashSet<String>,
     sources: HashMap<String, (Node<'a>, bool)>,
     definitions: HashMap<String, Result<Rc<Definition>, String>>,
     patterns: Patterns,
@@ -54,12 +54,12 @@ pub struct Translator<'a> {
 struct Definition {
     schema: Value,
     size: Size,
-    needs: Needs,
+    dependencies: SchemaDependencies,
 }
 
 /// The definitions that translated schemas reference, and notes on the constraints they omit.
 #[derive(Default)]
-pub struct Needs {
+pub struct SchemaDependencies {
     references: BTreeSet<String>,
     pub notes: BTreeSet<String>,
 }
@@ -78,7 +78,7 @@ impl<'a> Translator<'a> {
         &mut self,
         schema: Node<'a>,
         has_files: bool,
-        needs: &mut Needs,
+        needs: &mut SchemaDependencies,
     ) -> Result<Value, String> {
         let context = Context {
             has_files,
@@ -90,7 +90,10 @@ impl<'a> Translator<'a> {
 
     /// Returns the referenced definitions, nearest first, up to the size limit. The remaining ones accept any
     /// value.
-    pub fn definitions(&mut self, needs: &mut Needs) -> Result<Map<String, Value>, String> {
+    pub fn definitions(
+        &mut self,
+        needs: &mut SchemaDependencies,
+    ) -> Result<Map<String, Value>, String> {
         let mut pending: VecDeque<String> = needs.references.iter().cloned().collect();
         let (mut all, mut size) = (Map::new(), Size::default());
         while let Some(name) = pending.pop_front() {
@@ -107,8 +110,10 @@ impl<'a> Translator<'a> {
                 continue;
             }
             size = total;
-            pending.extend(definition.needs.references.iter().cloned());
-            needs.notes.extend(definition.needs.notes.iter().cloned());
+            pending.extend(definition.dependencies.references.iter().cloned());
+            needs
+                .notes
+                .extend(definition.dependencies.notes.iter().cloned());
             all.insert(name, definition.schema.clone());
         }
         Ok(all)
@@ -120,13 +125,13 @@ impl<'a> Translator<'a> {
         }
         let source = self.sources.get(name).copied();
         let (source, has_files) = source.ok_or_else(|| format!("unknown schema `{name}`"))?;
-        let mut needs = Needs::default();
+        let mut needs = SchemaDependencies::default();
         let schema = self.translate(source, has_files, &mut needs);
         let definition = schema.map(|schema| {
             Rc::new(Definition {
                 size: Size::of(&schema),
                 schema,
-                needs,
+                dependencies: needs,
             })
         });
         self.definitions.insert(name.to_owned(), definition.clone());
@@ -143,7 +148,7 @@ impl<'a> Translator<'a> {
             let base = last.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "_");
             let mut name = base.clone();
             let mut number = 1;
-            while !self.taken.insert(name.clone()) {
+            while !self.used_names.insert(name.clone()) {
                 number += 1;
                 name = format!("{base}_{number}");
             }
@@ -157,7 +162,7 @@ impl<'a> Translator<'a> {
         &mut self,
         node: Node<'a>,
         context: Context<'_>,
-        needs: &mut Needs,
+        needs: &mut SchemaDependencies,
     ) -> Result<Value, String> {
         if node.value.is_boolean() {
             return Ok(node.value.clone());
@@ -178,9 +183,12 @@ impl<'a> Translator<'a> {
         }
         let mut read_only = context.read_only.to_vec();
         if node.get("required").is_some() || node.get("allOf").is_some() {
-            let is_read_only = |it: &Node| it.is("readOnly");
+            let is_read_only = |it: &Node| it.is_true("readOnly");
             read_only.extend(fields(node).into_iter().filter_map(|(name, field)| {
-                composed(field).iter().any(is_read_only).then_some(name)
+                composed_schemas(field)
+                    .iter()
+                    .any(is_read_only)
+                    .then_some(name)
             }));
         }
         // A required field that is read-only is required only in responses.
@@ -208,7 +216,7 @@ impl<'a> Translator<'a> {
         node: Node<'a>,
         context: Context<'_>,
         schema: &mut Map<String, Value>,
-        needs: &mut Needs,
+        needs: &mut SchemaDependencies,
     ) -> Result<(), String> {
         let mut all = self.list(node, "allOf", context, needs)?;
         // The alternatives of `oneOf` often overlap, because the API uses a discriminator.
@@ -234,7 +242,7 @@ impl<'a> Translator<'a> {
         node: Node<'a>,
         context: Context<'_>,
         schema: &mut Map<String, Value>,
-        needs: &mut Needs,
+        needs: &mut SchemaDependencies,
     ) -> Result<(), String> {
         let mut tuple = self.list(node, "prefixItems", context, needs)?;
         tuple.extend(self.list(node, "items", context, needs)?);
@@ -275,7 +283,7 @@ impl<'a> Translator<'a> {
         node: Node<'a>,
         keyword: &str,
         context: Context<'_>,
-        needs: &mut Needs,
+        needs: &mut SchemaDependencies,
     ) -> Result<Vec<Value>, String> {
         let parts = node.items(keyword);
         parts.map(|it| self.schema(it, context, needs)).collect()
@@ -284,7 +292,7 @@ impl<'a> Translator<'a> {
 
 /// Adds null to a schema that is marked as nullable.
 pub fn with_null(node: Node<'_>, mut schema: Map<String, Value>) -> Value {
-    if !node.is("nullable") && !node.is("x-nullable") {
+    if !node.is_true("nullable") && !node.is_true("x-nullable") {
         return schema.into();
     }
     let opaque = ["$ref", "allOf", "anyOf", "not", "const"];
@@ -305,7 +313,7 @@ pub fn with_null(node: Node<'_>, mut schema: Map<String, Value>) -> Value {
 }
 
 /// Returns a schema and the schemas that it references or is composed of.
-pub fn composed(schema: Node<'_>) -> Vec<Node<'_>> {
+pub fn composed_schemas(schema: Node<'_>) -> Vec<Node<'_>> {
     let mut found = vec![schema];
     let mut next = 0;
     while let Some(node) = found.get(next).copied().filter(|_| next < COMPOSED_MAX) {
@@ -326,15 +334,18 @@ pub fn composed(schema: Node<'_>) -> Vec<Node<'_>> {
 
 /// Returns the fields that an object may have.
 pub fn fields(schema: Node<'_>) -> BTreeMap<&str, Node<'_>> {
-    let parts = composed(schema).into_iter().rev();
+    let parts = composed_schemas(schema).into_iter().rev();
     parts.flat_map(|part| part.entries("properties")).collect()
 }
 
 /// Returns whether a schema describes a file or a list of files.
 pub fn is_file(schema: Node<'_>) -> bool {
-    let parts = composed(schema);
+    let parts = composed_schemas(schema);
     let items = parts.iter().filter_map(|part| part.get("items"));
-    let mut all = parts.iter().copied().chain(items.flat_map(composed));
+    let mut all = parts
+        .iter()
+        .copied()
+        .chain(items.flat_map(composed_schemas));
     all.any(is_binary)
 }
 
@@ -344,7 +355,7 @@ pub fn is_untyped(schema: Node<'_>) -> bool {
         let keywords = ["type", "items", "prefixItems", "format"];
         keywords.into_iter().any(|it| part.get(it).is_some())
     };
-    !composed(schema).iter().any(is_typed)
+    !composed_schemas(schema).iter().any(is_typed)
 }
 
 fn is_binary(schema: Node<'_>) -> bool {
@@ -364,7 +375,7 @@ const BASE64: &str =
 pub fn file(description: Option<&str>) -> Value {
     let usage = "Pass text as a string, or an object with either `text` or `base64`.";
     let description = description.map_or(usage.to_owned(), |it| {
-        format!("{} {usage}", shortened(it.trim()))
+        format!("{} {usage}", truncate_text(it.trim()))
     });
     let text = json!({ "type": "string" });
     json!({

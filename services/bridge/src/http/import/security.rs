@@ -40,7 +40,10 @@ pub fn schemes(root: Node<'_>, operations: &[&Operation<'_>], url: &str) -> Vec<
 
 /// Describes the alternative sets of schemes that an operation accepts. Returns `None` if the configured schemes
 /// satisfy one of them.
-pub fn unmet(operation: &Operation<'_>, configured: &BTreeSet<String>) -> Option<String> {
+pub fn describe_unmet_requirements(
+    operation: &Operation<'_>,
+    configured: &BTreeSet<String>,
+) -> Option<String> {
     let mut alternatives = Vec::new();
     for requirement in requirements(operation) {
         let names: Vec<&str> = requirement.fields().map(|(name, _)| name).collect();
@@ -75,7 +78,7 @@ fn scheme(node: Node<'_>, scopes: &BTreeSet<&str>, url: &str) -> Scheme {
             let flows = flows.iter().filter_map(|it| node.get("flows")?.get(it));
             let token_url = flows.chain([node]).find_map(|it| it.text("tokenUrl"));
             Scheme::OAuth {
-                token_url: token_url.map(|it| servers::resolved(url, it)),
+                token_url: token_url.map(|it| servers::resolve_url(url, it)),
                 scopes: scopes.iter().map(|scope| (*scope).to_owned()).collect(),
             }
         }

@@ -7,7 +7,7 @@ use reqwest::Url;
 use super::{document::Node, operation::Operation};
 
 /// Returns the base URL of the document, or `None` if it has no absolute one.
-pub fn of_document(
+pub fn document_url(
     root: Node<'_>,
     variables: &BTreeMap<String, String>,
 ) -> Result<Option<String>, String> {
@@ -20,7 +20,7 @@ pub fn of_document(
         return Ok(Some(format!("{scheme}://{host}{base}")));
     }
     for server in root.items("servers") {
-        let url = expanded(server, variables)?;
+        let url = expand_variables(server, variables)?;
         if is_absolute(&url) {
             return Ok(Some(url));
         }
@@ -29,17 +29,17 @@ pub fn of_document(
 }
 
 /// Returns the URL that an operation or its path declares, which may be relative.
-pub fn of_operation(
+pub fn operation_url(
     operation: &Operation<'_>,
     variables: &BTreeMap<String, String>,
 ) -> Result<Option<String>, String> {
     let own = operation.node.items("servers");
     let server = own.chain(operation.item.items("servers")).next();
-    server.map(|it| expanded(it, variables)).transpose()
+    server.map(|it| expand_variables(it, variables)).transpose()
 }
 
 /// Resolves a URL that may be relative to the API's base URL.
-pub fn resolved(base: &str, url: &str) -> String {
+pub fn resolve_url(base: &str, url: &str) -> String {
     let joined = Url::parse(&format!("{}/", base.trim_end_matches('/')));
     match joined.and_then(|base| base.join(url)) {
         Ok(joined) if !url.contains("://") => joined.into(),
@@ -53,7 +53,10 @@ pub fn is_absolute(url: &str) -> bool {
 }
 
 /// Returns the URL of a server with its variables substituted.
-fn expanded(server: Node<'_>, variables: &BTreeMap<String, String>) -> Result<String, String> {
+fn expand_variables(
+    server: Node<'_>,
+    variables: &BTreeMap<String, String>,
+) -> Result<String, String> {
     let template = server.text("url").unwrap_or_default();
     let mut url = template.to_owned();
     let names = template.split('{').skip(1);

@@ -51,7 +51,7 @@ pub fn encode(
     };
     let media_type = format.map_or(media::JSON, |format| &format.media_type);
     if let Some(format) = format {
-        check_nothing_is_lost(formats, format, body)?;
+        check_no_dropped_values(formats, format, body)?;
     }
     let content = |text: String| Content {
         media_type: media_type.to_owned(),
@@ -74,7 +74,7 @@ pub fn encode(
 /// Rejects values that a form would drop. Forms cannot represent `null` or an empty list, and omit them. If the
 /// operation also accepts JSON, where these values clear a field, omitting them would change the meaning of the
 /// request.
-fn check_nothing_is_lost(
+fn check_no_dropped_values(
     formats: &[BodyFormat],
     format: &BodyFormat,
     body: &Value,
@@ -86,7 +86,8 @@ fn check_nothing_is_lost(
     }
     for (name, value) in body.as_object().into_iter().flatten() {
         let is_deep = |it: &Encoding| it.style == Some(Style::DeepObject);
-        let keeps_array = is_whole(format, name) || format.encoding.get(name).is_some_and(is_deep);
+        let keeps_array =
+            is_single_value(format, name) || format.encoding.get(name).is_some_and(is_deep);
         let lost = match value.as_array().filter(|_| !keeps_array) {
             Some(items) if items.is_empty() => "an empty list",
             Some(items) if items.contains(&Value::Null) => "a list with `null`",
@@ -103,7 +104,7 @@ fn check_nothing_is_lost(
 }
 
 /// Returns whether an array in this field is sent as one JSON value instead of one value per item.
-fn is_whole(format: &BodyFormat, name: &str) -> bool {
+fn is_single_value(format: &BodyFormat, name: &str) -> bool {
     let encoding = format.encoding.get(name);
     let is_untyped = format.untyped.contains(name) && !encoding.is_some_and(has_style);
     !format.files.contains(name) && (is_untyped || encoding.is_some_and(is_json))
@@ -114,7 +115,7 @@ fn form(format: &BodyFormat, fields: &Map<String, Value>) -> String {
     let pairs = fields.iter().flat_map(|(name, value)| {
         let encoding = format.encoding.get(name).unwrap_or(&default);
         let escape = Escape::for_query(encoding);
-        if is_whole(format, name) || (value.is_object() && !has_style(encoding)) {
+        if is_single_value(format, name) || (value.is_object() && !has_style(encoding)) {
             let json = (!value.is_null()).then(|| style::text(value));
             style::pairs(name, &json.into(), &default, escape)
         } else {
@@ -136,9 +137,9 @@ fn multipart(format: &BodyFormat, fields: &Map<String, Value>) -> Result<Content
     for part in parts {
         let mut head = vec![
             format!("--{boundary}\r\nContent-Disposition: form-data"),
-            format!("; name=\"{}\"", quotable(&part.name)),
+            format!("; name=\"{}\"", escape_disposition_name(&part.name)),
         ];
-        let filename = part.filename.as_deref().map(quotable);
+        let filename = part.filename.as_deref().map(escape_disposition_name);
         head.extend(filename.map(|name| format!("; filename=\"{name}\"")));
         head.extend(part.media_type.map(|it| format!("\r\nContent-Type: {it}")));
         bytes.extend(head.concat().bytes());
@@ -172,7 +173,7 @@ fn field_parts(format: &BodyFormat, name: &str, value: &Value) -> Result<Vec<Par
         return Ok(pairs.map(part).collect());
     }
     let items = match value.as_array() {
-        Some(items) if !is_whole(format, name) => items.as_slice(),
+        Some(items) if !is_single_value(format, name) => items.as_slice(),
         Some(_) | None => std::slice::from_ref(value),
     };
     let part = |item: &Value| {
@@ -190,7 +191,10 @@ fn field_parts(format: &BodyFormat, name: &str, value: &Value) -> Result<Vec<Par
         Ok(Part {
             name: name.to_owned(),
             filename: None,
-            media_type: declared.and_then(concrete).or(implied).map(str::to_owned),
+            media_type: declared
+                .and_then(first_concrete_type)
+                .or(implied)
+                .map(str::to_owned),
             bytes: style::text(item).into_bytes(),
         })
     };
@@ -216,7 +220,7 @@ fn file(input: &str, value: &Value, declared: Option<&str>) -> Result<Content, S
             ));
         }
     };
-    let media_type = field("contentType").or_else(|| declared.and_then(concrete));
+    let media_type = field("contentType").or_else(|| declared.and_then(first_concrete_type));
     let media_type = media_type.unwrap_or(media::BYTES);
     if media_type.contains(char::is_control) {
         return Err(format!(
@@ -230,13 +234,13 @@ fn file(input: &str, value: &Value, declared: Option<&str>) -> Result<Content, S
 }
 
 /// Returns the first media type in a list that is not a range such as `image/*`.
-fn concrete(media_types: &str) -> Option<&str> {
+fn first_concrete_type(media_types: &str) -> Option<&str> {
     let mut listed = media_types.split(',').map(str::trim);
     listed.find(|it| !it.contains('*') && !it.contains(char::is_control))
 }
 
 /// Escapes a name for `Content-Disposition`, as browsers do.
-fn quotable(name: &str) -> String {
+fn escape_disposition_name(name: &str) -> String {
     name.replace('"', "%22")
         .replace('\r', "%0D")
         .replace('\n', "%0A")

@@ -71,7 +71,7 @@ pub fn pairs(
         Style::DeepObject => {
             let mut pairs = Vec::new();
             if !value.is_null() {
-                nested(name, value, escape, &mut pairs);
+                serialize_nested(name, value, escape, &mut pairs);
             }
             return pairs;
         }
@@ -88,12 +88,17 @@ pub fn pairs(
     } else if parts.is_empty() {
         Vec::new()
     } else {
-        vec![(name, joined(parts, &delimiter, &delimiter))]
+        vec![(name, join_parts(parts, &delimiter, &delimiter))]
     }
 }
 
 /// Serializes a value for a path or a header. Returns `None` for null and for empty collections.
-pub fn expanded(name: &str, value: &Value, encoding: &Encoding, escape: Escape) -> Option<String> {
+pub fn expand_value(
+    name: &str,
+    value: &Value,
+    encoding: &Encoding,
+    escape: Escape,
+) -> Option<String> {
     let parts = parts(value, escape);
     if parts.is_empty() {
         return None;
@@ -101,26 +106,26 @@ pub fn expanded(name: &str, value: &Value, encoding: &Encoding, escape: Escape) 
     let name = escape.apply(name);
     let style = encoding.style.unwrap_or(Style::Simple);
     Some(match (style, encoding.explode.unwrap_or(false)) {
-        (Style::Label, false) => format!(".{}", joined(parts, ",", ",")),
-        (Style::Label, true) => format!(".{}", joined(parts, "=", ".")),
-        (Style::Matrix, false) => format!(";{name}={}", joined(parts, ",", ",")),
+        (Style::Label, false) => format!(".{}", join_parts(parts, ",", ",")),
+        (Style::Label, true) => format!(".{}", join_parts(parts, "=", ".")),
+        (Style::Matrix, false) => format!(";{name}={}", join_parts(parts, ",", ",")),
         (Style::Matrix, true) => {
             let named = |(key, text): Part| (key.or_else(|| Some(name.clone())), text);
             let parts = parts.into_iter().map(named).collect();
-            format!(";{}", joined(parts, "=", ";"))
+            format!(";{}", join_parts(parts, "=", ";"))
         }
         (Style::SpaceDelimited | Style::PipeDelimited | Style::TabDelimited, _) => {
             pairs("", value, encoding, escape).pop()?.1
         }
-        (Style::Simple | Style::Form | Style::DeepObject, false) => joined(parts, ",", ","),
-        (Style::Simple | Style::Form | Style::DeepObject, true) => joined(parts, "=", ","),
+        (Style::Simple | Style::Form | Style::DeepObject, false) => join_parts(parts, ",", ","),
+        (Style::Simple | Style::Form | Style::DeepObject, true) => join_parts(parts, "=", ","),
     })
 }
 
 /// Joins pairs as in a query string.
 pub fn join_pairs(pairs: Vec<(String, String)>, delimiter: &str) -> String {
     let parts = pairs.into_iter().map(|(name, text)| (Some(name), text));
-    joined(parts.collect(), "=", delimiter)
+    join_parts(parts.collect(), "=", delimiter)
 }
 
 /// Returns a string unchanged, and any other value as JSON.
@@ -163,7 +168,7 @@ fn parts(value: &Value, escape: Escape) -> Vec<Part> {
     }
 }
 
-fn joined(parts: Vec<Part>, after_key: &str, delimiter: &str) -> String {
+fn join_parts(parts: Vec<Part>, after_key: &str, delimiter: &str) -> String {
     let parts = parts.into_iter().map(|(key, text)| match key {
         Some(key) => format!("{key}{after_key}{text}"),
         None => text,
@@ -172,16 +177,16 @@ fn joined(parts: Vec<Part>, after_key: &str, delimiter: &str) -> String {
 }
 
 /// Serializes a value of any depth in bracket notation: `items[0][price]=5`.
-fn nested(name: &str, value: &Value, escape: Escape, pairs: &mut Vec<(String, String)>) {
+fn serialize_nested(name: &str, value: &Value, escape: Escape, pairs: &mut Vec<(String, String)>) {
     match value {
         Value::Object(fields) => {
             for (key, field) in fields {
-                nested(&format!("{name}[{key}]"), field, escape, pairs);
+                serialize_nested(&format!("{name}[{key}]"), field, escape, pairs);
             }
         }
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                nested(&format!("{name}[{index}]"), item, escape, pairs);
+                serialize_nested(&format!("{name}[{index}]"), item, escape, pairs);
             }
         }
         Value::Null => pairs.push((escape.apply(name), String::new())),

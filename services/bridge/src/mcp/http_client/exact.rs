@@ -13,7 +13,7 @@ use rmcp::{
 };
 use sse_stream::{Sse, SseStream};
 
-use super::{Error, Headers, Posted};
+use super::{Error, Headers, PostResult};
 use crate::mcp::{endpoint::MESSAGE_BYTES_MAX, numbers};
 
 const SESSION_ID: &str = "mcp-session-id";
@@ -27,14 +27,14 @@ pub fn body(message: &ClientJsonRpcMessage) -> Option<String> {
     (is_call || json.contains(decimal::TAG)).then(|| decimal::untag(&json).into_owned())
 }
 
-/// Posts a request. A JSON response is tagged here; a stream must be passed to [`tagged`].
+/// Posts a request. A JSON response is tagged here; a stream must be passed to [`tag_events`].
 pub async fn post(
     client: &Client,
     url: &str,
     body: String,
     session: Option<&str>,
     headers: Headers,
-) -> Posted {
+) -> PostResult {
     let mut request = (client.post(url).headers(headers.into_iter().collect()))
         .header(ACCEPT, "text/event-stream, application/json")
         .header(CONTENT_TYPE, "application/json");
@@ -91,7 +91,7 @@ fn failure(status: StatusCode) -> Error {
 }
 
 /// Tags the messages in a stream of events.
-pub fn tagged(events: Events) -> Events {
+pub fn tag_events(events: Events) -> Events {
     let tag = |data: String| String::from_utf8(numbers::read(data.into_bytes())).ok();
     let events = events.map_ok(move |mut event| {
         event.data = event.data.and_then(tag);

@@ -138,7 +138,7 @@ fn references_resolve_only_to_local_files_below_the_root() {
         action(&described, "a").input["properties"]["id"],
         json!({ "type": "integer" })
     );
-    let skipped = &described.found.left_out;
+    let skipped = &described.discovered.skipped;
     let expected = [
         ("GET /b", "--ref-root"),
         ("/c", "cannot read `missing.yaml`"),
@@ -163,7 +163,7 @@ fn long_and_repeated_ids_get_distinct_stable_names() {
     document["paths"]["/cache"]["patch"] = json!({ "operationId": "run" });
     document["paths"]["/cache"]["get"] = json!({ "operationId": "x".repeat(100) });
     let all = described(&document);
-    assert_eq!(all.found.actions.len(), 3);
+    assert_eq!(all.discovered.actions.len(), 3);
     let options = Options {
         only: vec!["patch /cache".to_owned()],
         ..Options::default()

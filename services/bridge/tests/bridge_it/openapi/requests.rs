@@ -232,7 +232,7 @@ async fn the_schema_of_a_file_accepts_only_what_can_be_sent() {
     let (api, described) = (Attached::new(&document).await, super::described(&document));
     let is_valid = |file: &Value| {
         let schema = &super::action(&described, "run").input;
-        let faults = compiler::schema::faults(schema, &json!({ "body": file }));
+        let faults = compiler::schema::validate_instance(schema, &json!({ "body": file }));
         faults.unwrap().is_empty()
     };
     for (file, bytes) in [

@@ -3,19 +3,19 @@
 use std::path::PathBuf;
 
 use audit::{
-    account::{Account, Activations},
+    account::{Activations, AuditReport},
     recording::{Execution, Recording},
 };
 use client::failure::Failure;
 use contracts::{
     ids::{ExecutionId, WorkspaceId},
     position::StreamId,
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
 };
-use journal::{Journal, history::Read};
-use replay::export::{self, Reading};
-use terminal::session::Global;
+use journal::{Journal, history::ReadConsistency};
+use replay::export::{self, StreamReader};
+use terminal::session::GlobalArgs;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -29,7 +29,7 @@ pub struct Args {
     workspace: Option<WorkspaceId>,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let (events, activations) = if let Some(file) = &args.from {
         let recording = Recording::open(file).await?;
         let workspace = args.workspace.as_ref();
@@ -48,20 +48,20 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         journal.close().await;
         read?
     };
-    let account = Account::of(activations, &events);
+    let account = AuditReport::build(activations, &events);
     let screen = global.screen();
-    screen.answer(&account, || account.lines(screen).join("\n"));
+    screen.print_result(&account, || account.lines(screen).join("\n"));
     Ok(())
 }
 
 async fn read(
     journal: &dyn Journal,
     aggregate: &AggregateId,
-) -> Result<(Vec<Recorded>, Activations), Failure> {
+) -> Result<(Vec<RecordedEvent>, Activations), Failure> {
     let unreadable =
         |error| Failure::unreachable("cannot read the log", export::ExportError::Read(error));
-    let loaded = journal.load(aggregate, Read::Confirmed).await;
-    let events = loaded.map_err(|error| Failure::Undecided(Box::new(error)))?;
+    let loaded = journal.load(aggregate, ReadConsistency::Confirmed).await;
+    let events = loaded.map_err(|error| Failure::Inconclusive(Box::new(error)))?;
     if events.is_empty() {
         return Err(Failure::Unsuccessful(format!("`{aggregate}` not found")));
     }
@@ -69,11 +69,11 @@ async fn read(
     let end = end.map_err(unreadable)?;
     let mut activations = Activations::default();
     let failed = |error| Failure::unreachable("cannot read the log", error);
-    let reading = Reading::begin(journal, StreamId::Catalogue, end).await;
+    let reading = StreamReader::open(journal, StreamId::Catalogue, end).await;
     let mut reading = reading.map_err(failed)?;
     while let Some(entries) = reading.next().await.map_err(failed)? {
         for recorded in entries.iter().flat_map(|entry| entry.recorded.as_ref()) {
-            activations.take(recorded);
+            activations.apply(recorded);
         }
     }
     let events = events.into_iter().map(|(_, recorded)| recorded);

@@ -8,19 +8,19 @@ use contracts::{
     event::EventName,
     ids::{EventId, ExecutionId, WorkspaceId},
     position::{Position, Positions, StreamId},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 use domain::trace::{Payloads, cloud_event_json};
-use journal::{Journal, chain, stored::Entry};
-use replay::export::{self, Reading, file::Message};
+use journal::{Journal, format_error_chain, stored::Entry};
+use replay::export::{self, StreamReader, file::Message};
 use serde_json::json;
 use terminal::{
-    screen::{Screen, is_closed, plain, pretty},
-    session::Global,
+    screen::{Screen, is_closed, pretty_json, sanitize_text},
+    session::GlobalArgs,
 };
 
-use crate::{arguments::instant, commands::events::tail::kind, output::watch};
+use crate::{arguments::parse_timestamp, commands::events::tail::parse_event_type, output::watch};
 
 /// Event filters. An event must match all of them to be shown.
 #[derive(Debug, clap::Args)]
@@ -33,21 +33,21 @@ pub struct Args {
     execution: Option<ExecutionId>,
     /// Filter by event type, such as `execution.approved`, or by prefix, such as `execution.step.*`; may be
     /// repeated
-    #[arg(long = "type", value_name = "EVENT", value_delimiter = ',', value_parser = kind)]
+    #[arg(long = "type", value_name = "EVENT", value_delimiter = ',', value_parser = parse_event_type)]
     types: Vec<String>,
     /// Filter by workspace
     #[arg(long, value_name = "WORKSPACE")]
     workspace: Option<WorkspaceId>,
     /// Only events at or after this time: a timestamp, or a relative time such as 90m, 24h or 7d
-    #[arg(long, value_name = "WHEN", value_parser = instant)]
+    #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     since: Option<Timestamp>,
     /// Only events before this time: a timestamp or a relative time
-    #[arg(long, value_name = "WHEN", value_parser = instant)]
+    #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     until: Option<Timestamp>,
     /// Show one event, by ID, by a position from a response, or by stream and sequence number, such as
     /// `CONTROL_PLANE_00:12`
-    #[arg(long, value_name = "ID|POSITION", value_parser = which)]
-    event: Option<Which>,
+    #[arg(long, value_name = "ID|POSITION", value_parser = parse_event_selector)]
+    event: Option<EventSelector>,
     /// Include each event's full payload
     #[arg(long)]
     payloads: bool,
@@ -55,9 +55,9 @@ pub struct Args {
 
 /// A single event, identified by ID or position.
 #[derive(Debug, Clone)]
-enum Which {
+enum EventSelector {
     Id(EventId),
-    At(Positions),
+    Position(Positions),
 }
 
 /// The source of messages.
@@ -66,7 +66,7 @@ enum Source {
     Log(Arc<dyn Journal>),
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let source = match &args.from {
         Some(file) => Source::File(Recording::open(file).await?),
         None => Source::Log(ops::log::open(&global.context()?).await?),
@@ -74,7 +74,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     let screen = global.screen();
     let mut shown = 0_u64;
     let mut show = |message: &Message| {
-        if args.takes(&message.entry) {
+        if args.matches_entry(&message.entry) {
             shown += 1;
             args.show(screen, message);
         }
@@ -107,18 +107,18 @@ impl Args {
         journal: &dyn Journal,
         show: &mut impl FnMut(&Message) -> bool,
     ) -> Result<(), Failure> {
-        let ends = export::ends(journal).await.map_err(unreadable)?;
+        let ends = export::last_sequences(journal).await.map_err(read_error)?;
         for (stream, end) in ends {
-            if !self.may_be_in(stream, journal) {
+            if !self.may_match_stream(stream, journal) {
                 continue;
             }
-            let reading = Reading::begin(journal, stream, end).await;
-            let mut reading = reading.map_err(unreadable)?;
-            while let Some(entries) = reading.next().await.map_err(unreadable)? {
+            let reading = StreamReader::open(journal, stream, end).await;
+            let mut reading = reading.map_err(read_error)?;
+            while let Some(entries) = reading.next().await.map_err(read_error)? {
                 for entry in entries {
                     let message = Message {
                         entry,
-                        is_changed: false,
+                        is_modified: false,
                     };
                     if !show(&message) {
                         return Ok(());
@@ -129,10 +129,10 @@ impl Args {
         Ok(())
     }
 
-    fn may_be_in(&self, stream: StreamId, journal: &dyn Journal) -> bool {
+    fn may_match_stream(&self, stream: StreamId, journal: &dyn Journal) -> bool {
         let is_at = match &self.event {
-            Some(Which::At(positions)) => positions.get(stream) > 0,
-            Some(Which::Id(_)) | None => true,
+            Some(EventSelector::Position(positions)) => positions.get(stream) > 0,
+            Some(EventSelector::Id(_)) | None => true,
         };
         // An execution's shard depends only on its ID.
         let of_execution = self.execution.map(|id| {
@@ -143,20 +143,22 @@ impl Args {
         is_at && of_execution.is_none_or(|wanted| wanted == Some(stream))
     }
 
-    fn takes(&self, entry: &Entry) -> bool {
+    fn matches_entry(&self, entry: &Entry) -> bool {
         let Entry {
             position, recorded, ..
         } = entry;
         let is_at = match &self.event {
-            Some(Which::At(positions)) => positions.get(position.stream) == position.sequence,
-            Some(Which::Id(id)) => recorded.as_ref().is_ok_and(|it| it.id() == *id),
+            Some(EventSelector::Position(positions)) => {
+                positions.get(position.stream) == position.sequence
+            }
+            Some(EventSelector::Id(id)) => recorded.as_ref().is_ok_and(|it| it.id() == *id),
             None => true,
         };
         if !is_at {
             return false;
         }
         if let Ok(recorded) = recorded {
-            return self.fits(recorded);
+            return self.matches_event(recorded);
         }
         // Show an undecodable event if its subject suggests that it may match.
         let id = self.execution.map(|id| id.to_string());
@@ -165,7 +167,7 @@ impl Args {
         self.types.is_empty() && has(id) && has(workspace)
     }
 
-    fn fits(&self, recorded: &Recorded) -> bool {
+    fn matches_event(&self, recorded: &RecordedEvent) -> bool {
         let aggregate = &recorded.subject.aggregate;
         let time = recorded.time();
         self.execution
@@ -174,12 +176,12 @@ impl Args {
                 .workspace
                 .as_ref()
                 .is_none_or(|it| it == aggregate.workspace())
-            && (self.types.is_empty() || self.is_named(recorded.event.name()))
+            && (self.types.is_empty() || self.matches_type(recorded.event.name()))
             && self.since.is_none_or(|since| time >= since)
             && self.until.is_none_or(|until| time < until)
     }
 
-    fn is_named(&self, event: EventName) -> bool {
+    fn matches_type(&self, event: EventName) -> bool {
         let name = event.as_str();
         self.types
             .iter()
@@ -190,12 +192,18 @@ impl Args {
     }
 
     fn show(&self, screen: Screen, message: &Message) {
-        let Message { entry, is_changed } = message;
-        let place = place(entry.position);
-        let told = entry.recorded.as_ref().map_err(|error| chain(error));
+        let Message {
+            entry,
+            is_modified: is_changed,
+        } = message;
+        let place = format_position(entry.position);
+        let told = entry
+            .recorded
+            .as_ref()
+            .map_err(|error| format_error_chain(error));
         let told = told.and_then(|recorded| {
-            let event = cloud_event_json(entry.position, recorded, Payloads::Whole);
-            Ok((recorded, event.map_err(|error| chain(&error))?))
+            let event = cloud_event_json(entry.position, recorded, Payloads::Full);
+            Ok((recorded, event.map_err(|error| format_error_chain(&error))?))
         });
         let (recorded, mut event) = match told {
             Ok(told) => told,
@@ -206,11 +214,11 @@ impl Args {
                     "stream": stream.name(), "sequence": sequence.to_string(), "subject": subject,
                     "unreadable": why,
                 });
-                screen.answer(&unreadable, || {
+                screen.print_result(&unreadable, || {
                     let told = format!(
                         "{place}  {}: cannot decode the event: {}",
-                        plain(subject),
-                        plain(&why)
+                        sanitize_text(subject),
+                        sanitize_text(&why)
                     );
                     screen.alert(&told)
                 });
@@ -220,15 +228,15 @@ impl Args {
         if *is_changed && let Some(members) = event.as_object_mut() {
             members.insert("changed".to_owned(), json!(true));
         }
-        screen.answer(&event, || {
+        screen.print_result(&event, || {
             let told = serde_json::from_value::<CloudEvent>(event.clone());
-            let told = told.map(|event| watch::named(screen, &event));
+            let told = told.map(|event| watch::render_event(screen, &event));
             let aggregate = &recorded.subject.aggregate;
             let mut text = format!(
                 "{}  {}/{}  {}",
                 screen.faint(&format!("{place}  {}", recorded.time())),
                 aggregate.workspace(),
-                plain(aggregate.id()),
+                sanitize_text(aggregate.id()),
                 told.unwrap_or_default()
             );
             if *is_changed {
@@ -239,7 +247,7 @@ impl Args {
                 && let Some(data) = event.get("data")
             {
                 text.push('\n');
-                text.push_str(&pretty(data, "  "));
+                text.push_str(&pretty_json(data, "  "));
             }
             text
         });
@@ -247,27 +255,27 @@ impl Args {
 }
 
 /// Formats a position as `--event` accepts it.
-fn place(Position { stream, sequence }: Position) -> String {
+fn format_position(Position { stream, sequence }: Position) -> String {
     format!("{}:{sequence}", stream.name())
 }
 
-fn which(text: &str) -> Result<Which, String> {
+fn parse_event_selector(text: &str) -> Result<EventSelector, String> {
     if let Ok(id) = text.parse() {
-        return Ok(Which::Id(id));
+        return Ok(EventSelector::Id(id));
     }
     if let Ok(positions) = text.parse() {
-        return Ok(Which::At(positions));
+        return Ok(EventSelector::Position(positions));
     }
     let place = text.split_once(':').and_then(|(stream, sequence)| {
-        let (stream, sequence) = (StreamId::named(stream)?, sequence.parse().ok()?);
+        let (stream, sequence) = (StreamId::parse_name(stream)?, sequence.parse().ok()?);
         Some(Position { stream, sequence })
     });
-    place.map(|place| Which::At(place.into())).ok_or_else(|| {
+    place.map(|place| EventSelector::Position(place.into())).ok_or_else(|| {
         "use an event ID, a position from a response, or a stream and sequence number such as CONTROL_PLANE_00:12"
             .to_owned()
     })
 }
 
-fn unreadable(error: impl Into<export::ExportError>) -> Failure {
+fn read_error(error: impl Into<export::ExportError>) -> Failure {
     Failure::unreachable("cannot read the log", error.into())
 }

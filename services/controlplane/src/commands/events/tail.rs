@@ -6,23 +6,23 @@ use client::{
 };
 use contracts::{ids::ExecutionId, plan::Status, position::Positions, registry::FeedName};
 use terminal::{
-    screen::{Screen, is_closed, plain},
-    session::Global,
+    screen::{Screen, is_closed, sanitize_text},
+    session::GlobalArgs,
 };
 
-use crate::{arguments::status, output::watch};
+use crate::{arguments::parse_status, output::watch};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Filter by event type, such as `execution.completed`, or by prefix, such as `execution.step.*`; may be
     /// repeated
-    #[arg(long = "type", value_name = "EVENT", value_delimiter = ',', value_parser = kind)]
+    #[arg(long = "type", value_name = "EVENT", value_delimiter = ',', value_parser = parse_event_type)]
     types: Vec<String>,
     /// Filter by execution
     #[arg(long, value_name = "EXECUTION")]
     execution: Option<ExecutionId>,
     /// Filter by the execution's status after the event; may be repeated
-    #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = status)]
+    #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = parse_status)]
     status: Vec<Status>,
     /// Start after this log position, taken from an earlier response, instead of now; `v1` starts at the beginning
     #[arg(long, value_name = "POSITION")]
@@ -33,13 +33,13 @@ pub struct Args {
 }
 
 /// Prints events until Ctrl-C. A disconnected feed reconnects and resumes from its last position.
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let usually = if args.approvals { "approver" } else { "admin" };
     let session = global.session(usually)?;
     let screen = session.screen;
     let mut feed = Feed::endless(&session.api, args.path(), !screen.is_json());
     while let Some(event) = feed.next().await? {
-        screen.answer(&event, || line(screen, &event));
+        screen.print_result(&event, || render_line(screen, &event));
         if is_closed() {
             break;
         }
@@ -48,7 +48,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
 }
 
 impl Args {
-    /// Returns the feed's path. None of its parts needs URL encoding: see [`kind`].
+    /// Returns the feed's path. None of its parts needs URL encoding: see [`parse_event_type`].
     fn path(&self) -> String {
         let mut asked: Vec<String> = Vec::new();
         if !self.types.is_empty() {
@@ -74,19 +74,19 @@ impl Args {
 }
 
 /// Formats an event on one line: its time, correlation ID, name and details.
-fn line(screen: Screen, event: &CloudEvent) -> String {
+fn render_line(screen: Screen, event: &CloudEvent) -> String {
     let of = event.others.get("correlationid");
     let of = of.and_then(serde_json::Value::as_str).unwrap_or_default();
     format!(
         "{}  {}  {}",
         screen.faint(&event.time.to_string()),
-        plain(of),
-        watch::named(screen, event)
+        sanitize_text(of),
+        watch::render_event(screen, event)
     )
 }
 
 /// Validates the characters of an event name or prefix. Only the server knows which names exist.
-pub fn kind(text: &str) -> Result<String, String> {
+pub fn parse_event_type(text: &str) -> Result<String, String> {
     let known = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '*');
     if !text.is_empty() && text.chars().all(known) {
         Ok(text.to_owned())

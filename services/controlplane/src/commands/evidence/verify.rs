@@ -7,17 +7,17 @@
 use std::{path::PathBuf, process::ExitCode};
 
 use audit::{
-    account::{Account, Activations},
-    checkpoint::{Keys, opened},
-    evidence::{self, Evident, is_about},
-    verification::again,
+    account::{Activations, AuditReport},
+    checkpoint::{Keys, verify_note},
+    evidence::{self, EvidenceEntry, belongs_to},
+    verification::replay_silently,
 };
 use client::failure::Failure;
 use contracts::{
     event::Event,
     ids::{ExecutionId, WorkspaceId},
     operations::evidence::GetOutput,
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateKind,
     time::Timestamp,
 };
@@ -29,7 +29,7 @@ use journal::stored::Entry;
 use policy::bounds;
 use replay::{Proofs, Report, Selection, Source};
 use serde::Serialize;
-use terminal::{screen::Screen, session::Global};
+use terminal::{screen::Screen, session::GlobalArgs};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -46,7 +46,7 @@ pub struct Args {
 /// The result of a verification.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Verified {
+struct VerificationResult {
     workspace_id: WorkspaceId,
     execution_id: ExecutionId,
     /// The version of the last event in the evidence. More events may have followed after `signedAt`.
@@ -56,27 +56,27 @@ struct Verified {
     /// When the saved checkpoint that the log extends was signed.
     grown_since: Option<Timestamp>,
     /// The audit report built from the events.
-    account: Account,
+    account: AuditReport,
     /// What the evidence cannot prove.
     not_shown: Vec<&'static str>,
     #[serde(flatten)]
     report: Report,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let evidence = evidence::read(&args.file)?;
-    let known = args.keys.needed(global)?;
-    let checkpoint = opened(&known, &evidence.checkpoint, "the evidence's checkpoint")?;
-    is_consistent(&known, &checkpoint, &evidence)?;
+    let known = args.keys.require_trusted(global)?;
+    let checkpoint = verify_note(&known, &evidence.checkpoint, "the evidence's checkpoint")?;
+    check_consistency(&known, &checkpoint, &evidence)?;
     let kept = args.checkpoint.map(|file| args.keys.open(global, &file));
     let kept = kept.transpose()?;
     if let Some(kept) = &kept {
-        grew(kept, &checkpoint, &evidence)?;
+        check_extends(kept, &checkpoint, &evidence)?;
     }
     let (workspace_id, execution_id) = (evidence.workspace_id, evidence.execution_id);
     let entries = evidence::events(evidence.entries)?;
-    evidence::are_all(&checkpoint, &workspace_id, execution_id, &entries)?;
-    is_fit(&workspace_id, execution_id, &entries)?;
+    evidence::check_complete(&checkpoint, &workspace_id, execution_id, &entries)?;
+    validate_entries(&workspace_id, execution_id, &entries)?;
 
     let recorded = entries
         .iter()
@@ -87,15 +87,17 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
     let own = others
         .into_iter()
         .filter(|it| it.event.name().aggregate() == AggregateKind::Execution);
-    let own: Vec<Recorded> = own.cloned().collect();
-    let last_version = own.last().map_or(0, Recorded::version);
+    let own: Vec<RecordedEvent> = own.cloned().collect();
+    let last_version = own.last().map_or(0, RecordedEvent::version);
     let last_event = own.last().map(|last| last.event.name().as_str());
     let mut activations = Activations::default();
     for recorded in catalogue {
-        activations.take(recorded);
+        activations.apply(recorded);
     }
-    let account = Account::of(activations, &own);
-    let unproved = entries.iter().filter(|evident| !evident.is_in(&checkpoint));
+    let account = AuditReport::build(activations, &own);
+    let unproved = entries
+        .iter()
+        .filter(|evident| !evident.is_included_in(&checkpoint));
     let proofs = Proofs {
         unproved: unproved.map(|evident| evident.entry.position).collect(),
         entries: entries.into_iter().map(|evident| evident.entry).collect(),
@@ -105,24 +107,24 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
         workspace: workspace_id.clone(),
         execution: execution_id,
     };
-    let verified = Verified {
-        report: again(Source::Proofs(proofs), &selection).await?,
+    let verified = VerificationResult {
+        report: replay_silently(Source::Proofs(proofs), &selection).await?,
         workspace_id,
         execution_id,
         last_version,
         last_event,
         signed_at: checkpoint.at,
         account,
-        not_shown: not_shown(kept.is_some()),
+        not_shown: list_limitations(kept.is_some()),
         grown_since: kept.map(|kept| kept.at),
     };
     let screen = global.screen();
-    screen.answer(&verified, || verified.told(screen));
+    screen.print_result(&verified, || verified.render(screen));
     Ok(ExitCode::from(verified.report.exit_code()))
 }
 
 /// Checks the file's unsigned fields against its signed checkpoint.
-fn is_consistent(
+fn check_consistency(
     known: &[Verifier],
     checkpoint: &Checkpoint,
     evidence: &GetOutput,
@@ -146,7 +148,7 @@ fn is_consistent(
 }
 
 /// Lists what the evidence cannot prove.
-fn not_shown(is_kept: bool) -> Vec<&'static str> {
+fn list_limitations(is_kept: bool) -> Vec<&'static str> {
     let mut not_shown = vec![
         "whether external input is true: votes, request texts and worker responses appear as recorded, \
          attributed to the principals whose credentials were used",
@@ -164,7 +166,7 @@ fn not_shown(is_kept: bool) -> Vec<&'static str> {
     not_shown
 }
 
-fn grew(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> Result<(), Failure> {
+fn check_extends(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> Result<(), Failure> {
     let proofs = evidence.consistency.clone().unwrap_or_default();
     let is_older = now.trees.iter().all(|(stream, tree)| {
         let kept = kept.trees.get(stream);
@@ -177,7 +179,7 @@ fn grew(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> Result<(),
                 .to_owned(),
         ));
     }
-    let breaks = growth::breaks(kept, now, &proofs);
+    let breaks = growth::find_inconsistencies(kept, now, &proofs);
     if breaks.is_empty() {
         return Ok(());
     }
@@ -189,13 +191,13 @@ fn grew(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> Result<(),
 }
 
 /// Checks that every event belongs to the execution and is within limits, because all of them will be replayed.
-fn is_fit(
+fn validate_entries(
     workspace: &WorkspaceId,
     execution: ExecutionId,
-    entries: &[Evident],
+    entries: &[EvidenceEntry],
 ) -> Result<(), Failure> {
     let mut entries = entries.iter().map(|evident| &evident.entry);
-    if entries.all(|it| is_about(workspace, execution, it) && is_within_bounds(it)) {
+    if entries.all(|it| belongs_to(workspace, execution, it) && is_within_bounds(it)) {
         return Ok(());
     }
     Err(Failure::Unsuccessful(
@@ -212,8 +214,8 @@ fn is_within_bounds(entry: &Entry) -> bool {
     }
 }
 
-impl Verified {
-    fn told(&self, screen: Screen) -> String {
+impl VerificationResult {
+    fn render(&self, screen: Screen) -> String {
         let (workspace, execution) = (&self.workspace_id, self.execution_id);
         let mut lines = vec![format!(
             "{} {execution} in workspace `{workspace}`",
@@ -238,7 +240,7 @@ impl Verified {
         lines.push(String::new());
         let told = |(index, line): (usize, &&str)| {
             let topic = if index == 0 { "not proven" } else { "" };
-            screen.told(topic, line)
+            screen.labeled(topic, line)
         };
         lines.extend(self.not_shown.iter().enumerate().map(told));
         lines.push(String::new());

@@ -12,20 +12,20 @@ use contracts::{
 };
 use serde::Serialize;
 use terminal::{
-    screen::plain,
-    session::{Global, Session},
+    screen::sanitize_text,
+    session::{GlobalArgs, Session},
 };
 
 /// The JSON output.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Answer {
+struct JsonOutput {
     execution_id: ExecutionId,
     status: Status,
     explanation: Vec<Explained>,
 }
 
-pub async fn run(execution_id: ExecutionId, global: &Global) -> Result<(), Failure> {
+pub async fn run(execution_id: ExecutionId, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let output = calls::execution(&session.api, execution_id, None).await?;
     let explanation = output.explanation.ok_or_else(|| {
@@ -34,14 +34,14 @@ pub async fn run(execution_id: ExecutionId, global: &Global) -> Result<(), Failu
                 .to_owned(),
         )
     })?;
-    let answer = Answer {
+    let answer = JsonOutput {
         execution_id,
         status: output.execution.status,
         explanation,
     };
-    session.screen.answer(&answer, || {
+    session.screen.print_result(&answer, || {
         let said = answer.explanation.iter();
-        let said = said.map(|explained| told(&session, &output.execution, explained));
+        let said = said.map(|explained| render_explanation(&session, &output.execution, explained));
         said.collect::<Vec<_>>().join("\n")
     });
     Ok(())
@@ -52,14 +52,18 @@ pub async fn run(execution_id: ExecutionId, global: &Global) -> Result<(), Failu
     clippy::wildcard_enum_match_arm,
     reason = "only operations that a user can run from here have a command"
 )]
-fn told(session: &Session, record: &ExecutionRecord, explained: &Explained) -> String {
+fn render_explanation(
+    session: &Session,
+    record: &ExecutionRecord,
+    explained: &Explained,
+) -> String {
     let (screen, execution) = (session.screen, record.execution_id);
     let mut steps = record.steps.iter().flatten();
     let is_compensation =
         steps.any(|it| it.undoes.is_some() && Some(&it.id) == explained.step_id.as_ref());
-    let mut lines = vec![plain(&explained.text)];
+    let mut lines = vec![sanitize_text(&explained.text)];
     if let Some(next) = &explained.next {
-        lines.push(format!("  {}", plain(next)));
+        lines.push(format!("  {}", sanitize_text(next)));
     }
     let step = explained.step_id.as_ref().map(ToString::to_string);
     let step = step.unwrap_or_else(|| "<step>".to_owned());
@@ -88,7 +92,7 @@ fn told(session: &Session, record: &ExecutionRecord, explained: &Explained) -> S
             OperationName::IncidentList => format!("incident list --execution {execution}"),
             _ => return None,
         };
-        Some(screen.faint(&format!("  {} {words}", session.typed)))
+        Some(screen.faint(&format!("  {} {words}", session.command_prefix)))
     });
     lines.extend(commands);
     lines.join("\n")

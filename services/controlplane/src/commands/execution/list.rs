@@ -13,27 +13,27 @@ use contracts::{
     time::Timestamp,
 };
 use serde_json::json;
-use terminal::{screen::Screen, session::Global};
+use terminal::{screen::Screen, session::GlobalArgs};
 
-use crate::arguments::{instant, status, word};
+use crate::arguments::{parse_enum, parse_status, parse_timestamp};
 
 /// The page size for `--all`: the server's maximum.
-const PAGE: u32 = 500;
+const PAGE_SIZE: u32 = 500;
 
 /// Execution filters. An execution must match every filter, and any one of a filter's values.
 #[derive(Debug, Default, Clone, PartialEq, clap::Args)]
 pub struct Filter {
     /// Filter by status, such as `blocked`; may be repeated
-    #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = status)]
+    #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = parse_status)]
     pub status: Vec<Status>,
     /// Filter by error code, such as `STEP_FAILED`; may be repeated
     #[arg(long, value_name = "CODE", value_delimiter = ',')]
     error: Vec<String>,
     /// Filter by verdict: autonomous, assist or blocked; may be repeated
-    #[arg(long, value_name = "VERDICT", value_delimiter = ',', value_parser = verdict)]
+    #[arg(long, value_name = "VERDICT", value_delimiter = ',', value_parser = parse_verdict)]
     verdict: Vec<Verdict>,
     /// Filter by risk tier: low, medium, high or blocked; may be repeated
-    #[arg(long, value_name = "TIER", value_delimiter = ',', value_parser = tier)]
+    #[arg(long, value_name = "TIER", value_delimiter = ',', value_parser = parse_tier)]
     tier: Vec<RiskTier>,
     /// Filter by a skill that the plan uses
     #[arg(long, value_name = "KEY")]
@@ -49,19 +49,19 @@ pub struct Filter {
     schedule: Option<ScheduleId>,
     /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold
     /// or signal; may be repeated
-    #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = waiting)]
+    #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = parse_waiting_for)]
     waiting_for: Vec<WaitingFor>,
     /// Filter by mode: autonomous, assist or observe; may be repeated
-    #[arg(long, value_name = "MODE", value_delimiter = ',', value_parser = mode)]
+    #[arg(long, value_name = "MODE", value_delimiter = ',', value_parser = parse_mode)]
     mode: Vec<Mode>,
     /// Filter by words in the intent's text, ignoring case
     #[arg(long, value_name = "WORDS")]
     text: Option<String>,
     /// Only executions created at or after this time: a timestamp, or a relative time such as 90m, 24h or 7d
-    #[arg(long, value_name = "WHEN", value_parser = instant)]
+    #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     since: Option<Timestamp>,
     /// Only executions created before this time: a timestamp or a relative time
-    #[arg(long, value_name = "WHEN", value_parser = instant)]
+    #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     until: Option<Timestamp>,
 }
 
@@ -83,16 +83,16 @@ pub struct Args {
     at_least: Option<Positions>,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let (all, screen) = (args.all, session.screen);
     let mut input = args.input();
     let mut shown = 0;
     loop {
-        let output = ask(&session.api, &input).await?;
+        let output = fetch_page(&session.api, &input).await?;
         shown += output.items.len();
         let next = output.next_cursor.clone().filter(|_| all);
-        screen.answer(&output, || table(screen, &output.items));
+        screen.print_result(&output, || table(screen, &output.items));
         let Some(next) = next else {
             let told = format!("{shown} of {}", output.total);
             screen.line(&screen.faint(&told));
@@ -104,8 +104,8 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     }
 }
 
-pub async fn ask(api: &Api, input: &ListInput) -> Result<ListOutput, Failure> {
-    api.ask(OperationName::ExecutionList, input).await
+pub async fn fetch_page(api: &Api, input: &ListInput) -> Result<ListOutput, Failure> {
+    api.call(OperationName::ExecutionList, input).await
 }
 
 impl Args {
@@ -113,7 +113,9 @@ impl Args {
         ListInput {
             offset: self.offset,
             at_least: self.at_least,
-            ..self.filter.input(if self.all { PAGE } else { self.limit })
+            ..self
+                .filter
+                .input(if self.all { PAGE_SIZE } else { self.limit })
         }
     }
 }
@@ -185,19 +187,19 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
     screen.table(&headings, &rows)
 }
 
-fn verdict(text: &str) -> Result<Verdict, String> {
-    word(text, "use autonomous, assist or blocked")
+fn parse_verdict(text: &str) -> Result<Verdict, String> {
+    parse_enum(text, "use autonomous, assist or blocked")
 }
 
-fn tier(text: &str) -> Result<RiskTier, String> {
-    word(text, "use low, medium, high or blocked")
+fn parse_tier(text: &str) -> Result<RiskTier, String> {
+    parse_enum(text, "use low, medium, high or blocked")
 }
 
-fn waiting(text: &str) -> Result<WaitingFor, String> {
+fn parse_waiting_for(text: &str) -> Result<WaitingFor, String> {
     let known = WaitingFor::ALL.map(WaitingFor::as_str).join(", ");
-    word(text, &format!("use one of {known}"))
+    parse_enum(text, &format!("use one of {known}"))
 }
 
-pub fn mode(text: &str) -> Result<Mode, String> {
+pub fn parse_mode(text: &str) -> Result<Mode, String> {
     serde_json::from_value(json!(text)).map_err(|_| "use autonomous, assist or observe".to_owned())
 }

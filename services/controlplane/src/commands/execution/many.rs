@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Write as _};
 
-use client::{failure::Failure, secrets::random_text};
+use client::{failure::Failure, secrets::random_secret};
 use contracts::{
     ids::ExecutionId,
     operations::{
@@ -14,18 +14,18 @@ use contracts::{
     registry::OperationName,
 };
 use terminal::{
-    screen::{Screen, count, plain, quoted},
-    session::{Global, Session},
+    screen::{Screen, count, sanitize_text, shell_quote},
+    session::{GlobalArgs, Session},
 };
 
 use super::list::{self, Filter};
 
 /// The number of executions previewed before the confirmation prompt.
-const SHOWN: usize = 5;
+const PREVIEW_COUNT: usize = 5;
 
 /// Options that select executions and control confirmation.
 #[derive(Debug, clap::Args)]
-pub struct Which {
+pub struct SelectionArgs {
     /// Execution IDs; omit them to select executions with filters
     #[arg(value_name = "EXECUTION")]
     executions: Vec<ExecutionId>,
@@ -44,15 +44,15 @@ pub struct Which {
 
 /// The operation applied to each execution.
 #[derive(Debug, Clone, Copy)]
-pub enum Deed {
+pub enum BulkOperation {
     Cancel,
     Pause,
     Resume,
     Retry,
 }
 
-impl Deed {
-    const fn operation(self) -> OperationName {
+impl BulkOperation {
+    const fn operation_name(self) -> OperationName {
         match self {
             Self::Cancel => OperationName::ExecutionCancelMany,
             Self::Pause => OperationName::ExecutionPauseMany,
@@ -70,7 +70,7 @@ impl Deed {
         }
     }
 
-    const fn done(self) -> &'static str {
+    const fn past_tense(self) -> &'static str {
         match self {
             Self::Cancel => "cancelled",
             Self::Pause => "paused",
@@ -80,7 +80,7 @@ impl Deed {
     }
 
     /// Returns the statuses that the operation applies to, used when there is no status filter.
-    const fn fitting(self) -> &'static [Status] {
+    const fn applicable_statuses(self) -> &'static [Status] {
         match self {
             Self::Cancel => &[
                 Status::Received,
@@ -99,9 +99,9 @@ impl Deed {
     }
 }
 
-impl Which {
+impl SelectionArgs {
     /// Returns the execution if exactly one is specified, with no filters or bulk options.
-    pub fn one(&self) -> Option<ExecutionId> {
+    pub fn single_execution(&self) -> Option<ExecutionId> {
         let is_plain = !self.dry_run && self.key.is_none() && self.filter == Filter::default();
         match self.executions.as_slice() {
             [one] if is_plain => Some(*one),
@@ -114,15 +114,15 @@ impl Which {
 #[derive(Default)]
 struct Tally {
     done: usize,
-    refused: usize,
+    rejected: usize,
     unknown: usize,
 }
 
 pub async fn run(
-    deed: Deed,
-    which: Which,
+    deed: BulkOperation,
+    which: SelectionArgs,
     reason: Option<String>,
-    global: &Global,
+    global: &GlobalArgs,
 ) -> Result<(), Failure> {
     let has_filter = which.filter != Filter::default();
     match (which.executions.is_empty(), has_filter) {
@@ -141,38 +141,38 @@ pub async fn run(
     }
     let request = Request {
         session: global.session("admin")?,
-        deed,
+        operation: deed,
         reason,
-        key: which.key.unwrap_or_else(random_text),
+        key: which.key.unwrap_or_else(random_secret),
     };
     let mut tally = Tally::default();
     if has_filter {
         let mut filter = which.filter;
         if filter.status.is_empty() {
-            filter.status = deed.fitting().to_vec();
+            filter.status = deed.applicable_statuses().to_vec();
         }
         let wanted = filter.status.clone();
         let mut input = ListInput {
             count_by_status: Some(true),
             ..filter.input(u32::try_from(VALUES_MAX).unwrap_or(u32::MAX))
         };
-        let mut page = list::ask(&request.session.api, &input).await?;
+        let mut page = list::fetch_page(&request.session.api, &input).await?;
         if let Some(counts) = &mut page.counts {
             counts.retain(|status, _| wanted.contains(status));
         }
         if which.dry_run {
             let screen = request.session.screen;
-            screen.answer(&page, || matching(screen, &page));
+            screen.print_result(&page, || render_matches(screen, &page));
             return Ok(());
         }
         request.confirm(&page, which.yes)?;
         loop {
             let ids = page.items.iter().map(|item| item.execution_id);
-            request.carry_out(ids, &mut tally).await?;
+            request.execute(ids, &mut tally).await?;
             let Some(next) = page.next_cursor else { break };
             input.cursor = Some(next);
             input.at_least = page.position;
-            page = list::ask(&request.session.api, &input).await?;
+            page = list::fetch_page(&request.session.api, &input).await?;
         }
     } else if which.dry_run {
         return Err(Failure::Usage(
@@ -180,16 +180,16 @@ pub async fn run(
         ));
     } else {
         for ids in which.executions.chunks(VALUES_MAX) {
-            request.carry_out(ids.iter().copied(), &mut tally).await?;
+            request.execute(ids.iter().copied(), &mut tally).await?;
         }
     }
-    request.end(&tally)
+    request.finish(&tally)
 }
 
 /// A bulk request.
 struct Request {
     session: Session,
-    deed: Deed,
+    operation: BulkOperation,
     reason: Option<String>,
     key: String,
 }
@@ -197,15 +197,15 @@ struct Request {
 impl Request {
     /// Shows the matching executions and prompts for confirmation.
     fn confirm(&self, page: &ListOutput, yes: bool) -> Result<(), Failure> {
-        let (screen, verb) = (self.session.screen, self.deed.verb());
-        screen.line(&matching(screen, page));
+        let (screen, verb) = (self.session.screen, self.operation.verb());
+        screen.line(&render_matches(screen, page));
         if yes || page.total == 0 {
             return Ok(());
         }
         if screen.is_json() || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
             return Err(Failure::Usage(format!(
                 "cannot prompt for confirmation, so nothing was {}: pass `--yes` to {verb} the matching executions",
-                self.deed.done()
+                self.operation.past_tense()
             )));
         }
         let mut out = io::stdout().lock();
@@ -217,12 +217,12 @@ impl Request {
             (Ok(_), "y" | "Y" | "yes") => Ok(()),
             (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful(format!(
                 "nothing was {}",
-                self.deed.done()
+                self.operation.past_tense()
             ))),
         }
     }
 
-    async fn carry_out(
+    async fn execute(
         &self,
         ids: impl Iterator<Item = ExecutionId>,
         tally: &mut Tally,
@@ -235,68 +235,70 @@ impl Request {
             reason: self.reason.clone(),
             by: None,
         };
-        let operation = self.deed.operation();
+        let operation = self.operation.operation_name();
         let asked = self
             .session
             .api
-            .ask_once(operation, &input, Some(&self.key));
+            .call_with_key(operation, &input, Some(&self.key));
         let output: ManyOutput = asked.await.inspect_err(|failure| {
-            if failure.may_be_done() {
-                self.advise();
+            if failure.is_outcome_unknown() {
+                self.print_retry_hint();
             }
         })?;
         let screen = self.session.screen;
-        screen.part(&output);
+        screen.print_json_page(&output);
         for outcome in &output.outcomes {
             match outcome.result {
                 OutcomeResult::Done => tally.done += 1,
-                OutcomeResult::Refused => tally.refused += 1,
+                OutcomeResult::Refused => tally.rejected += 1,
                 OutcomeResult::Unknown => tally.unknown += 1,
             }
             if outcome.result != OutcomeResult::Done {
-                screen.line(&told(screen, outcome));
+                screen.line(&render_outcome(screen, outcome));
             }
         }
-        let so_far = format!("{} {}", tally.done, self.deed.done());
+        let so_far = format!("{} {}", tally.done, self.operation.past_tense());
         screen.line(&screen.faint(&so_far));
         Ok(())
     }
 
-    fn end(&self, tally: &Tally) -> Result<(), Failure> {
+    fn finish(&self, tally: &Tally) -> Result<(), Failure> {
         let Tally {
-            refused, unknown, ..
+            rejected: refused,
+            unknown,
+            ..
         } = *tally;
         if unknown > 0 {
-            self.advise();
+            self.print_retry_hint();
             return Err(Failure::Unsuccessful(format!(
                 "the outcome is unknown for {}, which may or may not have been {}",
                 count(unknown as u64, "execution"),
-                self.deed.done()
+                self.operation.past_tense()
             )));
         }
         if refused > 0 {
             return Err(Failure::Unsuccessful(format!(
                 "{} could not be {}",
                 count(refused as u64, "execution"),
-                self.deed.done()
+                self.operation.past_tense()
             )));
         }
         Ok(())
     }
 
-    fn advise(&self) {
+    fn print_retry_hint(&self) {
         if !self.session.screen.is_json() {
             eprintln!(
                 "repeat the command with `--key {}` to get the outcome without applying anything twice",
-                quoted(&self.key)
+                shell_quote(&self.key)
             );
         }
     }
 }
 
 /// Formats the number of matches by status, followed by the first few matches.
-fn matching(screen: Screen, page: &ListOutput) -> String {
-    let Some(first) = page.items.get(..SHOWN.min(page.items.len())) else {
+fn render_matches(screen: Screen, page: &ListOutput) -> String {
+    let Some(first) = page.items.get(..PREVIEW_COUNT.min(page.items.len())) else {
         return String::new();
     };
     let statuses = page.counts.iter().flatten();
@@ -319,9 +321,17 @@ fn matching(screen: Screen, page: &ListOutput) -> String {
     format!("{text}\n{}{more}", list::table(screen, first))
 }
 
-fn told(screen: Screen, outcome: &Outcome) -> String {
-    let code = outcome.code.as_deref().map(plain).unwrap_or_default();
-    let detail = outcome.detail.as_deref().map(plain).unwrap_or_default();
+fn render_outcome(screen: Screen, outcome: &Outcome) -> String {
+    let code = outcome
+        .code
+        .as_deref()
+        .map(sanitize_text)
+        .unwrap_or_default();
+    let detail = outcome
+        .detail
+        .as_deref()
+        .map(sanitize_text)
+        .unwrap_or_default();
     format!(
         "{}  {}  {detail}",
         outcome.execution_id,

@@ -6,9 +6,9 @@ use contracts::{
     operations::execution::{CommentInput, CommentOutput, SignalInput, SignalOutput},
     registry::OperationName,
 };
-use terminal::{input::InputText, session::Global};
+use terminal::{input::InputText, session::GlobalArgs};
 
-use crate::arguments::said;
+use crate::arguments::parse_reason;
 
 #[derive(Debug, clap::Args)]
 pub struct Signal {
@@ -26,13 +26,13 @@ pub struct Comment {
     /// Execution ID
     execution: ExecutionId,
     /// Comment for the approvers
-    #[arg(value_parser = said)]
+    #[arg(value_parser = parse_reason)]
     text: String,
 }
 
-pub async fn signal(args: Signal, global: &Global) -> Result<(), Failure> {
+pub async fn signal(args: Signal, global: &GlobalArgs) -> Result<(), Failure> {
     let data = match &args.data {
-        Some(data) => Some(InputText::argument(data, "--data")?.value()?),
+        Some(data) => Some(InputText::read_argument(data, "--data")?.value()?),
         None => None,
     };
     let session = global.session("submitter")?;
@@ -43,17 +43,17 @@ pub async fn signal(args: Signal, global: &Global) -> Result<(), Failure> {
     };
     let output: SignalOutput = session
         .api
-        .ask(OperationName::ExecutionSignal, &input)
+        .call(OperationName::ExecutionSignal, &input)
         .await?;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let status = screen.state(output.status.as_str());
         format!("signaled  {}  {status}", output.name)
     });
     Ok(())
 }
 
-pub async fn comment(args: Comment, global: &Global) -> Result<(), Failure> {
+pub async fn comment(args: Comment, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("submitter")?;
     let input = CommentInput {
         execution_id: args.execution,
@@ -61,9 +61,9 @@ pub async fn comment(args: Comment, global: &Global) -> Result<(), Failure> {
     };
     let output: CommentOutput = session
         .api
-        .ask(OperationName::ExecutionComment, &input)
+        .call(OperationName::ExecutionComment, &input)
         .await?;
-    session.screen.answer(&output, || {
+    session.screen.print_result(&output, || {
         format!(
             "recorded  comment on {}, visible to everyone who can view the execution",
             output.execution_id

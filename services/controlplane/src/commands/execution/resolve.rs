@@ -8,9 +8,9 @@ use contracts::{
     plan::Status,
     registry::OperationName,
 };
-use terminal::{input::InputText, session::Global};
+use terminal::{input::InputText, session::GlobalArgs};
 
-use crate::arguments::said;
+use crate::arguments::parse_reason;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -19,7 +19,7 @@ pub struct Args {
     /// Step to resolve
     step: StepId,
     #[command(flatten)]
-    what: What,
+    what: ResolutionArgs,
     /// With `--done`, the step's output: a file, `-` for standard input, or JSON. It must match the action's
     /// output schema. It is optional if no other step reads it or has a condition
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
@@ -28,13 +28,13 @@ pub struct Args {
     #[arg(long, conflicts_with = "retry")]
     no_resume: bool,
     /// How you determined the outcome, for the audit trail
-    #[arg(long, value_parser = said)]
+    #[arg(long, value_parser = parse_reason)]
     reason: String,
 }
 
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
-struct What {
+struct ResolutionArgs {
     /// The step took effect: continue without calling the worker again
     #[arg(long)]
     done: bool,
@@ -47,7 +47,7 @@ struct What {
     retry: bool,
 }
 
-impl What {
+impl ResolutionArgs {
     const fn resolution(&self) -> Resolution {
         if self.done {
             Resolution::Done
@@ -59,9 +59,9 @@ impl What {
     }
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let output = match &args.output {
-        Some(output) => Some(InputText::argument(output, "--output")?.value()?),
+        Some(output) => Some(InputText::read_argument(output, "--output")?.value()?),
         None => None,
     };
     let session = global.session("admin")?;
@@ -78,12 +78,12 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         resolved_by: None,
         resume: args.no_resume.then_some(false),
     };
-    let output: ResolveOutput = api.ask(OperationName::ExecutionResolve, &input).await?;
+    let output: ResolveOutput = api.call(OperationName::ExecutionResolve, &input).await?;
     let mut steps = execution.steps.iter().flatten();
     let is_compensation = steps.any(|it| it.id == output.step_id && it.undoes.is_some());
     let left = execution.unfinished_compensations.iter().flatten();
     let left = left.filter(|id| **id != output.step_id).count();
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let step = &output.step_id;
         let status = screen.state(output.status.as_str());
         match (&output.run_id, output.unresolved.as_deref()) {

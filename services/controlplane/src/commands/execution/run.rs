@@ -18,17 +18,17 @@ use contracts::{
 use terminal::{
     input::InputText,
     screen::Screen,
-    session::{Global, Session},
+    session::{GlobalArgs, Session},
 };
 
-use crate::output::execution::in_doubt;
+use crate::output::execution::unknown_outcome_warnings;
 
 async fn last_run(session: &Session, execution: ExecutionId) -> Result<RunId, Failure> {
     let output = calls::execution(&session.api, execution, None).await?;
-    run_of(&output.execution)
+    last_run_id(&output.execution)
 }
 
-fn run_of(execution: &ExecutionRecord) -> Result<RunId, Failure> {
+fn last_run_id(execution: &ExecutionRecord) -> Result<RunId, Failure> {
     execution.run_id.ok_or_else(|| {
         let (id, status) = (execution.execution_id, execution.status);
         Failure::Unsuccessful(format!("execution `{id}` is {status}: it has no run yet"))
@@ -36,7 +36,7 @@ fn run_of(execution: &ExecutionRecord) -> Result<RunId, Failure> {
 }
 
 pub async fn pause(
-    global: &Global,
+    global: &GlobalArgs,
     execution: ExecutionId,
     reason: Option<String>,
 ) -> Result<(), Failure> {
@@ -48,17 +48,17 @@ pub async fn pause(
     };
     let output: PauseOutput = session
         .api
-        .ask(OperationName::ExecutionPause, &input)
+        .call(OperationName::ExecutionPause, &input)
         .await?;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let status = screen.state(output.status.as_str());
         format!("paused  run {}  {status}", output.run_id)
     });
     Ok(())
 }
 
-pub async fn resume(global: &Global, execution: ExecutionId) -> Result<(), Failure> {
+pub async fn resume(global: &GlobalArgs, execution: ExecutionId) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let input = ResumeInput {
         run_id: last_run(&session, execution).await?,
@@ -66,10 +66,10 @@ pub async fn resume(global: &Global, execution: ExecutionId) -> Result<(), Failu
     };
     let output: ResumeOutput = session
         .api
-        .ask(OperationName::ExecutionResume, &input)
+        .call(OperationName::ExecutionResume, &input)
         .await?;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let status = screen.state(output.status.as_str());
         format!("resumed  run {}  {status}", output.run_id)
     });
@@ -84,7 +84,7 @@ pub struct Changes {
 }
 
 pub async fn retry(
-    global: &Global,
+    global: &GlobalArgs,
     execution: ExecutionId,
     reason: Option<String>,
     Changes {
@@ -95,7 +95,7 @@ pub async fn retry(
 ) -> Result<(), Failure> {
     let inputs = match &inputs {
         Some(inputs) => {
-            let value = InputText::argument(inputs, "--inputs")?.value()?;
+            let value = InputText::read_argument(inputs, "--inputs")?.value()?;
             let inputs: BTreeMap<StepId, _> = serde_json::from_value(value).map_err(|error| {
                 Failure::Usage(format!(
                     "`--inputs` must contain an object for each step, such as `{{\"pay\": {{\"amount\": \
@@ -112,8 +112,8 @@ pub async fn retry(
     if failed.collected_at.is_some() && failed.may_retry == Some(true) {
         let warning =
             "the caller has received this failure, and may already have repeated the request";
-        if !may_ask(screen) {
-            screen.aside().note("warning", warning);
+        if !can_prompt(screen) {
+            screen.with_notes_to_stderr().note("warning", warning);
         } else if !is_confirmed(screen, &[warning.to_owned()]) {
             return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
         }
@@ -125,34 +125,34 @@ pub async fn retry(
         .any(|id| !is_step(id))
     {
         let hint = "`--inputs` maps step ids to inputs, such as `{\"pay\": {\"amount\": 20}}`";
-        screen.aside().note("hint", hint);
+        screen.with_notes_to_stderr().note("hint", hint);
     }
     let mut input = RetryInput {
-        run_id: run_of(&failed)?,
+        run_id: last_run_id(&failed)?,
         retried_by: api.principal.clone(),
         reason,
         confirm: (!confirm.is_empty()).then_some(confirm),
         from,
         inputs,
     };
-    let asked = api.ask(OperationName::ExecutionRetry, &input).await;
+    let asked = api.call(OperationName::ExecutionRetry, &input).await;
     let output: RetryOutput = match asked {
         // Prompt only for unknown outcomes. The rejection itself lists steps that definitely completed.
         Err(refused)
-            if is_in_doubt(&refused)
+            if is_outcome_unknown(&refused)
                 && failed.may_have_been_done.is_some()
                 && input.confirm.is_none()
-                && may_ask(screen) =>
+                && can_prompt(screen) =>
         {
-            let doubts: Vec<_> = in_doubt(&failed).collect();
+            let doubts: Vec<_> = unknown_outcome_warnings(&failed).collect();
             if !is_confirmed(screen, &doubts) {
                 return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
             }
             // Confirm only the steps that were shown, not any added since.
             input.confirm = failed.may_have_been_done;
-            api.ask(OperationName::ExecutionRetry, &input).await?
+            api.call(OperationName::ExecutionRetry, &input).await?
         }
-        Err(refused) if is_in_doubt(&refused) => {
+        Err(refused) if is_outcome_unknown(&refused) => {
             let hint = if input.inputs.is_some() {
                 "repeat a completed step with `--confirm <step>`; resolve an unknown outcome before you change its inputs"
             } else if failed.may_have_been_done.is_none() {
@@ -160,23 +160,23 @@ pub async fn retry(
             } else {
                 "record what happened with `execution resolve`, or repeat a step with `--confirm <step>`"
             };
-            screen.aside().note("hint", hint);
+            screen.with_notes_to_stderr().note("hint", hint);
             return Err(refused);
         }
         answered => answered?,
     };
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         let status = screen.state(output.status.as_str());
         format!("retried  as run {}  {status}", output.run_id)
     });
     Ok(())
 }
 
-fn is_in_doubt(failure: &Failure) -> bool {
-    matches!(failure, Failure::Refused(refusal) if refusal.code == Code::MayHaveBeenDone.as_str())
+fn is_outcome_unknown(failure: &Failure) -> bool {
+    matches!(failure, Failure::Rejected(refusal) if refusal.code == Code::MayHaveBeenDone.as_str())
 }
 
-fn may_ask(screen: Screen) -> bool {
+fn can_prompt(screen: Screen) -> bool {
     !screen.is_json() && io::stdin().is_terminal() && io::stdout().is_terminal()
 }
 

@@ -1,6 +1,6 @@
 //! Fetches an execution and formats it as text.
 
-use client::{failure::found, votes::open_approvals};
+use client::{failure::format_findings, votes::open_approvals};
 use contracts::{
     operations::{
         execution::{ExecutionRecord, StepStatus, StepSummary},
@@ -8,30 +8,30 @@ use contracts::{
     },
     schedule::Occurrence,
 };
-use terminal::screen::{Screen, count, plain, pretty};
+use terminal::screen::{Screen, count, pretty_json, sanitize_text};
 
-use crate::output::execution::{in_doubt, terms};
+use crate::output::execution::{describe_terms, unknown_outcome_warnings};
 
 /// Formats the inputs and output of a step.
-pub fn values(screen: Screen, values: &StepValues) -> String {
-    let mut lines = vec![screen.bold(&plain(values.step_id.as_str()))];
+pub fn render_values(screen: Screen, values: &StepValues) -> String {
+    let mut lines = vec![screen.bold(&sanitize_text(values.step_id.as_str()))];
     for (topic, value) in [
         ("inputs", &values.inputs),
         ("output", &values.output),
         ("native result", &values.native),
     ] {
-        let shown = value.as_ref().map(|value| pretty(value, "  "));
+        let shown = value.as_ref().map(|value| pretty_json(value, "  "));
         lines.extend(shown.map(|shown| format!("{topic}\n{shown}")));
     }
     if let Some(deviations) = &values.deviations {
         lines.push("deviations from the output schema".to_owned());
-        lines.extend(found(deviations.iter()).map(|line| format!("  {line}")));
+        lines.extend(format_findings(deviations.iter()).map(|line| format!("  {line}")));
     }
     lines.join("\n")
 }
 
 /// Formats an execution as text.
-pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
+pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
     let mut lines = Vec::new();
     let mut say = |topic: &str, text: String| {
         if !text.is_empty() {
@@ -39,19 +39,23 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
         }
     };
     say("execution", record.execution_id.to_string());
-    for doubt in in_doubt(record) {
+    for doubt in unknown_outcome_warnings(record) {
         say("warning", screen.alert(&doubt));
     }
     say("status", screen.state(record.status.as_str()));
     say(
         "request",
-        record.text.as_deref().map(plain).unwrap_or_default(),
+        record
+            .text
+            .as_deref()
+            .map(sanitize_text)
+            .unwrap_or_default(),
     );
     if let Some(actor) = &record.actor {
         let channel = record
             .channel_key
             .as_deref()
-            .map(|key| format!(" via {}", plain(key)));
+            .map(|key| format!(" via {}", sanitize_text(key)));
         say(
             "requester",
             format!("{}{}", actor.id, channel.unwrap_or_default()),
@@ -80,47 +84,51 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
         let message = failure
             .message
             .as_deref()
-            .map(|text| format!(": {}", plain(text)));
-        let text = format!("{}{}", plain(&failure.code), message.unwrap_or_default());
+            .map(|text| format!(": {}", sanitize_text(text)));
+        let text = format!(
+            "{}{}",
+            sanitize_text(&failure.code),
+            message.unwrap_or_default()
+        );
         say("failure", screen.alert(&text));
     }
     for held in record.held.iter().flatten() {
-        let reason = plain(held.hold.reason.as_deref().unwrap_or("no reason given"));
+        let reason = sanitize_text(held.hold.reason.as_deref().unwrap_or("no reason given"));
         let text = format!("placed by {}: {reason}", held.hold.placed_by);
         say("hold", screen.waiting(&text));
     }
     for comment in record.comments.iter().flatten() {
-        let (by, at, text) = (&comment.by, comment.at, plain(&comment.text));
+        let (by, at, text) = (&comment.by, comment.at, sanitize_text(&comment.text));
         say("comment", format!("{by} at {at}: {text}"));
     }
-    for finding in found(record.findings.iter().flatten()) {
+    for finding in format_findings(record.findings.iter().flatten()) {
         say("finding", finding);
     }
     let steps = record.steps.as_deref().unwrap_or_default();
     if !steps.is_empty() {
         lines.push(String::new());
         lines.push(steps_table(screen, steps));
-        let rules = steps.iter().filter_map(condition);
-        let rules: Vec<String> = rules.chain(undoing(record)).collect();
+        let rules = steps.iter().filter_map(describe_condition);
+        let rules: Vec<String> = rules.chain(describe_compensation(record)).collect();
         if !rules.is_empty() {
             lines.push(String::new());
             lines.extend(rules);
         }
-        let waits = steps.iter().filter_map(awaited_worker);
-        let waits = waits.chain(steps.iter().filter_map(deviating));
+        let waits = steps.iter().filter_map(describe_awaited_worker);
+        let waits = waits.chain(steps.iter().filter_map(describe_schema_mismatch));
         let notes = (waits.map(|line| screen.waiting(&line)))
-            .chain(steps.iter().filter_map(corrected))
-            .chain(steps.iter().flat_map(repeated))
-            .chain(steps.iter().filter_map(resolved));
+            .chain(steps.iter().filter_map(describe_correction))
+            .chain(steps.iter().flat_map(describe_earlier_runs))
+            .chain(steps.iter().filter_map(describe_resolution));
         lines.extend(notes.flat_map(|note| [String::new(), note]));
         for (step, approval) in open_approvals(steps) {
             lines.push(String::new());
             lines.push(format!(
                 "{} {}",
                 screen.waiting(&format!("`{step}` is waiting for approval:")),
-                plain(&approval.reason)
+                sanitize_text(&approval.reason)
             ));
-            lines.push(terms(approval));
+            lines.push(describe_terms(approval));
         }
     }
     lines.join("\n")
@@ -129,7 +137,7 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
 fn steps_table(screen: Screen, steps: &[StepSummary]) -> String {
     let rows: Vec<_> = steps
         .iter()
-        .filter(|step| is_told(step))
+        .filter(|step| is_displayed(step))
         .map(|step| {
             vec![
                 step.id.to_string(),
@@ -151,14 +159,14 @@ fn steps_table(screen: Screen, steps: &[StepSummary]) -> String {
 }
 
 /// Returns whether a step is displayed. A compensation step is hidden until the rollback reaches it.
-fn is_told(step: &StepSummary) -> bool {
+fn is_displayed(step: &StepSummary) -> bool {
     let is_left_out = step.status == StepStatus::Skipped && step.skipped_because.is_none();
     let is_idle = is_left_out || step.status == StepStatus::Pending;
     step.undoes.is_none() || !is_idle
 }
 
 /// Describes which steps are compensated if the run fails, and which are not.
-fn undoing(record: &ExecutionRecord) -> Vec<String> {
+fn describe_compensation(record: &ExecutionRecord) -> Vec<String> {
     let steps = record.steps.iter().flatten();
     let steps = steps.filter(|step| step.status == StepStatus::Pending);
     let mut lines: Vec<String> = steps
@@ -178,24 +186,28 @@ fn undoing(record: &ExecutionRecord) -> Vec<String> {
 }
 
 /// Describes why a step was skipped, or else its condition.
-fn condition(step: &StepSummary) -> Option<String> {
+fn describe_condition(step: &StepSummary) -> Option<String> {
     let id = &step.id;
-    if !is_told(step) {
+    if !is_displayed(step) {
         return None;
     }
     if let Some(reason) = &step.skipped_because {
-        return Some(format!("`{id}` was skipped: {}", plain(reason)));
+        return Some(format!("`{id}` was skipped: {}", sanitize_text(reason)));
     }
     let when = step.when.as_deref()?;
-    Some(format!("`{id}` has the condition {}", plain(when)))
+    Some(format!("`{id}` has the condition {}", sanitize_text(when)))
 }
 
 /// Describes a step that is waiting for a worker and will run as soon as one connects.
-fn awaited_worker(step: &StepSummary) -> Option<String> {
+fn describe_awaited_worker(step: &StepSummary) -> Option<String> {
     let next = step.next_attempt_at?;
     let is_awaited = step.error_code.as_deref() == Some("NO_WORKER");
     is_awaited.then(|| {
-        let why = step.error_message.as_deref().map(plain).unwrap_or_default();
+        let why = step
+            .error_message
+            .as_deref()
+            .map(sanitize_text)
+            .unwrap_or_default();
         format!(
             "`{}` is waiting for a worker: {why}; next attempt at {next}",
             step.id
@@ -204,7 +216,7 @@ fn awaited_worker(step: &StepSummary) -> Option<String> {
 }
 
 /// Warns about an output that was kept although it does not match its schema.
-fn deviating(step: &StepSummary) -> Option<String> {
+fn describe_schema_mismatch(step: &StepSummary) -> Option<String> {
     let deviations = count(step.output_deviations?.into(), "deviation");
     Some(format!(
         "the output of `{}` has {deviations} from its schema: list them with `--payloads`",
@@ -213,9 +225,9 @@ fn deviating(step: &StepSummary) -> Option<String> {
 }
 
 /// Describes who corrected a step's inputs.
-fn corrected(step: &StepSummary) -> Option<String> {
+fn describe_correction(step: &StepSummary) -> Option<String> {
     let said = step.corrected.as_ref()?;
-    let (by, at, reason) = (&said.by, said.at, plain(&said.reason));
+    let (by, at, reason) = (&said.by, said.at, sanitize_text(&said.reason));
     Some(format!(
         "{by} corrected the inputs of `{}` at {at}: {reason}",
         step.id
@@ -223,16 +235,16 @@ fn corrected(step: &StepSummary) -> Option<String> {
 }
 
 /// Describes the effects of the step's earlier runs.
-fn repeated(step: &StepSummary) -> impl Iterator<Item = String> {
+fn describe_earlier_runs(step: &StepSummary) -> impl Iterator<Item = String> {
     let effects = step.earlier_effects.iter().flatten();
     effects.map(|effect| format!("`{}`, in an earlier run: {}", step.id, effect.headline()))
 }
 
 /// Describes how an operator resolved a step.
-fn resolved(step: &StepSummary) -> Option<String> {
+fn describe_resolution(step: &StepSummary) -> Option<String> {
     let said = step.resolved.as_ref()?;
     let what = said.resolution.told();
-    let (by, at, reason) = (&said.by, said.at, plain(&said.reason));
+    let (by, at, reason) = (&said.by, said.at, sanitize_text(&said.reason));
     Some(format!(
         "{by} reported at {at} that `{}` {what}: {reason}",
         step.id

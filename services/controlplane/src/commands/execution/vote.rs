@@ -7,7 +7,9 @@ use client::{
     api::Api,
     calls,
     failure::Failure,
-    votes::{Ballot, ballot, cast_against, cast_for, find, open_approvals, readable_entries},
+    votes::{
+        Ballot, ballot, cast_approval, cast_rejection, find, open_approvals, readable_entries,
+    },
 };
 use contracts::{
     ids::{ExecutionId, StepId},
@@ -19,15 +21,15 @@ use contracts::{
 };
 use host::clock::{Ambient as _, System};
 use terminal::{
-    screen::{Screen, pretty, shortened},
-    session::{Global, Session},
+    screen::{Screen, pretty_json, truncate_text},
+    session::{GlobalArgs, Session},
 };
 
 use crate::{
-    arguments::said,
+    arguments::parse_reason,
     output::{
-        approval::{PAGE, weighed},
-        execution::{effect, named, terms},
+        approval::{PAGE_SIZE, render_context},
+        execution::{describe_actor, describe_terms, effect_label},
     },
 };
 
@@ -58,21 +60,21 @@ pub struct Reject {
     /// Step to reject; optional if only one step is pending
     step: Option<StepId>,
     /// Reason for the rejection, recorded in the audit trail and shown to the requester
-    #[arg(long, alias = "note", value_parser = said)]
+    #[arg(long, alias = "note", value_parser = parse_reason)]
     reason: String,
     /// Skip the confirmation prompt; required with `--json` or without a terminal
     #[arg(long, short)]
     yes: bool,
 }
 
-pub async fn approve(approve: Approve, global: &Global) -> Result<(), Failure> {
+pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("approver")?;
     if approve.all {
         return approve_all(approve, &session).await;
     }
     let ballot = find(&session.api, approve.execution, approve.step.as_ref(), None).await?;
-    ask(&session, &ballot, "approve", approve.yes).await?;
-    let output = cast_for(&session.api, &ballot, approve.note).await?;
+    show_and_confirm(&session, &ballot, "approve", approve.yes).await?;
+    let output = cast_approval(&session.api, &ballot, approve.note).await?;
     let screen = session.screen;
     let mut votes = ballot.approval.votes.iter();
     let is_repeated = votes.any(|vote| vote.by == session.api.principal);
@@ -83,10 +85,10 @@ pub async fn approve(approve: Approve, global: &Global) -> Result<(), Failure> {
     } else {
         String::new()
     };
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         format!(
             "{}  execution {}{pending}",
-            screen.good(if is_repeated {
+            screen.success(if is_repeated {
                 "already approved by you"
             } else {
                 "approved"
@@ -101,7 +103,7 @@ pub async fn approve(approve: Approve, global: &Global) -> Result<(), Failure> {
 /// inputs that were shown, so a step that has changed since is not approved.
 async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure> {
     let (api, screen) = (&session.api, session.screen);
-    let mut waiting = listed(api, approve.execution, None, false).await?;
+    let mut waiting = fetch_approvals(api, approve.execution, None, false).await?;
     waiting.retain(|item| item.may_vote);
     waiting.sort_by(|a, b| a.step_id.cmp(&b.step_id));
     let steps: Vec<StepId> = waiting.iter().map(|item| item.step_id.clone()).collect();
@@ -122,7 +124,7 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
         for ballot in &ballots {
             screen.line(&format!(
                 "{}\n",
-                shown(screen, ballot, of(&waiting, ballot))
+                render_ballot(screen, ballot, find_approval(&waiting, ballot))
             ));
         }
     }
@@ -134,12 +136,14 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
     let mut refused = 0;
     for ballot in &ballots {
         let step = &ballot.step.id;
-        match cast_for(api, ballot, approve.note.clone()).await {
-            Ok(output) => screen.answer(&output, || format!("{}  {step}", screen.good("approved"))),
+        match cast_approval(api, ballot, approve.note.clone()).await {
+            Ok(output) => screen.print_result(&output, || {
+                format!("{}  {step}", screen.success("approved"))
+            }),
             // Another approver may have decided the step in the meantime.
-            Err(Failure::Refused(refusal)) => {
+            Err(Failure::Rejected(refusal)) => {
                 refused += 1;
-                screen.answer(&refusal, || {
+                screen.print_result(&refusal, || {
                     format!("{}  {step}: {}", screen.alert("failed"), refusal.detail)
                 });
             }
@@ -164,13 +168,13 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
     Ok(())
 }
 
-pub async fn reject(reject: Reject, global: &Global) -> Result<(), Failure> {
+pub async fn reject(reject: Reject, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("approver")?;
     let ballot = find(&session.api, reject.execution, reject.step.as_ref(), None).await?;
-    ask(&session, &ballot, "reject", reject.yes).await?;
-    let output = cast_against(&session.api, &ballot, reject.reason).await?;
+    show_and_confirm(&session, &ballot, "reject", reject.yes).await?;
+    let output = cast_rejection(&session.api, &ballot, reject.reason).await?;
     let screen = session.screen;
-    screen.answer(&output, || {
+    screen.print_result(&output, || {
         format!(
             "{}  execution {}",
             screen.alert("rejected"),
@@ -182,7 +186,7 @@ pub async fn reject(reject: Reject, global: &Global) -> Result<(), Failure> {
 
 /// Fetches an execution's pending approvals, which include each step's amount and possible duplicates. Unless `all`
 /// is set, returns only those waiting for the caller's vote.
-async fn listed(
+async fn fetch_approvals(
     api: &Api,
     execution: ExecutionId,
     at_least: Option<Positions>,
@@ -191,35 +195,38 @@ async fn listed(
     let input = approval::ListInput {
         all: all.then_some(true),
         execution_id: Some(execution),
-        limit: Some(PAGE),
+        limit: Some(PAGE_SIZE),
         cursor: None,
         at_least,
     };
-    let asked = api.ask(OperationName::ApprovalList, &input);
+    let asked = api.call(OperationName::ApprovalList, &input);
     let output: approval::ListOutput = asked.await?;
     Ok(output.items)
 }
 
 /// Finds the approval that matches a ballot. Returns `None` if its step is no longer pending.
-fn of<'a>(listed: &'a [ApprovalSummary], ballot: &Ballot) -> Option<&'a ApprovalSummary> {
+fn find_approval<'a>(
+    listed: &'a [ApprovalSummary],
+    ballot: &Ballot,
+) -> Option<&'a ApprovalSummary> {
     let mut items = listed.iter();
     items.find(|item| item.approval.block_id == ballot.approval.block_id)
 }
 
 /// Formats the details of the step being voted on.
-fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> String {
+fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> String {
     let Ballot {
         record,
         step,
         approval,
         position: _,
-        seen,
+        details: seen,
     } = ballot;
     let mut lines = Vec::new();
-    let mut say = |topic: &str, text: String| lines.push(screen.told(topic, &text));
+    let mut say = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
     say("request", record.text.clone().unwrap_or_default());
     if let Some(actor) = &record.actor {
-        say("requester", named(actor));
+        say("requester", describe_actor(actor));
     }
     say(
         "step",
@@ -229,10 +236,10 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
         ),
     );
     let pin = step.uses.digest.to_string();
-    say("pinned", shortened(&pin, PIN_CHARS));
+    say("pinned", truncate_text(&pin, PIN_CHARS));
     if let Some(facts) = seen.as_ref().and_then(|seen| seen.facts.as_ref()) {
         say("publisher", facts.publisher.clone());
-        say("effect", effect(facts.effect).to_owned());
+        say("effect", effect_label(facts.effect).to_owned());
     }
     say("reason", approval.reason.clone());
     if let Some(tier) = step.tier {
@@ -242,7 +249,7 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
     match seen {
         Some(seen) => {
             // Show the inputs in full, without wrapping.
-            let inputs = pretty(&seen.inputs, &" ".repeat(12));
+            let inputs = pretty_json(&seen.inputs, &" ".repeat(12));
             lines.push(format!(
                 "{} {}",
                 screen.bold("inputs     "),
@@ -260,19 +267,28 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
     lines.extend(
         listed
             .into_iter()
-            .flat_map(|it| weighed(screen, it, System.now())),
+            .flat_map(|it| render_context(screen, it, System.now())),
     );
-    lines.push(screen.told("votes", terms(approval).trim_start()));
+    lines.push(screen.labeled("votes", describe_terms(approval).trim_start()));
     lines.join("\n")
 }
 
-async fn ask(session: &Session, ballot: &Ballot, verb: &str, yes: bool) -> Result<(), Failure> {
+async fn show_and_confirm(
+    session: &Session,
+    ballot: &Ballot,
+    verb: &str,
+    yes: bool,
+) -> Result<(), Failure> {
     let screen = session.screen;
     // JSON mode shows no details and requires `--yes`.
     if !screen.is_json() {
         let (execution, at_least) = (ballot.record.execution_id, ballot.position.clone());
-        let listed = listed(&session.api, execution, at_least, true).await?;
-        screen.line(&shown(screen, ballot, of(&listed, ballot)));
+        let listed = fetch_approvals(&session.api, execution, at_least, true).await?;
+        screen.line(&render_ballot(
+            screen,
+            ballot,
+            find_approval(&listed, ballot),
+        ));
         let active = client::calls::policy(&session.api, None, None).await;
         if active.is_ok_and(|it| it.summary.answered_at > ballot.step.blocked_at) {
             let warning = "policy has changed since this request, so it may still deny the step or require other votes";

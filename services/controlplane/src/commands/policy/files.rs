@@ -17,8 +17,8 @@ use serde::Serialize;
 use serde_json::json;
 use terminal::{
     input::{self, InputText},
-    screen::{count, plain, quoted},
-    session::Global,
+    screen::{count, sanitize_text, shell_quote},
+    session::GlobalArgs,
 };
 
 /// The file in a bundle directory that holds everything except the Cedar policies.
@@ -32,16 +32,16 @@ const DEPTH_MAX: usize = 8;
 const POLICY_EXTENSION: &str = "cedar";
 
 /// Writes a bundle to a directory, such that [`read`] returns the same bundle.
-pub fn write(global: &Global, directory: &Path, bundle: &Bundle) -> Result<(), Failure> {
+pub fn write(global: &GlobalArgs, directory: &Path, bundle: &Bundle) -> Result<(), Failure> {
     let mut files = bundle.policies.keys();
     if let Some(name) = files.find(|name| !is_policy_file(Path::new(name))) {
         return Err(Failure::Usage(format!(
             "`{}` cannot be used as a policy file name: use `policy get --json` to get the bundle as a \
              single document",
-            plain(name)
+            sanitize_text(name)
         )));
     }
-    if let Some(file) = other_file(directory) {
+    if let Some(file) = find_conflicting_file(directory) {
         return Err(Failure::Usage(format!(
             "`{}` already exists and would become part of the bundle: specify another directory",
             file.display()
@@ -56,9 +56,9 @@ pub fn write(global: &Global, directory: &Path, bundle: &Bundle) -> Result<(), F
     })?;
     let report =
         json!({ "directory": directory, "policies": bundle.policies.keys().collect::<Vec<_>>() });
-    global.screen().answer(&report, || {
-        let (typed, shown) = (global.typed(), directory.to_string_lossy());
-        let shown = quoted(&shown);
+    global.screen().print_result(&report, || {
+        let (typed, shown) = (global.command_prefix(), directory.to_string_lossy());
+        let shown = shell_quote(&shown);
         format!(
             "wrote {} and {SETTINGS_FILE} to {}\nedit the files, then preview the effect and activate the \
              bundle:\n  {typed} policy simulate {shown}\n  {typed} policy activate {shown}",
@@ -70,7 +70,7 @@ pub fn write(global: &Global, directory: &Path, bundle: &Bundle) -> Result<(), F
 }
 
 /// Finds an existing file in the directory that [`read`] would treat as part of the bundle.
-fn other_file(directory: &Path) -> Option<PathBuf> {
+fn find_conflicting_file(directory: &Path) -> Option<PathBuf> {
     let files = fs::read_dir(directory).ok()?.flatten();
     let mut files = files.map(|file| file.path());
     files.find(|file| {
@@ -149,7 +149,7 @@ struct Settings<'a> {
 
 pub fn read(path: &Path) -> Result<Bundle, Failure> {
     if !path.is_dir() {
-        return InputText::file(path)?.document(&Bundle::schema());
+        return InputText::read_file(path)?.document(&Bundle::schema());
     }
     let found = SETTINGS_FILES.iter().map(|name| path.join(name));
     let (settings_file, mut bundle) = match found
@@ -160,7 +160,7 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
         [] => (path.join(SETTINGS_FILE), Bundle::default()),
         [file] => (
             file.clone(),
-            InputText::file(file)?.document(&Bundle::schema())?,
+            InputText::read_file(file)?.document(&Bundle::schema())?,
         ),
         [one, other, ..] => {
             let (one, other) = (one.display(), other.display());
@@ -212,7 +212,7 @@ fn read_policies(
                 read_policies(&file, &parts, policies)?;
             }
         } else if is_cedar(&file) {
-            policies.insert(parts.join("/"), input::lines(&file)?);
+            policies.insert(parts.join("/"), input::read_normalized(&file)?);
         } else if is_settings && !is_read {
             return Err(Failure::Usage(format!(
                 "`{}` would be ignored: a bundle has a single `{SETTINGS_FILE}`, in its top-level directory",

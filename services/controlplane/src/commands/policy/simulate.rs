@@ -18,15 +18,15 @@ use contracts::{
 };
 use ops::approvers;
 use terminal::{
-    screen::{Screen, count, is_closed, plain},
-    session::{Global, Session},
+    screen::{Screen, count, is_closed, sanitize_text},
+    session::{GlobalArgs, Session},
 };
 
-use super::named;
-use crate::arguments::instant;
+use super::load_bundle;
+use crate::arguments::parse_timestamp;
 
 /// The number of executions per page.
-const PAGE: u32 = 200;
+const PAGE_SIZE: u32 = 200;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -39,10 +39,10 @@ pub struct Args {
     #[arg(long, value_name = "KEY")]
     skill: Option<SkillKey>,
     /// Only executions created at or after this time: a timestamp, or a relative time such as 90m, 24h or 7d
-    #[arg(long, value_name = "WHEN", value_parser = instant)]
+    #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     since: Option<Timestamp>,
     /// Only executions created before this time: a timestamp or a relative time
-    #[arg(long, value_name = "WHEN", value_parser = instant)]
+    #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     until: Option<Timestamp>,
     /// Number of changes to show, with more permissive ones first; `--json` prints all of them, one page per line
     #[arg(long, value_name = "N", default_value_t = 10)]
@@ -51,44 +51,44 @@ pub struct Args {
 
 /// The accumulated results.
 #[derive(Default)]
-struct Sum {
+struct SimulationTotals {
     hash: Option<Digest>,
-    judged: u64,
+    evaluated: u64,
     provisional: u64,
-    not_judged: BTreeMap<String, u64>,
+    not_evaluated: BTreeMap<String, u64>,
     /// The number of executions for each change of verdict and risk tier. More permissive changes sort first.
     changed: BTreeMap<(Change, String, String), u64>,
     /// The newest changes of each kind.
-    shown: BTreeMap<Change, Vec<ChangedVerdict>>,
+    examples: BTreeMap<Change, Vec<ChangedVerdict>>,
 }
 
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let screen = session.screen;
     let mut input = SimulateInput {
-        bundle: named(&session.api, &args.bundle).await?,
+        bundle: load_bundle(&session.api, &args.bundle).await?,
         execution_id: args.execution,
         skill_key: args.skill,
         created_from: args.since,
         created_to: args.until,
-        limit: Some(PAGE),
+        limit: Some(PAGE_SIZE),
         cursor: None,
         at_least: None,
     };
     let unknown = crate::output::policy_references::warnings(&session.api, &input.bundle).await;
-    for warning in approvers::approvers(&input.bundle, global)
+    for warning in approvers::approver_warnings(&input.bundle, global)
         .into_iter()
         .chain(unknown)
     {
         screen.line(&screen.waiting(&format!("warning: {warning}")));
     }
-    let mut sum = Sum::default();
-    let ended = all(&session, &mut input, &mut sum, args.show).await;
-    progress(screen, 0);
-    if sum.judged > 0 || ended.is_ok() {
-        screen.line(&sum.told(screen, args.show));
+    let mut sum = SimulationTotals::default();
+    let ended = simulate_all_pages(&session, &mut input, &mut sum, args.show).await;
+    show_progress(screen, 0);
+    if sum.evaluated > 0 || ended.is_ok() {
+        screen.line(&sum.render(screen, args.show));
     }
-    if ended.is_err() && sum.judged > 0 {
+    if ended.is_err() && sum.evaluated > 0 {
         screen.line(
             &screen.alert("the simulation stopped early, so older executions were not evaluated"),
         );
@@ -103,16 +103,16 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     }
 }
 
-async fn all(
+async fn simulate_all_pages(
     session: &Session,
     input: &mut SimulateInput,
-    sum: &mut Sum,
+    sum: &mut SimulationTotals,
     shown_max: usize,
 ) -> Result<(), Failure> {
     loop {
-        let asked = session.api.ask(OperationName::PolicySimulate, input);
+        let asked = session.api.call(OperationName::PolicySimulate, input);
         let output: SimulateOutput = asked.await?;
-        session.screen.part(&output);
+        session.screen.print_json_page(&output);
         // Later pages must be at least as recent as this one.
         input.at_least.clone_from(&output.position);
         input.cursor.clone_from(&output.next_cursor);
@@ -120,12 +120,12 @@ async fn all(
         if input.cursor.is_none() || is_closed() {
             return Ok(());
         }
-        progress(session.screen, sum.judged);
+        show_progress(session.screen, sum.evaluated);
     }
 }
 
 /// Shows progress if standard error is a terminal. A count of 0 clears the line.
-fn progress(screen: Screen, judged: u64) {
+fn show_progress(screen: Screen, judged: u64) {
     if screen.is_json() || !io::stderr().is_terminal() {
         return;
     }
@@ -136,27 +136,27 @@ fn progress(screen: Screen, judged: u64) {
     let _ = write!(io::stderr().lock(), "\r\u{1b}[K{text}");
 }
 
-impl Sum {
+impl SimulationTotals {
     fn add(&mut self, output: SimulateOutput, shown_max: usize) {
         self.hash = Some(output.hash);
-        self.judged += u64::from(output.judged);
+        self.evaluated += u64::from(output.judged);
         self.provisional += u64::from(output.provisional);
         for it in output.not_judged {
-            *self.not_judged.entry(it.reason).or_default() += 1;
+            *self.not_evaluated.entry(it.reason).or_default() += 1;
         }
         for changed in output.changed {
             let ruling =
                 |it: &Ruling| format!("{}, {}", it.verdict.as_str(), it.risk_tier.as_str());
             let key = (changed.change, ruling(&changed.was), ruling(&changed.now));
             *self.changed.entry(key).or_default() += 1;
-            let shown = self.shown.entry(changed.change).or_default();
+            let shown = self.examples.entry(changed.change).or_default();
             if shown.len() < shown_max {
                 shown.push(changed);
             }
         }
     }
 
-    fn told(&self, screen: Screen, shown_max: usize) -> String {
+    fn render(&self, screen: Screen, shown_max: usize) -> String {
         let changed: u64 = self.changed.values().sum();
         let hash = self
             .hash
@@ -165,7 +165,7 @@ impl Sum {
         lines.push(format!(
             "{} {}, {changed} with a different result",
             screen.bold("evaluated  "),
-            count(self.judged, "execution"),
+            count(self.evaluated, "execution"),
         ));
         if self.provisional > 0 {
             lines.push(format!(
@@ -174,12 +174,12 @@ impl Sum {
                 count(self.provisional, "execution"),
             ));
         }
-        for (reason, number) in &self.not_judged {
+        for (reason, number) in &self.not_evaluated {
             lines.push(format!(
                 "{} {}: {}",
                 screen.bold("skipped    "),
                 count(*number, "execution"),
-                plain(reason)
+                sanitize_text(reason)
             ));
         }
         if !self.changed.is_empty() {
@@ -187,10 +187,10 @@ impl Sum {
             lines.push(self.table(screen));
         }
         // More permissive changes come first, so that accidental ones stand out.
-        let shown = self.shown.values().flatten().take(shown_max);
+        let shown = self.examples.values().flatten().take(shown_max);
         for one in shown.clone() {
             lines.push(String::new());
-            lines.extend(self::one(screen, one));
+            lines.extend(self::render_change(screen, one));
         }
         let rest = changed.saturating_sub(shown.count() as u64);
         if rest > 0 {
@@ -219,32 +219,35 @@ impl Sum {
     }
 }
 
-fn one(screen: Screen, changed: &ChangedVerdict) -> Vec<String> {
+fn render_change(screen: Screen, changed: &ChangedVerdict) -> Vec<String> {
     let id = screen.bold(&changed.execution_id.to_string());
     let mut lines = vec![format!("{id}  {}", changed.created_at)];
     for (step, ChangedStep { was, now }) in &changed.steps {
         lines.push(format!(
             "  {step}: {} -> {}",
-            ruled(screen, was),
-            ruled(screen, now)
+            render_verdict(screen, was),
+            render_verdict(screen, now)
         ));
         let reasons = now.reasons.iter();
-        lines.extend(reasons.map(|reason| screen.faint(&format!("    {}", plain(reason)))));
+        lines.extend(reasons.map(|reason| screen.faint(&format!("    {}", sanitize_text(reason)))));
     }
     lines
 }
 
-fn ruled(screen: Screen, verdict: &StepVerdict) -> String {
+fn render_verdict(screen: Screen, verdict: &StepVerdict) -> String {
     let mut parts = vec![
         screen.state(verdict.verdict.as_str()),
         screen.state(verdict.tier.as_str()),
     ];
     parts.extend(verdict.approval.as_ref().map(|rule| {
         let eligible = rule.eligible.iter().map(|eligible| match eligible {
-            Eligible::Grant(grant) => format!("anyone with `{}`", plain(grant)),
-            Eligible::Principal(id) => plain(id.as_str()),
+            Eligible::Grant(grant) => format!("anyone with `{}`", sanitize_text(grant)),
+            Eligible::Principal(id) => sanitize_text(id.as_str()),
         });
-        let deputies = rule.deputies.iter().map(|it| plain(&it.to_string()));
+        let deputies = rule
+            .deputies
+            .iter()
+            .map(|it| sanitize_text(&it.to_string()));
         let eligible: Vec<_> = eligible.chain(deputies).collect();
         let within = match rule.expires_after_ms / 1000 {
             seconds if seconds % 3600 == 0 => format!("{} h", seconds / 3600),

@@ -9,11 +9,11 @@ use contracts::{
 };
 use serde_json::Value;
 use terminal::{
-    screen::{Screen, plain, spaced},
-    session::Global,
+    screen::{Screen, sanitize_text, single_line_json},
+    session::GlobalArgs,
 };
 
-use crate::output::execution::effect;
+use crate::output::execution::effect_label;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -31,7 +31,7 @@ pub struct Args {
 }
 
 /// Prints all actions, page by page. With `--json`, each page is one line.
-pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("submitter")?;
     let mut input = ListInput {
         text: args.text,
@@ -41,15 +41,17 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         at_least: None,
     };
     loop {
-        let asked = session.api.ask(OperationName::ActionList, &input);
+        let asked = session.api.call(OperationName::ActionList, &input);
         let output: ListOutput = asked.await?;
         let screen = session.screen;
-        screen.answer(&output, || {
+        screen.print_result(&output, || {
             if output.items.is_empty() {
                 return screen.faint("no matching actions");
             }
             let items = output.items.iter();
-            let items: Vec<_> = items.map(|it| shown(screen, it, args.schemas)).collect();
+            let items: Vec<_> = items
+                .map(|it| render_action(screen, it, args.schemas))
+                .collect();
             items.join("\n")
         });
         let Some(next) = output.next_cursor else {
@@ -59,13 +61,13 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     }
 }
 
-fn shown(screen: Screen, item: &ActionSummary, with_schemas: bool) -> String {
-    let mut lines = vec![screen.bold(&plain(&item.uses))];
-    let mut say = |topic: &str, text: &str| lines.push(screen.told(topic, text));
+fn render_action(screen: Screen, item: &ActionSummary, with_schemas: bool) -> String {
+    let mut lines = vec![screen.bold(&sanitize_text(&item.uses))];
+    let mut say = |topic: &str, text: &str| lines.push(screen.labeled(topic, text));
     if let Some(description) = &item.description {
         say("description", description);
     }
-    let (effect, risk) = (effect(item.effect), risk(item.risk));
+    let (effect, risk) = (effect_label(item.effect), risk_label(item.risk));
     say(
         "effect",
         &format!("{effect}, risk {risk}, version {}", item.version),
@@ -75,10 +77,10 @@ fn shown(screen: Screen, item: &ActionSummary, with_schemas: bool) -> String {
         say("labels", &labels.join(", "));
     }
     if with_schemas {
-        say("input", &spaced(&item.input));
-        say("output", &spaced(&item.output));
+        say("input", &single_line_json(&item.input));
+        say("output", &single_line_json(&item.output));
     } else {
-        say("inputs", &members(&item.input));
+        say("inputs", &describe_fields(&item.input));
     }
     say(
         "worker",
@@ -92,7 +94,7 @@ fn shown(screen: Screen, item: &ActionSummary, with_schemas: bool) -> String {
 }
 
 /// Lists the fields of a schema, with optional ones in brackets.
-fn members(schema: &Value) -> String {
+fn describe_fields(schema: &Value) -> String {
     let required = schema.get("required").and_then(Value::as_array);
     let is_required = |name: &str| required.is_some_and(|all| all.iter().any(|it| it == name));
     let properties = schema.get("properties").and_then(Value::as_object);
@@ -113,7 +115,7 @@ fn members(schema: &Value) -> String {
     names.join(", ")
 }
 
-fn risk(risk: DeclaredRisk) -> &'static str {
+fn risk_label(risk: DeclaredRisk) -> &'static str {
     match risk {
         DeclaredRisk::Low => "low",
         DeclaredRisk::Medium => "medium",

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 
 use bridge::{
     file::{McpServer, McpTools, Process, SecretVariable, Setting, Tools},
-    http::{self, import::Described},
+    http::{self, import::ImportedApi},
     mcp,
-    proposal::{Found, Names, Note, Size, keep_names, key_of, revise},
+    proposal::{DiscoveredActions, Note, Size, SkillIdentity, derive_key, keep_names, revise},
 };
 use client::failure::Failure;
 use contracts::{
@@ -22,9 +22,9 @@ use contracts::{
 use ops::keys::DEVELOPMENT;
 use serde_json::{Map, Value, json};
 use skills::review;
-use terminal::session::Global;
+use terminal::session::GlobalArgs;
 
-use self::{credentials::assignment, files::Files, report::Report};
+use self::{credentials::parse_assignment, files::Files, report::Report};
 use crate::output::policy_references;
 
 #[derive(Debug, clap::Subcommand)]
@@ -32,26 +32,26 @@ pub enum Command {
     /// Import the tools of an MCP server
     Mcp {
         #[command(flatten)]
-        common: Box<Common>,
+        common: Box<CommonArgs>,
         #[command(flatten)]
         source: Mcp,
     },
     /// Import the operations of a Swagger 2.0, OpenAPI 3.0 or OpenAPI 3.1 document
     Openapi {
         #[command(flatten)]
-        common: Box<Common>,
+        common: Box<CommonArgs>,
         #[command(flatten)]
         source: Box<OpenApi>,
     },
 }
 
 #[derive(Debug, clap::Args)]
-pub struct Common {
+pub struct CommonArgs {
     /// Skill key [default: derived from the name of the server or document]
     #[arg(long, value_name = "KEY")]
     key: Option<SkillKey>,
     /// Skill version [default: the source's version or 1.0.0, incremented if it differs from an earlier import]
-    #[arg(long = "skill-version", value_name = "VERSION", value_parser = super::version)]
+    #[arg(long = "skill-version", value_name = "VERSION", value_parser = super::parse_version)]
     version: Option<SkillVersion>,
     /// The publisher that signs the skill
     #[arg(long, default_value = DEVELOPMENT)]
@@ -69,13 +69,13 @@ pub struct Common {
 #[derive(Debug, clap::Args)]
 pub struct Mcp {
     /// Pass this environment variable of the bridge to the server's process; may be repeated
-    #[arg(long, value_name = "NAME", value_parser = variable_name)]
+    #[arg(long, value_name = "NAME", value_parser = parse_variable_name)]
     env: Vec<String>,
     /// How long the server may take to start and list its tools [default: 30]
-    #[arg(long, value_name = "SECONDS", value_parser = seconds())]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds_parser())]
     start_timeout: Option<u64>,
     /// How long a tool call may take, up to 900
-    #[arg(long, value_name = "SECONDS", value_parser = seconds())]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds_parser())]
     call_timeout: Option<u64>,
     /// The server's URL, or the command that starts it, with its arguments
     #[arg(
@@ -98,10 +98,10 @@ pub struct OpenApi {
     #[arg(long, value_name = "URL")]
     url: Option<String>,
     /// Set a variable in the document's server URL; may be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_assignment)]
     server_variable: Vec<(String, String)>,
     /// A file with the secret for one of the document's security schemes; may be repeated
-    #[arg(long, value_name = "SCHEME=FILE", value_parser = assignment)]
+    #[arg(long, value_name = "SCHEME=FILE", value_parser = parse_assignment)]
     credential: Vec<(String, String)>,
     /// Never send this parameter, such as a token that a credential replaces; may be repeated
     #[arg(long, value_name = "NAME")]
@@ -111,19 +111,19 @@ pub struct OpenApi {
     ref_root: Option<PathBuf>,
 }
 
-pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let (common, described) = match command {
         Command::Mcp { common, source } => {
-            let described = of_mcp(&common, source).await?;
+            let described = describe_mcp(&common, source).await?;
             (common, described)
         }
         Command::Openapi { common, source } => {
-            let described = of_openapi(&common, *source)?;
+            let described = describe_openapi(&common, *source)?;
             (common, described)
         }
     };
     let names = common.names(&described)?;
-    let (mut found, mut notes) = (described.found, described.notes);
+    let (mut found, mut notes) = (described.discovered, described.notes);
     skip_uninstallable(&mut found, &names)?;
     let files = Files {
         directory: common.out.as_deref().unwrap_or(Path::new("")),
@@ -135,16 +135,16 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     let revision = revise(&proposal, &previous, common.version.is_some())
         .map_err(|error| Failure::Usage(error.to_string()))?;
     if revision.manifests.is_empty() {
-        let skipped = found.left_out.iter();
+        let skipped = found.skipped.iter();
         let reasons = skipped.map(|it| format!("\n{}: {}", it.name, it.reason));
         return Err(Failure::Unsuccessful(format!(
             "there is nothing to import{}",
             reasons.collect::<String>()
         )));
     }
-    if !revision.kept.is_empty() {
+    if !revision.preserved_edits.is_empty() {
         let faults = revision.manifests.iter();
-        let faults = faults.flat_map(|manifest| review::complete(manifest).faults);
+        let faults = faults.flat_map(|manifest| review::full_review(manifest).errors);
         notes.extend(faults.map(|fault| {
             Note::general(format!(
                 "fix your edit at `{}`: {}",
@@ -159,7 +159,8 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     notes.extend(installation::retire(global, &revision, &previous, common.install).await?);
     files.write(&revision, &previous)?;
     if common.install && !revision.changes.is_empty() {
-        let unknown = policy_references::of_active(&global.session("admin")?.api).await;
+        let unknown =
+            policy_references::active_policy_warnings(&global.session("admin")?.api).await;
         notes.extend(unknown.into_iter().map(Note::general));
     }
     let report = Report {
@@ -173,7 +174,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {
+async fn describe_mcp(common: &CommonArgs, source: Mcp) -> Result<ImportedApi, Failure> {
     let words = source.server;
     let variable = |name: String| {
         let secret = SecretVariable {
@@ -202,22 +203,22 @@ async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {
         start_ms: source.start_timeout.map(|seconds| seconds * 1000),
         call_ms: source.call_timeout.map(|seconds| seconds * 1000),
     };
-    let offered = mcp::import::ask(server, timeouts).await;
+    let offered = mcp::import::discover(server, timeouts).await;
     let mut offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
-    let notes = fix_directory(&mut offered.found.tools)
+    let notes = set_working_directory(&mut offered.discovered.tools)
         .into_iter()
         .collect();
-    Ok(Described {
+    Ok(ImportedApi {
         title: offered.name,
         version: offered.version,
-        found: offered.found,
+        discovered: offered.discovered,
         notes,
     })
 }
 
 /// Makes the bridge start the server in the current directory if its command contains a relative path. The server
 /// has already run at this point, so any file that it creates exists.
-fn fix_directory(tools: &mut Tools) -> Option<Note> {
+fn set_working_directory(tools: &mut Tools) -> Option<Note> {
     let Tools::Mcp(McpTools {
         server: McpServer::Process(process),
         ..
@@ -242,18 +243,18 @@ fn fix_directory(tools: &mut Tools) -> Option<Note> {
     Some(Note::general(note))
 }
 
-fn seconds() -> clap::builder::RangedU64ValueParser {
+fn seconds_parser() -> clap::builder::RangedU64ValueParser {
     clap::value_parser!(u64).range(1..=compiler::draft::TIMEOUT_MS_MAX / 1000)
 }
 
-fn variable_name(text: &str) -> Result<String, String> {
+fn parse_variable_name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.contains('=') {
         return Err("pass only the name, and set the variable in the environment".to_owned());
     }
     Ok(text.to_owned())
 }
 
-fn of_openapi(common: &Common, source: OpenApi) -> Result<Described, Failure> {
+fn describe_openapi(common: &CommonArgs, source: OpenApi) -> Result<ImportedApi, Failure> {
     let options = http::import::Options {
         only: source.only,
         url: source.url,
@@ -271,15 +272,17 @@ fn of_openapi(common: &Common, source: OpenApi) -> Result<Described, Failure> {
     })
 }
 
-impl Common {
-    fn names(&self, described: &Described) -> Result<Names, Failure> {
+impl CommonArgs {
+    fn names(&self, described: &ImportedApi) -> Result<SkillIdentity, Failure> {
         let key = match &self.key {
             Some(key) => key.clone(),
-            None => key_of(&described.title).map_err(|error| Failure::Usage(error.to_string()))?,
+            None => {
+                derive_key(&described.title).map_err(|error| Failure::Usage(error.to_string()))?
+            }
         };
         let own_version = described.version.parse::<SkillVersion>().ok();
         let first = "1.0.0".parse().map_err(anyhow::Error::new)?;
-        Ok(Names {
+        Ok(SkillIdentity {
             key,
             version: self.version.clone().or(own_version).unwrap_or(first),
             publisher: self.publisher.clone(),
@@ -290,26 +293,26 @@ impl Common {
 
 /// Skips the actions that cannot be installed, so that the rest can be. Each action is reviewed separately, because
 /// limits on a whole manifest are met by splitting it.
-fn skip_uninstallable(found: &mut Found, names: &Names) -> Result<(), Failure> {
+fn skip_uninstallable(found: &mut DiscoveredActions, names: &SkillIdentity) -> Result<(), Failure> {
     let mut manifest = found.proposal(names).map_err(anyhow::Error::new)?.manifest;
     manifest.metadata = Optional::Absent;
-    if let Some(fault) = review::complete(&manifest).faults.first() {
+    if let Some(fault) = review::full_review(&manifest).errors.first() {
         let message = format!("{}: {}", fault.path, fault.message);
         return Err(Failure::Unsuccessful(message));
     }
     let problem = |(name, action): (&ActionName, _)| {
-        let problem = problem(&mut manifest, json!({ name.as_str(): action }))?;
+        let problem = find_install_problem(&mut manifest, json!({ name.as_str(): action }))?;
         Some((name.clone(), problem))
     };
     let problems: Vec<_> = found.actions.iter().filter_map(problem).collect();
     for (name, reason) in problems {
-        found.leave_out(&name, reason);
+        found.skip(&name, reason);
     }
     Ok(())
 }
 
 /// Returns the reason why a manifest with these actions cannot be installed, if any.
-fn problem(manifest: &mut SkillManifest, actions: Value) -> Option<String> {
+fn find_install_problem(manifest: &mut SkillManifest, actions: Value) -> Option<String> {
     if !Size::of(&actions).is_installable() {
         return Some("its schemas are too large for a manifest".to_owned());
     }
@@ -317,7 +320,7 @@ fn problem(manifest: &mut SkillManifest, actions: Value) -> Option<String> {
     if let Err(error) = Reader::INPUT.value(request.to_string().as_bytes()) {
         return Some(error.to_string());
     }
-    manifest.metadata = Optional::Given(Map::from_iter([("actions".to_owned(), actions)]));
-    let fault = review::complete(manifest).faults.into_iter().next();
+    manifest.metadata = Optional::Present(Map::from_iter([("actions".to_owned(), actions)]));
+    let fault = review::full_review(manifest).errors.into_iter().next();
     fault.map(|fault| fault.message)
 }

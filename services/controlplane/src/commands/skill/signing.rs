@@ -10,7 +10,7 @@ use client::failure::Failure;
 use contracts::time::Timestamp;
 use host::clock::{Ambient as _, System};
 use ops::{
-    keys::{make_key, signed},
+    keys::{generate_key, sign_manifest},
     manifest::read_manifest,
 };
 use serde_json::json;
@@ -18,20 +18,20 @@ use skills::{
     review::{self, Review},
     signature::Validity,
 };
-use terminal::{screen::put, session::Global};
+use terminal::{screen::print_line, session::GlobalArgs};
 
-use super::remark;
+use super::print_findings;
 
-pub fn keygen(global: &Global, out: &Path) -> Result<(), Failure> {
+pub fn keygen(global: &GlobalArgs, out: &Path) -> Result<(), Failure> {
     if out.exists() {
         return Err(Failure::Usage(format!(
             "`{}` already exists: keys are never overwritten",
             out.display()
         )));
     }
-    let public_key = make_key(out)?;
+    let public_key = generate_key(out)?;
     let report = json!({ "privateKeyFile": out, "publicKey": public_key });
-    global.screen().answer(&report, || {
+    global.screen().print_result(&report, || {
         format!(
             "private key  {}\npublic key   {public_key}\ntrust it by adding it to a publisher in \
              the bundle's `trust`, as `{{\"publicKey\": \"…\"}}`",
@@ -42,7 +42,7 @@ pub fn keygen(global: &Global, out: &Path) -> Result<(), Failure> {
 }
 
 pub fn sign(
-    global: &Global,
+    global: &GlobalArgs,
     manifest: &Path,
     key: Option<PathBuf>,
     out: Option<&Path>,
@@ -50,9 +50,12 @@ pub fn sign(
 ) -> Result<(), Failure> {
     let unsigned = read_manifest(manifest)?;
     // Sign despite review errors, because the manifest may be intended for another control plane.
-    let Review { faults, warnings } = review::complete(&unsigned);
-    remark(global.screen(), "fault", &faults);
-    remark(global.screen(), "warning", &warnings);
+    let Review {
+        errors: faults,
+        warnings,
+    } = review::full_review(&unsigned);
+    print_findings(global.screen(), "fault", &faults);
+    print_findings(global.screen(), "warning", &warnings);
     let key = match key {
         Some(key) => key,
         None => publisher_key(global, &unsigned.publisher.id)?,
@@ -61,21 +64,21 @@ pub fn sign(
         issued_at: Some(System.now()),
         expires_at,
     };
-    let signed = signed(&unsigned, &key, validity)?;
+    let signed = sign_manifest(&unsigned, &key, validity)?;
     let text = serde_json::to_string_pretty(&signed).map_err(anyhow::Error::new)?;
     let Some(out) = out else {
-        put(&text);
+        print_line(&text);
         return Ok(());
     };
     fs::write(out, text + "\n").with_context(|| format!("cannot write `{}`", out.display()))?;
     let report = json!({ "manifest": out, "publisher": signed.publisher.id });
-    global.screen().answer(&report, || {
+    global.screen().print_result(&report, || {
         format!("signed for `{}`: {}", signed.publisher.id, out.display())
     });
     Ok(())
 }
 
-pub fn publisher_key(global: &Global, publisher: &str) -> Result<PathBuf, Failure> {
+pub fn publisher_key(global: &GlobalArgs, publisher: &str) -> Result<PathBuf, Failure> {
     let keys = global.context()?.keys.ok_or_else(|| {
         Failure::Usage("the context has no key directory: specify a key with `--key`".to_owned())
     })?;

@@ -8,21 +8,21 @@ use contracts::{
         execution::OpenApproval,
     },
     time::Timestamp,
-    wording::money,
+    wording::format_money,
 };
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, asker, optional, word};
+use super::{Page, ReadError, Reader, build_requester, parse_json_string, parse_optional};
 use crate::database::{rows::VoteSubject, write::unsigned};
 
 /// How long a step with the same action and inputs is reported as a possible duplicate. Someone waiting for a
 /// payment may request it again after a few days, whereas a monthly payment is not a duplicate.
-const ALIKE_MS: i64 = 7 * 24 * 60 * 60 * 1000;
+const DUPLICATE_WINDOW_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 
 /// The maximum number of possible duplicates listed.
-const ALIKE_MAX: i64 = 10;
+const DUPLICATES_MAX: i64 = 10;
 
-const ALIKE: &str = "SELECT other.execution, other.step, other.status, other.since FROM effects AS this \
+const SELECT_DUPLICATES: &str = "SELECT other.execution, other.step, other.status, other.since FROM effects AS this \
     CROSS JOIN effects AS other INDEXED BY effects_alike \
     ON other.workspace = this.workspace AND other.alike = this.alike \
     WHERE this.workspace = ? AND this.execution = ? AND this.step = ? AND other.since > ? \
@@ -31,7 +31,7 @@ const ALIKE: &str = "SELECT other.execution, other.step, other.status, other.sin
 
 /// A filter for the pending approvals of a workspace.
 #[derive(Debug, Clone)]
-pub struct Wanted {
+pub struct ApprovalFilter {
     pub workspace: WorkspaceId,
     pub execution: Option<ExecutionId>,
     /// The prospective voter, or `None` if the caller may not vote at all.
@@ -44,7 +44,7 @@ pub struct Wanted {
 
 /// The approval after which a page starts.
 #[derive(Debug, Clone)]
-pub struct After {
+pub struct ApprovalCursor {
     pub expires: Timestamp,
     pub execution: ExecutionId,
     pub step: StepId,
@@ -52,7 +52,7 @@ pub struct After {
 
 /// A pending approval, including details that not every caller may see.
 #[derive(Debug)]
-pub struct Waiting {
+pub struct PendingApproval {
     pub summary: ApprovalSummary,
     /// The requester, without grants.
     pub requester: Option<Actor>,
@@ -62,16 +62,16 @@ impl Reader {
     /// Lists pending approvals, ordered by earliest expiry.
     pub async fn approvals(
         &self,
-        wanted: &Wanted,
-        after: Option<&After>,
+        wanted: &ApprovalFilter,
+        after: Option<&ApprovalCursor>,
         limit: u32,
-    ) -> Result<Page<Waiting>, ReadError> {
+    ) -> Result<Page<PendingApproval>, ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
         let mut count = QueryBuilder::new("SELECT COUNT(*) FROM approvals a");
         filter(&mut count, wanted);
         let total: i64 = count.build_query_scalar().fetch_one(&mut *snapshot).await?;
         let mut query = QueryBuilder::new("SELECT a.*, e.actor, e.via, e.text, (");
-        may_vote(&mut query, wanted);
+        push_eligibility(&mut query, wanted);
         query.push(
             ") AS may_vote FROM approvals a \
              LEFT JOIN executions e ON e.workspace = a.workspace AND e.id = a.execution",
@@ -92,8 +92,11 @@ impl Reader {
             .push(" ORDER BY a.expires_at, a.execution, a.step LIMIT ")
             .push_bind(i64::from(limit) + 1);
         let rows = query.build().fetch_all(&mut *snapshot).await?;
-        let items = rows.iter().map(waiting).collect::<Result<_, _>>()?;
-        let mut page = Page::cut(items, limit, total, position);
+        let items = rows
+            .iter()
+            .map(parse_pending_approval)
+            .collect::<Result<_, _>>()?;
+        let mut page = Page::truncate_to_limit(items, limit, total, position);
         for item in &mut page.items {
             // Authors of the inputs still see the step in their list, because they can reject or correct it.
             let mut excluded = item.summary.approval.excluded.iter().flatten();
@@ -101,16 +104,16 @@ impl Reader {
                 wanted
                     .voter
                     .as_ref()
-                    .is_some_and(|it| it.id == *id || it.person() == id)
+                    .is_some_and(|it| it.id == *id || it.acting_principal() == id)
             };
             item.summary.may_vote &= !excluded.any(is_voter);
-            item.summary.alike = alike(&mut snapshot, wanted, &item.summary).await?;
+            item.summary.alike = find_duplicates(&mut snapshot, wanted, &item.summary).await?;
         }
         Ok(page)
     }
 }
 
-fn filter(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
+fn filter(query: &mut QueryBuilder<Sqlite>, wanted: &ApprovalFilter) {
     query.push(" WHERE a.workspace = ");
     query.push_bind(wanted.workspace.as_str());
     query.push(" AND a.expires_at > ");
@@ -121,12 +124,12 @@ fn filter(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
     }
     if !wanted.all {
         query.push(" AND ");
-        may_vote(query, wanted);
+        push_eligibility(query, wanted);
     }
 }
 
 /// Adds the SQL equivalent of `ApprovalRule::admits`, and excludes principals that have already voted.
-fn may_vote(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
+fn push_eligibility(query: &mut QueryBuilder<Sqlite>, wanted: &ApprovalFilter) {
     const NAMED: &str = "EXISTS (SELECT 1 FROM approval_names n WHERE n.workspace = a.workspace \
                          AND n.execution = a.execution AND n.step = a.step AND (";
     let Some(voter) = &wanted.voter else {
@@ -134,7 +137,7 @@ fn may_vote(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
         return;
     };
     query.push("(").push(NAMED);
-    is_voter(
+    push_voter_match(
         query,
         voter,
         "n.kind = 'principal' AND n.name",
@@ -145,7 +148,7 @@ fn may_vote(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
     query.push(")) OR EXISTS (SELECT 1 FROM json_each(a.deputies) d WHERE d.value ->> 'from' <= ");
     query.push_bind(&now).push(" AND d.value ->> 'until' > ");
     query.push_bind(&now).push(" AND (");
-    is_voter(
+    push_voter_match(
         query,
         voter,
         "d.value ->> '$.who.principal'",
@@ -161,7 +164,7 @@ fn may_vote(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
 }
 
 /// Adds the condition that `principal` is the voter's ID or `grant` is one of the voter's grants.
-fn is_voter(query: &mut QueryBuilder<Sqlite>, voter: &Actor, principal: &str, grant: &str) {
+fn push_voter_match(query: &mut QueryBuilder<Sqlite>, voter: &Actor, principal: &str, grant: &str) {
     query
         .push(principal)
         .push(" = ")
@@ -174,24 +177,24 @@ fn is_voter(query: &mut QueryBuilder<Sqlite>, voter: &Actor, principal: &str, gr
     query.push(")");
 }
 
-async fn alike(
+async fn find_duplicates(
     snapshot: &mut SqliteConnection,
-    wanted: &Wanted,
+    wanted: &ApprovalFilter,
     item: &ApprovalSummary,
 ) -> Result<Option<Vec<AlikeStep>>, ReadError> {
-    let rows: Vec<(String, String, String, i64)> = sqlx::query_as(ALIKE)
+    let rows: Vec<(String, String, String, i64)> = sqlx::query_as(SELECT_DUPLICATES)
         .bind(wanted.workspace.as_str())
         .bind(item.execution_id.to_string())
         .bind(item.step_id.as_str())
-        .bind(wanted.now.as_millis().saturating_sub(ALIKE_MS))
-        .bind(ALIKE_MAX)
+        .bind(wanted.now.as_millis().saturating_sub(DUPLICATE_WINDOW_MS))
+        .bind(DUPLICATES_MAX)
         .fetch_all(snapshot)
         .await?;
     let steps = rows.into_iter().map(|(execution, step, status, since)| {
         Ok::<_, ReadError>(AlikeStep {
-            execution_id: word(execution)?,
-            step_id: word(crate::effects::step_of(&step).to_owned())?,
-            status: word(status)?,
+            execution_id: parse_json_string(execution)?,
+            step_id: parse_json_string(crate::effects::step_of(&step).to_owned())?,
+            status: parse_json_string(status)?,
             since: Timestamp::from_millis(since),
         })
     });
@@ -199,10 +202,10 @@ async fn alike(
     Ok((!steps.is_empty()).then_some(steps))
 }
 
-fn waiting(row: &SqliteRow) -> Result<Waiting, ReadError> {
-    Ok(Waiting {
+fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError> {
+    Ok(PendingApproval {
         summary: summary(row)?,
-        requester: asker(row.try_get("actor")?, row.try_get("via")?)?,
+        requester: build_requester(row.try_get("actor")?, row.try_get("via")?)?,
     })
 }
 
@@ -213,14 +216,14 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
     let deputies: Option<&str> = row.try_get("deputies")?;
     let quorum = unsigned(row.try_get("quorum")?);
     Ok(ApprovalSummary {
-        execution_id: word(row.try_get("execution")?)?,
-        step_id: word(row.try_get("step")?)?,
-        risk_tier: word(row.try_get("risk_tier")?)?,
+        execution_id: parse_json_string(row.try_get("execution")?)?,
+        step_id: parse_json_string(row.try_get("step")?)?,
+        risk_tier: parse_json_string(row.try_get("risk_tier")?)?,
         opened_at: Timestamp::from_millis(row.try_get("opened_at")?),
         approval: OpenApproval {
-            block_id: word(row.try_get("block")?)?,
-            plan_hash: word(row.try_get("plan_hash")?)?,
-            inputs_digest: word(row.try_get("inputs_digest")?)?,
+            block_id: parse_json_string(row.try_get("block")?)?,
+            plan_hash: parse_json_string(row.try_get("plan_hash")?)?,
+            inputs_digest: parse_json_string(row.try_get("inputs_digest")?)?,
             quorum: u32::try_from(quorum).unwrap_or(u32::MAX),
             eligible: serde_json::from_str(&eligible)?,
             deputies: deputies.map(serde_json::from_str).transpose()?,
@@ -231,12 +234,15 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
             reason: row.try_get("reason")?,
         },
         may_vote: row.try_get("may_vote")?,
-        actor_id: optional(row.try_get("actor")?)?,
+        actor_id: parse_optional(row.try_get("actor")?)?,
         text: row.try_get("text")?,
         uses: asked.as_ref().map(|asked| asked.uses.clone()),
         action: asked.as_ref().map(|asked| asked.action.clone()),
         amount: asked.as_ref().and_then(|asked| asked.amount.clone()),
-        amount_text: asked.as_ref().and_then(|it| it.amount.as_ref()).map(money),
+        amount_text: asked
+            .as_ref()
+            .and_then(|it| it.amount.as_ref())
+            .map(format_money),
         changes: asked.as_ref().and_then(|it| unless_empty(&it.changes)),
         earlier_effects: asked
             .as_ref()

@@ -13,12 +13,12 @@ use contracts::{
 };
 use sqlx::{QueryBuilder, Row, Sqlite, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, optional, word};
+use super::{Page, ReadError, Reader, parse_json_string, parse_optional};
 use crate::database::write::{signed, unsigned};
 
 /// A version of a skill that a workspace may use.
 #[derive(Debug)]
-pub struct Listed {
+pub struct ListedSkill {
     pub skill: SkillSummary,
     /// Whether the skill is shared by all workspaces. A workspace may have its own skill with the same key and
     /// version.
@@ -30,14 +30,17 @@ impl Reader {
     pub async fn skills(
         &self,
         workspace: &WorkspaceId,
-    ) -> Result<(Vec<Listed>, Positions), ReadError> {
+    ) -> Result<(Vec<ListedSkill>, Positions), ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
         let rows = sqlx::query("SELECT * FROM skills WHERE workspace IN (?, ?) ORDER BY key")
             .bind(workspace.as_str())
             .bind(WorkspaceId::global().as_str())
             .fetch_all(&mut *snapshot)
             .await?;
-        let skills = rows.iter().map(listed).collect::<Result<_, _>>()?;
+        let skills = rows
+            .iter()
+            .map(parse_listed_skill)
+            .collect::<Result<_, _>>()?;
         Ok((skills, position))
     }
 
@@ -83,7 +86,7 @@ impl Reader {
             .iter()
             .map(numbered)
             .collect::<Result<_, ReadError>>()?;
-        Ok(Page::cut(items, limit, total, position))
+        Ok(Page::truncate_to_limit(items, limit, total, position))
     }
 
     /// Returns the latest request for a bundle of a workspace, or for its active bundle if `hash` is `None`.
@@ -91,7 +94,7 @@ impl Reader {
         &self,
         workspace: &WorkspaceId,
         hash: Option<&Digest>,
-    ) -> Result<(Option<AskedFor>, Positions), ReadError> {
+    ) -> Result<(Option<SubmittedBundle>, Positions), ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
         let (column, value) = match hash {
             Some(hash) => ("hash", hash.to_string()),
@@ -103,21 +106,21 @@ impl Reader {
         query.push_bind(value);
         query.push(" ORDER BY version DESC LIMIT 1");
         let row = query.build().fetch_optional(&mut *snapshot).await?;
-        let found = row.as_ref().map(asked_for).transpose()?;
+        let found = row.as_ref().map(parse_submitted_bundle).transpose()?;
         Ok((found, position))
     }
 }
 
 /// A submitted bundle, with the findings if it was rejected.
 #[derive(Debug)]
-pub struct AskedFor {
+pub struct SubmittedBundle {
     pub summary: BundleSummary,
     pub bundle: Bundle,
     pub findings: Vec<BundleFinding>,
 }
 
-fn asked_for(row: &SqliteRow) -> Result<AskedFor, ReadError> {
-    Ok(AskedFor {
+fn parse_submitted_bundle(row: &SqliteRow) -> Result<SubmittedBundle, ReadError> {
+    Ok(SubmittedBundle {
         summary: bundle(row)?,
         bundle: serde_json::from_str(row.try_get("bundle")?)?,
         findings: serde_json::from_str(row.try_get("findings")?)?,
@@ -130,34 +133,34 @@ fn bundle(row: &SqliteRow) -> Result<BundleSummary, ReadError> {
         Ok::<_, ReadError>(ms.map(Timestamp::from_millis))
     };
     Ok(BundleSummary {
-        hash: word(row.try_get("hash")?)?,
-        status: word(row.try_get("status")?)?,
+        hash: parse_json_string(row.try_get("hash")?)?,
+        status: parse_json_string(row.try_get("status")?)?,
         requested_at: Timestamp::from_millis(row.try_get("requested_at")?),
-        requested_by: word(row.try_get("requested_by")?)?,
+        requested_by: parse_json_string(row.try_get("requested_by")?)?,
         answered_at: instant("answered_at")?,
         replaced_at: instant("replaced_at")?,
     })
 }
 
-fn listed(row: &SqliteRow) -> Result<Listed, ReadError> {
+fn parse_listed_skill(row: &SqliteRow) -> Result<ListedSkill, ReadError> {
     let workspace: &str = row.try_get("workspace")?;
-    Ok(Listed {
+    Ok(ListedSkill {
         is_shared: workspace == WorkspaceId::global().as_str(),
         skill: skill(row)?,
     })
 }
 
 fn skill(row: &SqliteRow) -> Result<SkillSummary, ReadError> {
-    let status: SkillStatus = word(row.try_get("status")?)?;
+    let status: SkillStatus = parse_json_string(row.try_get("status")?)?;
     let installed_at: Option<i64> = row.try_get("installed_at")?;
     Ok(SkillSummary {
-        skill_key: word(row.try_get("key")?)?,
-        version: word(row.try_get("skill_version")?)?,
+        skill_key: parse_json_string(row.try_get("key")?)?,
+        version: parse_json_string(row.try_get("skill_version")?)?,
         status,
         verified: matches!(status, SkillStatus::Installed | SkillStatus::Disabled),
         publisher: row.try_get("publisher")?,
         provenance: row.try_get("provenance")?,
         installed_at: installed_at.map(Timestamp::from_millis),
-        manifest_digest: optional(row.try_get("manifest_digest")?)?,
+        manifest_digest: parse_optional(row.try_get("manifest_digest")?)?,
     })
 }

@@ -8,7 +8,7 @@ use contracts::{
     ids::WorkspaceId,
     plan::Status,
     position::{Position, Positions},
-    record::{Head, Recorded},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -16,9 +16,9 @@ use futures::TryStreamExt as _;
 use journal::stored::Entry;
 use sqlx::{QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
 
-use super::{ReadError, Reader, asker, word};
+use super::{ReadError, Reader, build_requester, parse_json_string};
 use crate::database::{
-    rows::Standing,
+    rows::StateAfterEvent,
     write::{digest, raw, signed, unsigned},
 };
 
@@ -30,11 +30,11 @@ const PAGE_BYTES: usize = 512 * 1024;
 /// occupies a reader thread for a few milliseconds, during which other queries wait. The next page continues where
 /// the scan stopped. Finding the end of the scan range costs as much as reading a page, so it is recomputed only
 /// after a page reaches it.
-pub const LOOKED_AT_MAX: u32 = 10_000;
+pub const SCAN_LIMIT: u32 = 10_000;
 
 /// A filter for the events of a workspace.
 #[derive(Debug, Clone)]
-pub struct Wanted {
+pub struct EventFilter {
     pub workspace: WorkspaceId,
     pub events: BTreeSet<EventName>,
     /// The ID of an aggregate.
@@ -44,14 +44,14 @@ pub struct Wanted {
 
 /// A position in the storage order of events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct EventCursor {
     ordinal: i64,
     /// The end of the range that pages from this position scan. It is computed once and reused for each page in the
     /// range.
     until: Option<i64>,
 }
 
-impl Place {
+impl EventCursor {
     const fn at(ordinal: i64) -> Self {
         let until = None;
         Self { ordinal, until }
@@ -59,10 +59,10 @@ impl Place {
 }
 
 #[derive(Debug)]
-pub struct Stored {
+pub struct StoredEventRow {
     pub position: Position,
-    pub recorded: Recorded,
-    pub standing: Option<Standing>,
+    pub recorded: RecordedEvent,
+    pub execution_state: Option<StateAfterEvent>,
     /// The requester of the execution that the event belongs to, without grants.
     pub requester: Option<Actor>,
 }
@@ -70,11 +70,11 @@ pub struct Stored {
 /// A page of events, and the position where the next page starts.
 #[derive(Debug)]
 pub struct EventPage {
-    pub events: Vec<Stored>,
-    pub place: Place,
+    pub events: Vec<StoredEventRow>,
+    pub cursor: EventCursor,
     /// The event at that position, if the page stopped at the scan limit. All events in its stream up to this one
     /// have been scanned.
-    pub looked_at: Option<Position>,
+    pub scanned_to: Option<Position>,
     /// The log positions that have been read, if the page reached the current end of the read model.
     pub end: Option<Positions>,
 }
@@ -82,7 +82,7 @@ pub struct EventPage {
 impl Reader {
     /// Returns the position just before the first event that `after` does not cover. `after` may still cover some
     /// later events.
-    pub async fn place_after(&self, after: &Positions) -> Result<Place, ReadError> {
+    pub async fn cursor_after(&self, after: &Positions) -> Result<EventCursor, ReadError> {
         let (mut snapshot, _) = self.snapshot().await?;
         let mut first = QueryBuilder::<Sqlite>::new("SELECT MIN(ordinal) FROM (");
         let mut each = first.separated(" UNION ALL ");
@@ -96,53 +96,60 @@ impl Reader {
         first.push(") AS firsts");
         let first: Option<i64> = first.build_query_scalar().fetch_one(&mut *snapshot).await?;
         Ok(match first {
-            Some(first) => Place::at(first - 1),
-            None => Place::at(last_ordinal(&mut snapshot).await?),
+            Some(first) => EventCursor::at(first - 1),
+            None => EventCursor::at(last_ordinal(&mut snapshot).await?),
         })
     }
 
     /// Returns the current end of the read model.
-    pub async fn end(&self) -> Result<(Place, Positions), ReadError> {
+    pub async fn end(&self) -> Result<(EventCursor, Positions), ReadError> {
         let (mut snapshot, positions) = self.snapshot().await?;
-        Ok((Place::at(last_ordinal(&mut snapshot).await?), positions))
+        Ok((
+            EventCursor::at(last_ordinal(&mut snapshot).await?),
+            positions,
+        ))
     }
 
     /// Returns the next page of matching events. Events that cannot be decoded are skipped.
-    pub async fn events(&self, wanted: &Wanted, place: Place) -> Result<EventPage, ReadError> {
+    pub async fn events(
+        &self,
+        wanted: &EventFilter,
+        place: EventCursor,
+    ) -> Result<EventPage, ReadError> {
         let (mut snapshot, positions) = self.snapshot().await?;
         let end = last_ordinal(&mut snapshot).await?;
         let until = match place.until.filter(|until| *until > place.ordinal) {
             Some(until) => until,
-            None => look_until(&mut snapshot, wanted, place)
+            None => find_scan_end(&mut snapshot, wanted, place)
                 .await?
                 .unwrap_or(end),
         };
-        let mut query = filtered(wanted, place, until);
+        let mut query = filtered_query(wanted, place, until);
         let mut rows = query.build().fetch(&mut *snapshot);
         let mut page = EventPage {
             events: Vec::new(),
-            place,
-            looked_at: None,
+            cursor: place,
+            scanned_to: None,
             end: None,
         };
         let (mut bytes, mut count) = (0, 0);
         while bytes < PAGE_BYTES && count < PAGE {
             let Some(row) = rows.try_next().await? else {
                 drop(rows);
-                page.place = Place::at(until);
+                page.cursor = EventCursor::at(until);
                 if until < end {
-                    page.looked_at = self.position_at(&mut snapshot, until).await?;
+                    page.scanned_to = self.position_at(&mut snapshot, until).await?;
                 } else {
                     page.end = Some(positions);
                 }
                 break;
             };
-            page.place = Place {
+            page.cursor = EventCursor {
                 ordinal: row.try_get("ordinal")?,
                 until: Some(until),
             };
             count += 1;
-            if let Some((stored, size)) = self.stored(&row)? {
+            if let Some((stored, size)) = self.parse_event(&row)? {
                 bytes += size;
                 page.events.push(stored);
             }
@@ -202,7 +209,7 @@ impl Reader {
         }))
     }
 
-    fn stored(&self, row: &SqliteRow) -> Result<Option<(Stored, usize)>, ReadError> {
+    fn parse_event(&self, row: &SqliteRow) -> Result<Option<(StoredEventRow, usize)>, ReadError> {
         let name: String = row.try_get("stream")?;
         let Some(&stream) = self.streams.iter().find(|stream| stream.name() == name) else {
             return Ok(None);
@@ -220,8 +227,8 @@ impl Reader {
         let requester: Option<String> = row.try_get("requester")?;
         let standing = status
             .map(|status| {
-                Ok::<_, ReadError>(Standing {
-                    status: word(status)?,
+                Ok::<_, ReadError>(StateAfterEvent {
+                    status: parse_json_string(status)?,
                     requester: requester
                         .map(|requester| serde_json::from_str(&requester))
                         .transpose()?
@@ -229,11 +236,11 @@ impl Reader {
                 })
             })
             .transpose()?;
-        let stored = Stored {
+        let stored = StoredEventRow {
             position,
             recorded,
-            standing,
-            requester: asker(row.try_get("asker")?, row.try_get("asker_via")?)?,
+            execution_state: standing,
+            requester: build_requester(row.try_get("asker")?, row.try_get("asker_via")?)?,
         };
         Ok(Some((stored, size)))
     }
@@ -247,21 +254,21 @@ async fn last_ordinal(snapshot: &mut sqlx::SqliteConnection) -> Result<i64, Read
 }
 
 /// Returns the last ordinal that pages from this position scan, or `None` if they scan all remaining events.
-async fn look_until(
+async fn find_scan_end(
     snapshot: &mut sqlx::SqliteConnection,
-    wanted: &Wanted,
-    place: Place,
+    wanted: &EventFilter,
+    place: EventCursor,
 ) -> Result<Option<i64>, ReadError> {
     let mut query = QueryBuilder::new("SELECT ordinal");
-    beyond(&mut query, wanted, place);
+    push_scan_range(&mut query, wanted, place);
     query.push(" ORDER BY ordinal LIMIT 1 OFFSET ");
-    query.push_bind(i64::from(LOOKED_AT_MAX - 1));
+    query.push_bind(i64::from(SCAN_LIMIT - 1));
     Ok(query.build_query_scalar().fetch_optional(snapshot).await?)
 }
 
 /// Adds the range of events to scan. The index covers all filter columns. It is specified explicitly, because
 /// SQLite's planner does not know how small the range is and would prefer an index by event name.
-fn beyond(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted, place: Place) {
+fn push_scan_range(query: &mut QueryBuilder<Sqlite>, wanted: &EventFilter, place: EventCursor) {
     query.push(" FROM events INDEXED BY ");
     query.push(match &wanted.aggregate {
         None => "events_by_workspace",
@@ -275,7 +282,7 @@ fn beyond(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted, place: Place) {
     query.push(" AND ordinal > ").push_bind(place.ordinal);
 }
 
-fn filtered(wanted: &Wanted, place: Place, until: i64) -> QueryBuilder<Sqlite> {
+fn filtered_query(wanted: &EventFilter, place: EventCursor, until: i64) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(
         "SELECT ordinal, stream, sequence, subject, headers, payload, status, requester, \
          (SELECT actor FROM executions WHERE executions.workspace = events.workspace \
@@ -283,7 +290,7 @@ fn filtered(wanted: &Wanted, place: Place, until: i64) -> QueryBuilder<Sqlite> {
          (SELECT via FROM executions WHERE executions.workspace = events.workspace \
          AND executions.id = events.aggregate) AS asker_via",
     );
-    beyond(&mut query, wanted, place);
+    push_scan_range(&mut query, wanted, place);
     query.push(" AND ordinal <= ").push_bind(until);
     query.push(" AND fault IS NULL");
     if wanted.events.is_empty() {

@@ -15,7 +15,7 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::{Checkpoint, Tree},
-    shown::DecidedOn,
+    shown::CatalogueBound,
     tree,
 };
 use futures::TryStreamExt as _;
@@ -29,16 +29,16 @@ use crate::database::{
 };
 
 /// A consistent snapshot of the log, for running several lookups.
-pub struct Moment {
-    snapshot: Transaction<'static, Sqlite>,
+pub struct LogSnapshot {
+    transaction: Transaction<'static, Sqlite>,
     position: Positions,
     streams: Vec<StreamId>,
     /// A cache of computed hashes. Proofs of neighboring events share most of them.
-    known: HashMap<(StreamId, Range<u64>), Digest>,
+    hash_cache: HashMap<(StreamId, Range<u64>), Digest>,
 }
 
 #[derive(Debug)]
-pub struct Found {
+pub struct EvidenceEvent {
     pub position: Position,
     /// The time the event was stored, according to the broker's clock.
     pub stored_at: Option<Timestamp>,
@@ -47,13 +47,13 @@ pub struct Found {
 }
 
 /// Selects the events and incidents of an execution.
-const OF_EXECUTION: &str = "SELECT stream, sequence, subject, headers, payload, stored_at, hash \
+const SELECT_EXECUTION_EVENTS: &str = "SELECT stream, sequence, subject, headers, payload, stored_at, hash \
     FROM events INDEXED BY events_of_aggregate WHERE workspace = ? AND aggregate = ? \
     AND kind IN ('execution', 'incident') ORDER BY ordinal";
 
 /// Selects the skill, policy and hold events that a workspace's decisions are based on, up to a sequence number or
 /// timestamp. The inner query sorts without the large columns, which are then read one event at a time.
-const OF_CATALOGUE: &str = "SELECT stream, sequence, subject, headers, payload, stored_at, hash FROM \
+const SELECT_CATALOGUE_EVENTS: &str = "SELECT stream, sequence, subject, headers, payload, stored_at, hash FROM \
     (SELECT ordinal AS place FROM events INDEXED BY events_by_version WHERE kind <> 'execution' \
      AND workspace IN (?, ?) AND kind IN ('skill', 'policy', 'hold') AND NOT (kind = 'policy' AND aggregate = 'notices') \
      AND (sequence <= ? OR time <= ?) \
@@ -61,18 +61,18 @@ const OF_CATALOGUE: &str = "SELECT stream, sequence, subject, headers, payload, 
     CROSS JOIN events ON ordinal = place";
 
 impl Reader {
-    pub async fn moment(&self) -> Result<Moment, ReadError> {
+    pub async fn log_snapshot(&self) -> Result<LogSnapshot, ReadError> {
         let (snapshot, position) = self.snapshot().await?;
-        Ok(Moment {
-            snapshot,
+        Ok(LogSnapshot {
+            transaction: snapshot,
             position,
             streams: self.streams.clone(),
-            known: HashMap::new(),
+            hash_cache: HashMap::new(),
         })
     }
 }
 
-impl Moment {
+impl LogSnapshot {
     pub fn position(&self) -> &Positions {
         &self.position
     }
@@ -81,52 +81,60 @@ impl Moment {
         let mut trees = BTreeMap::new();
         for stream in self.streams.clone() {
             let size = self.position.get(stream);
-            let root = self.over(stream, 0..size).await?;
+            let root = self.range_hash(stream, 0..size).await?;
             trees.insert(stream, Tree { size, root });
         }
         let shown = None;
-        Ok(Checkpoint { at, trees, shown })
+        Ok(Checkpoint {
+            at,
+            trees,
+            claim: shown,
+        })
     }
 
     /// Returns the inclusion proof for the event at a position.
-    pub async fn includes(
+    pub async fn inclusion_proof(
         &mut self,
         Position { stream, sequence }: Position,
     ) -> Result<Vec<Digest>, ReadError> {
         let size = self.position.get(stream);
-        let beside = tree::inclusion(sequence.saturating_sub(1), size);
-        self.each(stream, beside).await
+        let beside = tree::inclusion_ranges(sequence.saturating_sub(1), size);
+        self.range_hashes(stream, beside).await
     }
 
     /// Returns the consistency proof that a stream has only been appended to since it ended at this position.
-    pub async fn grew(
+    pub async fn consistency_proof(
         &mut self,
         Position { stream, sequence }: Position,
     ) -> Result<Vec<Digest>, ReadError> {
-        let beside = tree::consistency(sequence, self.position.get(stream));
-        self.each(stream, beside).await
+        let beside = tree::consistency_ranges(sequence, self.position.get(stream));
+        self.range_hashes(stream, beside).await
     }
 
-    async fn each(
+    async fn range_hashes(
         &mut self,
         stream: StreamId,
         ranges: Vec<Range<u64>>,
     ) -> Result<Vec<Digest>, ReadError> {
         let mut hashes = Vec::with_capacity(ranges.len());
         for range in ranges {
-            hashes.push(self.over(stream, range).await?);
+            hashes.push(self.range_hash(stream, range).await?);
         }
         Ok(hashes)
     }
 
-    async fn over(&mut self, stream: StreamId, range: Range<u64>) -> Result<Digest, ReadError> {
+    async fn range_hash(
+        &mut self,
+        stream: StreamId,
+        range: Range<u64>,
+    ) -> Result<Digest, ReadError> {
         let key = (stream, range);
-        if let Some(known) = self.known.get(&key) {
+        if let Some(known) = self.hash_cache.get(&key) {
             return Ok(*known);
         }
-        let hash = trees::over(&mut self.snapshot, stream, key.1.clone()).await?;
+        let hash = trees::range_hash(&mut self.transaction, stream, key.1.clone()).await?;
         let hash = hash.ok_or_else(|| ReadError::Missing(stream.name()))?;
-        self.known.insert(key, hash);
+        self.hash_cache.insert(key, hash);
         Ok(hash)
     }
 
@@ -136,8 +144,8 @@ impl Moment {
         &mut self,
         aggregate: &AggregateId,
         bytes_max: &mut usize,
-    ) -> Result<Option<Vec<Found>>, ReadError> {
-        let query = sqlx::query(OF_EXECUTION)
+    ) -> Result<Option<Vec<EvidenceEvent>>, ReadError> {
+        let query = sqlx::query(SELECT_EXECUTION_EVENTS)
             .bind(aggregate.workspace().as_str())
             .bind(aggregate.id());
         self.events(query, bytes_max).await
@@ -148,10 +156,10 @@ impl Moment {
     pub async fn catalogue(
         &mut self,
         workspace: &WorkspaceId,
-        DecidedOn { sequence, until }: DecidedOn,
+        CatalogueBound { sequence, until }: CatalogueBound,
         bytes_max: &mut usize,
-    ) -> Result<Option<Vec<Found>>, ReadError> {
-        let query = sqlx::query(OF_CATALOGUE)
+    ) -> Result<Option<Vec<EvidenceEvent>>, ReadError> {
+        let query = sqlx::query(SELECT_CATALOGUE_EVENTS)
             .bind(workspace.as_str())
             .bind(WorkspaceId::GLOBAL)
             .bind(signed(sequence))
@@ -163,8 +171,8 @@ impl Moment {
         &mut self,
         query: Query<'_, Sqlite, SqliteArguments>,
         bytes_max: &mut usize,
-    ) -> Result<Option<Vec<Found>>, ReadError> {
-        let mut rows = query.fetch(&mut *self.snapshot);
+    ) -> Result<Option<Vec<EvidenceEvent>>, ReadError> {
+        let mut rows = query.fetch(&mut *self.transaction);
         let mut events = Vec::new();
         while let Some(row) = rows.try_next().await? {
             let raw = raw(&row)?;
@@ -173,14 +181,14 @@ impl Moment {
             };
             *bytes_max = left;
             let name: &str = row.try_get("stream")?;
-            let Some(stream) = StreamId::named(name) else {
+            let Some(stream) = StreamId::parse_name(name) else {
                 continue;
             };
             let sequence = unsigned(row.try_get("sequence")?);
             let stored_at: Option<i64> = row.try_get("stored_at")?;
             let hash: Option<Vec<u8>> = row.try_get("hash")?;
             let hash = hash.and_then(digest);
-            events.push(Found {
+            events.push(EvidenceEvent {
                 position: Position { stream, sequence },
                 stored_at: stored_at.map(Timestamp::from_millis),
                 hash: hash.ok_or_else(|| ReadError::Missing(stream.name()))?,

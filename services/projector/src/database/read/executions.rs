@@ -13,15 +13,15 @@ use contracts::{
 };
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, asker, optional, word};
+use super::{Page, ReadError, Reader, build_requester, parse_json_string, parse_optional};
 use crate::database::{
     rows::RecordRow,
-    write::{IN_DOUBT, bits, digest, folded, signed, unsigned},
+    write::{OUTCOME_UNKNOWN_BIT, digest, normalize_for_search, signed, unsigned, wait_bits},
 };
 
 /// A filter for the executions of a workspace. An empty list of values matches everything.
 #[derive(Debug, Clone)]
-pub struct Wanted {
+pub struct ExecutionFilter {
     pub workspace: WorkspaceId,
     pub ids: Vec<ExecutionId>,
     pub statuses: Vec<Status>,
@@ -35,12 +35,12 @@ pub struct Wanted {
     pub channel: Option<String>,
     pub schedule: Option<ScheduleId>,
     pub text: Option<String>,
-    pub created: Span,
-    pub updated: Span,
+    pub created: TimeRange,
+    pub updated: TimeRange,
     pub sort: Sort,
 }
 
-impl Wanted {
+impl ExecutionFilter {
     /// Returns a filter that matches all executions of a workspace.
     pub fn all(workspace: WorkspaceId) -> Self {
         Self {
@@ -57,8 +57,8 @@ impl Wanted {
             channel: None,
             schedule: None,
             text: None,
-            created: Span::default(),
-            updated: Span::default(),
+            created: TimeRange::default(),
+            updated: TimeRange::default(),
             sort: Sort::default(),
         }
     }
@@ -66,24 +66,24 @@ impl Wanted {
 
 /// A time range that includes `from` and excludes `to`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Span {
+pub struct TimeRange {
     pub from: Option<Timestamp>,
     pub to: Option<Timestamp>,
 }
 
 /// The start of a page.
 #[derive(Debug, Clone, Copy)]
-pub enum From {
+pub enum PageStart {
     /// Skips this many executions.
     Offset(u32),
     /// Starts after this position, even if its execution no longer matches the filter.
-    After(Place),
+    After(ExecutionCursor),
 }
 
 /// An execution's position in a list, identified by its sort timestamp and ID. Lists are in descending order of
 /// timestamp and then ID.
 #[derive(Debug, Clone, Copy)]
-pub struct Place {
+pub struct ExecutionCursor {
     pub at: Timestamp,
     pub id: ExecutionId,
 }
@@ -94,56 +94,67 @@ pub type Counts = BTreeMap<Status, u64>;
 impl Reader {
     pub async fn executions(
         &self,
-        wanted: &Wanted,
-        from: From,
+        wanted: &ExecutionFilter,
+        from: PageStart,
         limit: u32,
         is_counted: bool,
     ) -> Result<(Page<ExecutionSummary>, Option<Counts>), ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
         let (total, counts) = if is_counted {
             let counts = counts(&mut snapshot, wanted).await?;
-            (counted(&counts, &wanted.statuses), Some(counts))
+            (sum_counts(&counts, &wanted.statuses), Some(counts))
         } else {
-            let mut query = filtered("SELECT COUNT(*) FROM executions", wanted);
+            let mut query = filtered_query("SELECT COUNT(*) FROM executions", wanted);
             let total = query.build_query_scalar();
             (total.fetch_one(&mut *snapshot).await?, None)
         };
-        let mut query = filtered("SELECT * FROM executions", wanted);
-        in_order(&mut query, wanted, from, i64::from(limit) + 1);
+        let mut query = filtered_query("SELECT * FROM executions", wanted);
+        push_order_and_limit(&mut query, wanted, from, i64::from(limit) + 1);
         let rows = query.build().fetch_all(&mut *snapshot).await?;
         let items = rows.iter().map(summary).collect::<Result<_, _>>()?;
-        Ok((Page::cut(items, limit, total, position), counts))
+        Ok((
+            Page::truncate_to_limit(items, limit, total, position),
+            counts,
+        ))
     }
 }
 
 /// Counts the executions in each status, ignoring the status filter.
-async fn counts(snapshot: &mut SqliteConnection, wanted: &Wanted) -> Result<Counts, ReadError> {
-    let wanted = Wanted {
+async fn counts(
+    snapshot: &mut SqliteConnection,
+    wanted: &ExecutionFilter,
+) -> Result<Counts, ReadError> {
+    let wanted = ExecutionFilter {
         statuses: Vec::new(),
         ..wanted.clone()
     };
-    let mut query = filtered("SELECT status, COUNT(*) FROM executions", &wanted);
+    let mut query = filtered_query("SELECT status, COUNT(*) FROM executions", &wanted);
     query.push(" GROUP BY status");
     let found: Vec<(String, i64)> = query.build_query_as().fetch_all(snapshot).await?;
     let counts = found.into_iter();
     counts
-        .map(|(status, count)| Ok((word(status)?, unsigned(count))))
+        .map(|(status, count)| Ok((parse_json_string(status)?, unsigned(count))))
         .collect()
 }
 
 /// Returns the number of executions with one of these statuses, or the total if `statuses` is empty.
-fn counted(counts: &Counts, statuses: &[Status]) -> i64 {
+fn sum_counts(counts: &Counts, statuses: &[Status]) -> i64 {
     let wanted = |status: &Status| statuses.is_empty() || statuses.contains(status);
     let counts = counts.iter().filter(|(status, _)| wanted(status));
     signed(counts.map(|(_, count)| count).sum())
 }
 
-pub(super) fn in_order(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted, from: From, limit: i64) {
+pub(super) fn push_order_and_limit(
+    query: &mut QueryBuilder<Sqlite>,
+    wanted: &ExecutionFilter,
+    from: PageStart,
+    limit: i64,
+) {
     let column = match wanted.sort {
         Sort::CreatedAt => "created_at",
         Sort::UpdatedAt => "updated_at",
     };
-    if let From::After(Place { at, id }) = from {
+    if let PageStart::After(ExecutionCursor { at, id }) = from {
         // A row-value comparison lets SQLite seek directly to this position in the index.
         query.push(" AND (").push(column).push(", id) < (");
         query.push_bind(at.as_millis());
@@ -155,7 +166,7 @@ pub(super) fn in_order(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted, from: 
     query.push(" ORDER BY ").push(sign).push(column);
     query.push(" DESC, id DESC LIMIT ");
     query.push_bind(limit);
-    if let From::Offset(offset) = from {
+    if let PageStart::Offset(offset) = from {
         query.push(" OFFSET ").push_bind(i64::from(offset));
     }
 }
@@ -169,7 +180,7 @@ impl Reader {
                 .bind(aggregate.id())
                 .fetch_optional(&self.pool)
                 .await?;
-        found.map_or(Ok(None), |(id, via)| asker(id, via))
+        found.map_or(Ok(None), |(id, via)| build_requester(id, via))
     }
 
     /// Returns the record of an execution with a long history. The record may lag behind the log.
@@ -205,42 +216,42 @@ impl Reader {
                 .bind(aggregate.id())
                 .fetch_optional(&self.pool)
                 .await?;
-        optional(status)
+        parse_optional(status)
     }
 }
 
-pub(super) fn filtered(select: &str, wanted: &Wanted) -> QueryBuilder<Sqlite> {
+pub(super) fn filtered_query(select: &str, wanted: &ExecutionFilter) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(select);
     query
         .push(" WHERE workspace = ")
         .push_bind(wanted.workspace.as_str());
     let ids = wanted.ids.iter().map(ToString::to_string);
-    one_of(&mut query, "id", ids);
-    one_of(
+    push_one_of(&mut query, "id", ids);
+    push_one_of(
         &mut query,
         "status",
         wanted.statuses.iter().map(|it| it.as_str()),
     );
-    one_of(
+    push_one_of(
         &mut query,
         "verdict",
         wanted.verdicts.iter().map(|it| it.as_str()),
     );
-    one_of(
+    push_one_of(
         &mut query,
         "risk_tier",
         wanted.tiers.iter().map(|it| it.as_str()),
     );
-    one_of(
+    push_one_of(
         &mut query,
         "mode",
         wanted.modes.iter().map(|it| it.as_str()),
     );
-    one_of(&mut query, "error_code", wanted.errors.iter().cloned());
+    push_one_of(&mut query, "error_code", wanted.errors.iter().cloned());
     if !wanted.waits.is_empty() {
         // The first condition lets SQLite use the index of waiting executions. The second one tests the bits.
         query.push(" AND waits <> 0 AND (waits & ");
-        query.push_bind(bits(&wanted.waits)).push(") <> 0");
+        query.push_bind(wait_bits(&wanted.waits)).push(") <> 0");
     }
     if let Some(skill) = &wanted.skill {
         query.push(" AND id IN (SELECT execution FROM execution_skills WHERE workspace = ");
@@ -260,7 +271,7 @@ pub(super) fn filtered(select: &str, wanted: &Wanted) -> QueryBuilder<Sqlite> {
         query.push(" AND schedule = ").push_bind(schedule.as_str());
     }
     if let Some(text) = &wanted.text {
-        containing(&mut query, &folded(text));
+        push_text_search(&mut query, &normalize_for_search(text));
     }
     for (column, span) in [
         ("created_at", wanted.created),
@@ -276,7 +287,7 @@ pub(super) fn filtered(select: &str, wanted: &Wanted) -> QueryBuilder<Sqlite> {
     query
 }
 
-fn one_of<T: Into<String>>(
+fn push_one_of<T: Into<String>>(
     query: &mut QueryBuilder<Sqlite>,
     column: &str,
     values: impl ExactSizeIterator<Item = T>,
@@ -293,7 +304,7 @@ fn one_of<T: Into<String>>(
 }
 
 /// Adds the condition that the intent's text contains `text`.
-fn containing(query: &mut QueryBuilder<Sqlite>, text: &str) {
+fn push_text_search(query: &mut QueryBuilder<Sqlite>, text: &str) {
     // The trigram index cannot match fewer than three characters, and its query syntax treats NUL as a terminator.
     if text.chars().count() < 3 || text.contains('\0') {
         query
@@ -311,24 +322,24 @@ fn summary(row: &SqliteRow) -> Result<ExecutionSummary, ReadError> {
     let waits: i64 = row.try_get("waits")?;
     let waiting_for: Vec<_> = WaitingFor::ALL
         .into_iter()
-        .filter(|kind| bits([kind]) & waits != 0)
+        .filter(|kind| wait_bits([kind]) & waits != 0)
         .collect();
     Ok(ExecutionSummary {
-        execution_id: word(row.try_get("id")?)?,
-        status: word(row.try_get("status")?)?,
+        execution_id: parse_json_string(row.try_get("id")?)?,
+        status: parse_json_string(row.try_get("status")?)?,
         updated_at: Timestamp::from_millis(row.try_get("updated_at")?),
-        may_have_been_done: (waits & IN_DOUBT != 0).then_some(true),
-        risk_tier: optional(row.try_get("risk_tier")?)?,
+        may_have_been_done: (waits & OUTCOME_UNKNOWN_BIT != 0).then_some(true),
+        risk_tier: parse_optional(row.try_get("risk_tier")?)?,
         lane: None,
         created_at: Some(Timestamp::from_millis(row.try_get("created_at")?)),
         text: row.try_get("text")?,
-        actor_id: optional(row.try_get("actor")?)?,
+        actor_id: parse_optional(row.try_get("actor")?)?,
         requires_approval: row.try_get("requires_approval")?,
         error_code: row.try_get("error_code")?,
-        verdict: optional(row.try_get("verdict")?)?,
+        verdict: parse_optional(row.try_get("verdict")?)?,
         channel_key: row.try_get("channel")?,
         waiting_for: (!waiting_for.is_empty()).then_some(waiting_for),
-        mode: optional(row.try_get("mode")?)?,
-        schedule_id: optional(row.try_get("schedule")?)?,
+        mode: parse_optional(row.try_get("mode")?)?,
+        schedule_id: parse_optional(row.try_get("schedule")?)?,
     })
 }

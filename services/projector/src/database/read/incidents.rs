@@ -8,12 +8,12 @@ use contracts::{
 use domain::incident::advice;
 use sqlx::{QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, optional};
+use super::{Page, ReadError, Reader, parse_optional};
 use crate::database::write::{signed, unsigned};
 
 /// A filter for the incidents of a workspace.
 #[derive(Debug)]
-pub struct Wanted {
+pub struct IncidentFilter {
     pub workspace: WorkspaceId,
     pub status: Option<IncidentStatus>,
     pub execution: Option<ExecutionId>,
@@ -23,7 +23,7 @@ pub struct Wanted {
 
 /// An incident's position in the list.
 #[derive(Debug)]
-pub struct Place {
+pub struct IncidentCursor {
     pub at: Timestamp,
     pub id: IncidentId,
 }
@@ -32,12 +32,12 @@ impl Reader {
     /// Lists incidents, newest first, and counts the open ones regardless of the status filter.
     pub async fn incidents(
         &self,
-        wanted: &Wanted,
-        after: Option<&Place>,
+        wanted: &IncidentFilter,
+        after: Option<&IncidentCursor>,
         limit: u32,
     ) -> Result<(Page<IncidentSummary>, u64), ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
-        let mut count = filtered(
+        let mut count = filtered_query(
             "SELECT COUNT(*), COUNT(*) FILTER (WHERE resolved_at IS NULL) FROM incidents",
             wanted,
         );
@@ -47,7 +47,7 @@ impl Reader {
             Some(IncidentStatus::Open) => open,
             Some(IncidentStatus::Resolved) => all - open,
         };
-        let mut query = filtered("SELECT * FROM incidents", wanted);
+        let mut query = filtered_query("SELECT * FROM incidents", wanted);
         match wanted.status {
             None => {}
             Some(IncidentStatus::Open) => {
@@ -57,7 +57,7 @@ impl Reader {
                 query.push(" AND resolved_at IS NOT NULL");
             }
         }
-        if let Some(Place { at, id }) = after {
+        if let Some(IncidentCursor { at, id }) = after {
             query.push(" AND (raised_at, subject, version) < (");
             query.push_bind(at.as_millis()).push(", ");
             query.push_bind(id.subject.clone()).push(", ");
@@ -67,11 +67,14 @@ impl Reader {
         query.push_bind(i64::from(limit) + 1);
         let rows = query.build().fetch_all(&mut *snapshot).await?;
         let items = rows.iter().map(summary).collect::<Result<_, _>>()?;
-        Ok((Page::cut(items, limit, total, position), unsigned(open)))
+        Ok((
+            Page::truncate_to_limit(items, limit, total, position),
+            unsigned(open),
+        ))
     }
 }
 
-fn filtered(select: &str, wanted: &Wanted) -> QueryBuilder<Sqlite> {
+fn filtered_query(select: &str, wanted: &IncidentFilter) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(select);
     query.push(" WHERE workspace = ");
     query.push_bind(wanted.workspace.as_str().to_owned());
@@ -111,9 +114,9 @@ fn summary(row: &SqliteRow) -> Result<IncidentSummary, ReadError> {
         about: row.try_get("about")?,
         service: row.try_get("service")?,
         raised_at: Timestamp::from_millis(row.try_get("raised_at")?),
-        event_id: optional(row.try_get("event")?)?,
+        event_id: parse_optional(row.try_get("event")?)?,
         resolved_at: resolved_at.map(Timestamp::from_millis),
-        resolved_by: optional(row.try_get("resolved_by")?)?,
+        resolved_by: parse_optional(row.try_get("resolved_by")?)?,
         reason: row.try_get("reason")?,
     })
 }

@@ -8,11 +8,11 @@ use contracts::{
 };
 use sqlx::{QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, optional, word};
+use super::{Page, ReadError, Reader, parse_json_string, parse_optional};
 
 /// A filter for the schedules of a workspace.
 #[derive(Debug)]
-pub struct Wanted {
+pub struct ScheduleFilter {
     pub workspace: WorkspaceId,
     /// Matches only this schedule, even if it is disabled.
     pub id: Option<ScheduleId>,
@@ -21,7 +21,7 @@ pub struct Wanted {
 
 /// The latest definition of a schedule.
 #[derive(Debug)]
-pub struct Found {
+pub struct StoredSchedule {
     pub created: ScheduleCreated,
     pub disabled: Option<ScheduleDisabled>,
     /// The most recent run that was not skipped.
@@ -39,26 +39,26 @@ impl Reader {
     /// Lists schedules, ordered by ID.
     pub async fn schedules(
         &self,
-        wanted: &Wanted,
+        wanted: &ScheduleFilter,
         after: Option<&ScheduleId>,
         limit: u32,
-    ) -> Result<Page<Found>, ReadError> {
+    ) -> Result<Page<StoredSchedule>, ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
-        let mut count = filtered("SELECT COUNT(*) FROM schedules", wanted);
+        let mut count = filtered_query("SELECT COUNT(*) FROM schedules", wanted);
         let total = count.build_query_scalar().fetch_one(&mut *snapshot).await?;
-        let mut query = filtered(WITH_LAST_RUN, wanted);
+        let mut query = filtered_query(WITH_LAST_RUN, wanted);
         if let Some(after) = after {
             query.push(" AND schedules.id > ").push_bind(after.as_str());
         }
         query.push(" ORDER BY schedules.id LIMIT ");
         query.push_bind(i64::from(limit) + 1);
         let rows = query.build().fetch_all(&mut *snapshot).await?;
-        let items = rows.iter().map(found).collect::<Result<_, _>>()?;
-        Ok(Page::cut(items, limit, total, position))
+        let items = rows.iter().map(parse_schedule).collect::<Result<_, _>>()?;
+        Ok(Page::truncate_to_limit(items, limit, total, position))
     }
 }
 
-fn filtered(select: &str, wanted: &Wanted) -> QueryBuilder<Sqlite> {
+fn filtered_query(select: &str, wanted: &ScheduleFilter) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(select);
     query.push(" WHERE schedules.workspace = ");
     query.push_bind(wanted.workspace.as_str().to_owned());
@@ -70,19 +70,19 @@ fn filtered(select: &str, wanted: &Wanted) -> QueryBuilder<Sqlite> {
     query
 }
 
-fn found(row: &SqliteRow) -> Result<Found, ReadError> {
+fn parse_schedule(row: &SqliteRow) -> Result<StoredSchedule, ReadError> {
     let disabled: Option<&str> = row.try_get("disabled")?;
     let at: Option<i64> = row.try_get("scheduled_at")?;
-    let run = optional(row.try_get("run")?)?;
+    let run = parse_optional(row.try_get("run")?)?;
     let last_run = match (run, at) {
         (Some(execution_id), Some(at)) => Some(LastRun {
             execution_id,
             at: Timestamp::from_millis(at),
-            status: word(row.try_get("status")?)?,
+            status: parse_json_string(row.try_get("status")?)?,
         }),
         (Some(_) | None, _) => None,
     };
-    Ok(Found {
+    Ok(StoredSchedule {
         created: serde_json::from_str(row.try_get("created")?)?,
         disabled: disabled.map(serde_json::from_str).transpose()?,
         last_run,

@@ -1,10 +1,10 @@
 //! Reads part of an execution's history without loading the rest.
 
-use contracts::{ids::StepId, plan::Status, record::Recorded, subject::AggregateId};
+use contracts::{ids::StepId, plan::Status, record::RecordedEvent, subject::AggregateId};
 use futures::TryStreamExt as _;
 use sqlx::{QueryBuilder, Row as _, Sqlite};
 
-use super::{ReadError, Reader, word};
+use super::{ReadError, Reader, parse_json_string};
 use crate::database::write::{raw, signed};
 
 /// The payload size at which a page ends. The last event may exceed it, so that a page always contains at least one
@@ -13,7 +13,7 @@ const PAGE_BYTES: usize = 4 * 1024 * 1024;
 
 /// A filter for the events of an execution.
 #[derive(Debug, Clone, Copy)]
-pub struct Wanted<'a> {
+pub struct TraceFilter<'a> {
     pub aggregate: &'a AggregateId,
     pub step: Option<&'a StepId>,
     /// The version after which the page starts.
@@ -24,18 +24,18 @@ pub struct Wanted<'a> {
 
 /// A page of events, each with the execution's status after it, and whether more events follow.
 #[derive(Debug, Default)]
-pub struct Part {
-    pub events: Vec<(Recorded, Status)>,
+pub struct TracePage {
+    pub events: Vec<(RecordedEvent, Status)>,
     pub more: bool,
 }
 
 impl Reader {
-    pub async fn trace(&self, wanted: Wanted<'_>) -> Result<Part, ReadError> {
+    pub async fn trace(&self, wanted: TraceFilter<'_>) -> Result<TracePage, ReadError> {
         // The inner query uses only the index. Only the page's events are read from the table.
         let mut query = QueryBuilder::<Sqlite>::new(
             "SELECT subject, headers, payload, status FROM (SELECT ordinal AS place",
         );
-        beyond(&mut query, wanted.aggregate, wanted.after);
+        push_after_version(&mut query, wanted.aggregate, wanted.after);
         if let Some(step) = wanted.step {
             query.push(" AND step = ").push_bind(step.as_str());
         }
@@ -43,7 +43,7 @@ impl Reader {
         query.push(" ORDER BY ordinal LIMIT ").push_bind(most);
         query.push(") CROSS JOIN events ON ordinal = place");
         let mut rows = query.build().fetch(&self.pool);
-        let (mut part, mut bytes) = (Part::default(), 0);
+        let (mut part, mut bytes) = (TracePage::default(), 0);
         while let Some(row) = rows.try_next().await? {
             let is_full = wanted.limit.is_some_and(|limit| {
                 part.events.len() >= usize::try_from(limit).unwrap_or(usize::MAX)
@@ -60,7 +60,7 @@ impl Reader {
             let (Ok(recorded), Some(status)) = (raw.decode(), status) else {
                 break;
             };
-            part.events.push((recorded, word(status)?));
+            part.events.push((recorded, parse_json_string(status)?));
         }
         Ok(part)
     }
@@ -73,17 +73,17 @@ impl Reader {
         count: usize,
     ) -> Result<Vec<Status>, ReadError> {
         let mut query = QueryBuilder::<Sqlite>::new("SELECT status");
-        beyond(&mut query, aggregate, after);
+        push_after_version(&mut query, aggregate, after);
         query.push(" AND status IS NOT NULL ORDER BY ordinal LIMIT ");
         query.push_bind(i64::try_from(count).unwrap_or(i64::MAX));
         let found: Vec<String> = query.build_query_scalar().fetch_all(&self.pool).await?;
-        found.into_iter().map(word).collect()
+        found.into_iter().map(parse_json_string).collect()
     }
 }
 
 /// Adds the condition that selects the events after a version. In an intact history, an event's version equals its
 /// position.
-fn beyond(query: &mut QueryBuilder<Sqlite>, aggregate: &AggregateId, after: u64) {
+fn push_after_version(query: &mut QueryBuilder<Sqlite>, aggregate: &AggregateId, after: u64) {
     const OF_AGGREGATE: &str = " FROM events INDEXED BY events_of_aggregate WHERE workspace = ";
     let of_this = |query: &mut QueryBuilder<Sqlite>| {
         query.push(OF_AGGREGATE);

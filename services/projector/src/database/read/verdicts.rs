@@ -7,8 +7,10 @@ use sqlx::{QueryBuilder, Sqlite, SqliteConnection};
 
 use super::{
     ReadError, Reader,
-    executions::{From, Place, Wanted, filtered, in_order},
-    word,
+    executions::{
+        ExecutionCursor, ExecutionFilter, PageStart, filtered_query, push_order_and_limit,
+    },
+    parse_json_string,
 };
 use crate::database::write::raw;
 
@@ -16,7 +18,7 @@ use crate::database::write::raw;
 const BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The events needed to re-evaluate a verdict.
-pub const JUDGED: &[EventName] = &[
+pub const REEVALUATION_EVENTS: &[EventName] = &[
     EventName::PlanCompiled,
     EventName::PlanVerified,
     EventName::StepJudged,
@@ -24,7 +26,7 @@ pub const JUDGED: &[EventName] = &[
 ];
 
 /// The same events without the plan, which is large.
-pub const RAN: &[EventName] = &[
+pub const EVENTS_WITHOUT_PLAN: &[EventName] = &[
     EventName::PlanVerified,
     EventName::StepJudged,
     EventName::StepStarted,
@@ -32,16 +34,16 @@ pub const RAN: &[EventName] = &[
 
 /// An execution and its recorded verdicts.
 #[derive(Debug)]
-pub struct OnRecord {
-    pub place: Place,
+pub struct RecordedExecution {
+    pub cursor: ExecutionCursor,
     /// The events, in storage order.
     pub events: Vec<Raw>,
 }
 
 /// A page of executions, with or without verdicts.
 #[derive(Debug)]
-pub struct Verdicts {
-    pub executions: Vec<OnRecord>,
+pub struct VerdictPage {
+    pub executions: Vec<RecordedExecution>,
     /// Whether there are older executions.
     pub more: bool,
     pub position: Positions,
@@ -53,14 +55,14 @@ impl Reader {
     pub async fn verdicts(
         &self,
         names: &[EventName],
-        wanted: &Wanted,
-        after: Option<Place>,
+        wanted: &ExecutionFilter,
+        after: Option<ExecutionCursor>,
         limit: u32,
-    ) -> Result<Verdicts, ReadError> {
+    ) -> Result<VerdictPage, ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
-        let mut query = filtered("SELECT created_at, id FROM executions", wanted);
-        let from = after.map_or(From::Offset(0), From::After);
-        in_order(&mut query, wanted, from, i64::from(limit) + 1);
+        let mut query = filtered_query("SELECT created_at, id FROM executions", wanted);
+        let from = after.map_or(PageStart::Offset(0), PageStart::After);
+        push_order_and_limit(&mut query, wanted, from, i64::from(limit) + 1);
         let found: Vec<(i64, String)> = query.build_query_as().fetch_all(&mut *snapshot).await?;
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let (mut executions, mut bytes) = (Vec::new(), 0);
@@ -68,15 +70,15 @@ impl Reader {
             if executions.len() == limit || bytes >= BYTES_MAX {
                 break;
             }
-            executions.push(OnRecord {
-                place: Place {
+            executions.push(RecordedExecution {
+                cursor: ExecutionCursor {
                     at: Timestamp::from_millis(*created),
-                    id: word(id.clone())?,
+                    id: parse_json_string(id.clone())?,
                 },
-                events: judged(&mut snapshot, names, wanted, id, &mut bytes).await?,
+                events: load_verdict_events(&mut snapshot, names, wanted, id, &mut bytes).await?,
             });
         }
-        Ok(Verdicts {
+        Ok(VerdictPage {
             more: executions.len() < found.len(),
             executions,
             position,
@@ -84,10 +86,10 @@ impl Reader {
     }
 }
 
-async fn judged(
+async fn load_verdict_events(
     snapshot: &mut SqliteConnection,
     events: &[EventName],
-    wanted: &Wanted,
+    wanted: &ExecutionFilter,
     id: &str,
     bytes: &mut usize,
 ) -> Result<Vec<Raw>, ReadError> {

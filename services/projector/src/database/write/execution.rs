@@ -7,22 +7,22 @@ use contracts::{
     subject::AggregateId,
 };
 
-use super::{Chunked, Write, WriteError, chunks, signed};
+use super::{ChunkedStatement, Write, WriteError, chunks, signed};
 use crate::{
     database::rows::{ApprovalRow, ExecutionRow},
-    effects::Stands,
+    effects::EffectState,
 };
 
-static INSERT_SKILLS: LazyLock<Chunked> = LazyLock::new(|| {
-    Chunked::new(
+static INSERT_SKILLS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
+    ChunkedStatement::new(
         "INSERT OR FAIL INTO execution_skills (workspace, skill, execution)",
         3,
         "",
     )
 });
 
-static UPSERT_EFFECTS: LazyLock<Chunked> = LazyLock::new(|| {
-    Chunked::new(
+static UPSERT_EFFECTS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
+    ChunkedStatement::new(
         "INSERT OR FAIL INTO effects (workspace, execution, step, alike, status, since)",
         6,
         "ON CONFLICT (workspace, execution, step) DO UPDATE SET alike = excluded.alike, \
@@ -34,16 +34,16 @@ impl Write<'_> {
     /// Writes the effects of steps that are pending, in progress or completed.
     pub async fn effects(
         &mut self,
-        rows: &[(&AggregateId, String, Stands)],
+        rows: &[(&AggregateId, String, EffectState)],
     ) -> Result<(), WriteError> {
         for chunk in chunks(rows) {
-            let mut query = sqlx::query(UPSERT_EFFECTS.of(chunk.len()));
+            let mut query = sqlx::query(UPSERT_EFFECTS.for_rows(chunk.len()));
             for (aggregate, step, stands) in chunk {
                 query = query
                     .bind(aggregate.workspace().as_str())
                     .bind(aggregate.id())
                     .bind(step.as_str())
-                    .bind(stands.alike.bytes().to_vec())
+                    .bind(stands.fingerprint.bytes().to_vec())
                     .bind(stands.status.as_str())
                     .bind(stands.since.as_millis());
             }
@@ -53,7 +53,7 @@ impl Write<'_> {
     }
 
     /// Removes the effect of a step that turned out to have none.
-    pub async fn no_effect(
+    pub async fn delete_effect(
         &mut self,
         aggregate: &AggregateId,
         step: &str,
@@ -93,7 +93,7 @@ impl Write<'_> {
     }
 
     /// Removes the record of an execution whose history is corrupt. Queries then report the problem from the log.
-    pub async fn no_record(&mut self, aggregate: &AggregateId) -> Result<(), WriteError> {
+    pub async fn delete_record(&mut self, aggregate: &AggregateId) -> Result<(), WriteError> {
         sqlx::query("DELETE FROM records WHERE workspace = ? AND execution = ?")
             .bind(aggregate.workspace().as_str())
             .bind(aggregate.id())
@@ -108,7 +108,7 @@ impl Write<'_> {
         rows: &[(&AggregateId, SkillKey)],
     ) -> Result<(), WriteError> {
         for chunk in chunks(rows) {
-            let mut query = sqlx::query(INSERT_SKILLS.of(chunk.len()));
+            let mut query = sqlx::query(INSERT_SKILLS.for_rows(chunk.len()));
             for (aggregate, skill) in chunk {
                 query = query
                     .bind(aggregate.workspace().as_str())
@@ -121,7 +121,10 @@ impl Write<'_> {
     }
 
     /// Removes the skills of an execution's plan.
-    pub async fn no_execution_skills(&mut self, aggregate: &AggregateId) -> Result<(), WriteError> {
+    pub async fn delete_execution_skills(
+        &mut self,
+        aggregate: &AggregateId,
+    ) -> Result<(), WriteError> {
         sqlx::query("DELETE FROM execution_skills WHERE workspace = ? AND execution = ?")
             .bind(aggregate.workspace().as_str())
             .bind(aggregate.id())
@@ -145,7 +148,7 @@ impl Write<'_> {
         }
         for approval in &row.approvals {
             self.approval(row, &id, approval).await?;
-            for (kind, name) in names(row, approval) {
+            for (kind, name) in eligibility_names(row, approval) {
                 sqlx::query(
                     "INSERT INTO approval_names (workspace, execution, step, kind, name) \
                      VALUES (?, ?, ?, ?, ?)",
@@ -168,7 +171,7 @@ impl Write<'_> {
         id: &str,
         approval: &ApprovalRow,
     ) -> Result<(), WriteError> {
-        let shown = &approval.shown;
+        let shown = &approval.open_approval;
         sqlx::query(
             "INSERT INTO approvals (workspace, execution, step, block, risk_tier, plan_hash, \
              inputs_digest, plan_hash_required, quorum, votes, eligible, reason, opened_at, \
@@ -197,7 +200,7 @@ impl Write<'_> {
         )
         .bind(
             approval
-                .asked
+                .subject
                 .as_ref()
                 .map(serde_json::to_string)
                 .transpose()?,
@@ -209,19 +212,19 @@ impl Write<'_> {
 }
 
 /// Returns the distinct names that determine who may and may not vote, each with its kind.
-fn names<'a>(
+fn eligibility_names<'a>(
     row: &'a ExecutionRow,
     approval: &'a ApprovalRow,
 ) -> std::collections::BTreeSet<(&'static str, &'a str)> {
     let eligible = approval
-        .shown
+        .open_approval
         .eligible
         .iter()
         .map(|eligible| match eligible {
             Eligible::Grant(grant) => ("grant", grant.as_str()),
             Eligible::Principal(id) => ("principal", id.as_str()),
         });
-    let voted = approval.shown.votes.iter();
+    let voted = approval.open_approval.votes.iter();
     let voted = voted.map(|vote| ("voted", vote.by.as_str()));
     let requester = row.record.actor.iter();
     let requester = requester

@@ -1,12 +1,12 @@
 //! Incident rows. Incident events arrive in version order, so each one updates only its own rows.
 
-use contracts::{event::Event, ids::EventId, record::Recorded};
+use contracts::{event::Event, ids::EventId, record::RecordedEvent};
 
 use super::{Write, WriteError, signed};
 
 impl Write<'_> {
     /// Stores an incident or its resolution.
-    pub async fn incident(&mut self, recorded: &Recorded) -> Result<(), WriteError> {
+    pub async fn incident(&mut self, recorded: &RecordedEvent) -> Result<(), WriteError> {
         let aggregate = &recorded.subject.aggregate;
         let query = if let Event::IncidentRaised(raised) = &recorded.event {
             // If a version was written twice, the first event wins. The duplicate is reported as a separate

@@ -8,12 +8,12 @@ use contracts::{
     ids::StepId,
     operations::policy::Reevaluation,
     plan::Plan,
-    record::Recorded,
+    record::RecordedEvent,
 };
 use policy::{
     ENGINE_VERSION,
     engine::Engine,
-    judge::{judge_plan, judge_step},
+    judge::{evaluate_plan, evaluate_step},
 };
 
 /// The bundle that a verdict was based on.
@@ -51,10 +51,10 @@ pub fn plan(basis: &Basis<'_>, plan: Option<&Plan>, verified: &PlanVerified) -> 
         Ok(engine) => engine,
         Err(unknown) => return unknown,
     };
-    let Some(plan) = judged_on_facts(plan, verified) else {
+    let Some(plan) = plan_with_facts(plan, verified) else {
         return unknown("the plan was rejected before policy evaluation");
     };
-    let now = judge_plan(engine, &verified.facts, plan);
+    let now = evaluate_plan(engine, &verified.facts, plan);
     let differs = |id: &&StepId| !is_same(verified.steps.get(*id), now.steps.get(*id));
     let all = now.steps.keys().chain(verified.steps.keys());
     let mut steps: Vec<StepId> = all.filter(differs).cloned().collect();
@@ -89,19 +89,19 @@ pub fn step(
         let Some(provisional) = verified.steps.get(id) else {
             return unknown("the step has no initial verdict");
         };
-        let now = judge_step(engine, &verified.facts, id, &judged.facts, provisional);
+        let now = evaluate_step(engine, &verified.facts, id, &judged.facts, provisional);
         (Some(&judged.verdict), Some(now))
     } else {
-        let Some(plan) = judged_on_facts(compiled, verified) else {
+        let Some(plan) = plan_with_facts(compiled, verified) else {
             return unknown("the plan was rejected before policy evaluation");
         };
-        let mut now = judge_plan(engine, &verified.facts, plan);
+        let mut now = evaluate_plan(engine, &verified.facts, plan);
         (verified.steps.get(id), now.steps.remove(id))
     };
-    compared(recorded, now.as_ref())
+    compare_verdicts(recorded, now.as_ref())
 }
 
-fn compared(recorded: Option<&StepVerdict>, now: Option<&StepVerdict>) -> Reevaluation {
+fn compare_verdicts(recorded: Option<&StepVerdict>, now: Option<&StepVerdict>) -> Reevaluation {
     let same = is_same(recorded, now);
     let changed = now.filter(|_| !same);
     Reevaluation {
@@ -115,7 +115,7 @@ fn compared(recorded: Option<&StepVerdict>, now: Option<&StepVerdict>) -> Reeval
 }
 
 /// Returns the plan, unless no facts were recorded for it.
-pub fn judged_on_facts<'a>(plan: Option<&'a Plan>, verified: &PlanVerified) -> Option<&'a Plan> {
+pub fn plan_with_facts<'a>(plan: Option<&'a Plan>, verified: &PlanVerified) -> Option<&'a Plan> {
     plan.filter(|plan| !verified.facts.steps.is_empty() || plan.steps.is_empty())
 }
 
@@ -131,7 +131,7 @@ fn unknown(reason: &str) -> Reevaluation {
 }
 
 /// Returns the plan that a verdict applies to.
-pub fn plan_of<'a>(events: &'a [Recorded], verified: &PlanVerified) -> Option<&'a Plan> {
+pub fn plan_of<'a>(events: &'a [RecordedEvent], verified: &PlanVerified) -> Option<&'a Plan> {
     events.iter().rev().find_map(|recorded| {
         let Event::PlanCompiled(event) = &recorded.event else {
             return None;
@@ -144,6 +144,6 @@ fn is_same(recorded: Option<&StepVerdict>, now: Option<&StepVerdict>) -> bool {
     recorded
         .zip(now)
         .map_or(recorded == now, |(recorded, now)| {
-            recorded.decides_like(now)
+            recorded.is_same_decision(now)
         })
 }

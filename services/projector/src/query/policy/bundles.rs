@@ -8,9 +8,9 @@ use contracts::{
 };
 
 use crate::{
-    api::{Api, unreadable},
-    database::read::catalogue::AskedFor,
-    query::{Findings, cursor::List},
+    api::{Api, read_model_error},
+    database::read::catalogue::SubmittedBundle,
+    query::{Findings, cursor::ListId},
 };
 
 pub async fn list(
@@ -18,21 +18,21 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = List::of(OperationName::PolicyList, &principal.workspace, &input);
+    let pages = ListId::of(OperationName::PolicyList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     let before = |key: &str| key.parse().ok();
     let before = pages.read(input.cursor.as_deref(), before, &mut findings);
-    findings.none()?;
-    api.reached.at_least(input.at_least.as_ref()).await?;
+    findings.finish()?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
     let found = api
         .reader
         .bundles(&principal.workspace, before, limit)
         .await;
-    let page = found.map_err(|error| unreadable(&error))?;
+    let page = found.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
     Ok(ListOutput {
-        next_cursor: last.map(|(version, _)| pages.after(&version.to_string())),
+        next_cursor: last.map(|(version, _)| pages.cursor_after(&version.to_string())),
         items: page.items.into_iter().map(|(_, item)| item).collect(),
         total: page.total,
         position: Some(page.position),
@@ -40,12 +40,12 @@ pub async fn list(
 }
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    api.reached.at_least(input.at_least.as_ref()).await?;
-    let _turn = api.turns.take(principal).await?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let _turn = api.limiter.acquire(principal).await?;
     let (workspace, hash) = (&principal.workspace, input.hash.as_ref());
     let found = api.reader.policy(workspace, hash).await;
-    let (found, position) = found.map_err(|error| unreadable(&error))?;
-    let AskedFor {
+    let (found, position) = found.map_err(|error| read_model_error(&error))?;
+    let SubmittedBundle {
         summary,
         bundle,
         findings,

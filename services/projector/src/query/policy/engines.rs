@@ -18,24 +18,24 @@ use contracts::{
 use policy::{bounds, engine::Engine};
 
 use super::limited;
-use crate::turns::{Limits, Turn, Turns};
+use crate::turns::{Limits, QueryLimiter, QueryPermit};
 
 /// The maximum number of concurrent evaluations. Each occupies a CPU, and other services on the machine need CPU
 /// too.
-pub const JUDGED_AT_ONCE: usize = 2;
+pub const CONCURRENT_EVALUATIONS_MAX: usize = 2;
 
 const LIMITS: Limits = Limits {
-    of_all: JUDGED_AT_ONCE,
-    of_one: 1,
-    what: "policy explanations",
+    total: CONCURRENT_EVALUATIONS_MAX,
+    per_principal: 1,
+    description: "policy explanations",
 };
 
 /// The limits on simulations, which evaluate all recorded verdicts against a bundle and are slow. They have
 /// separate limits, so that they do not delay requests about a single verdict.
-const TRIALS: Limits = Limits {
-    of_all: 1,
-    of_one: 1,
-    what: "policy simulations",
+const SIMULATION_LIMITS: Limits = Limits {
+    total: 1,
+    per_principal: 1,
+    description: "policy simulations",
 };
 
 /// The maximum number of cached bundles. Users typically query only a few at a time.
@@ -57,63 +57,69 @@ pub enum Bundle {
 
 /// The bundle cache and the concurrency limits for evaluations.
 pub struct Engines {
-    loaded: Arc<Mutex<Loaded>>,
-    turns: Turns,
-    trials: Turns,
+    cache: Arc<Mutex<EngineCache>>,
+    explanations: QueryLimiter,
+    simulations: QueryLimiter,
     /// The budget usage of past steps under the most recently simulated bundle.
-    pub(super) limits: Arc<limited::Kept>,
+    pub(super) budget_cache: Arc<limited::UsageCache>,
 }
 
 /// An LRU cache of loaded bundles.
 #[derive(Default)]
-struct Loaded {
-    by_hash: BTreeMap<Digest, Kept>,
+struct EngineCache {
+    by_hash: BTreeMap<Digest, CachedEngine>,
     uses: u64,
     bytes: usize,
 }
 
-struct Kept {
+struct CachedEngine {
     engine: Arc<Engine>,
-    used: u64,
+    last_used: u64,
     bytes: usize,
 }
 
 impl Default for Engines {
     fn default() -> Self {
         Self {
-            loaded: Arc::default(),
-            turns: Turns::new(LIMITS),
-            trials: Turns::new(TRIALS),
-            limits: Arc::default(),
+            cache: Arc::default(),
+            explanations: QueryLimiter::new(LIMITS),
+            simulations: QueryLimiter::new(SIMULATION_LIMITS),
+            budget_cache: Arc::default(),
         }
     }
 }
 
 impl Engines {
     /// Returns the bundle with this hash if it is cached.
-    pub fn kept(&self, hash: &Digest) -> Option<Arc<Engine>> {
-        lock(&self.loaded).used(hash)
+    pub fn cached(&self, hash: &Digest) -> Option<Arc<Engine>> {
+        lock(&self.cache).touch(hash)
     }
 
     /// Acquires a turn for an explanation. Call this before reading any data for it.
-    pub async fn turn(&self, principal: &Principal) -> Result<Turn, Problem> {
-        self.turns.take(principal).await
+    pub async fn acquire_for_explanation(
+        &self,
+        principal: &Principal,
+    ) -> Result<QueryPermit, Problem> {
+        self.explanations.acquire(principal).await
     }
 
     /// Acquires a turn for a simulation. Call this before reading any data for it.
-    pub async fn trial(&self, principal: &Principal) -> Result<Turn, Problem> {
-        self.trials.take(principal).await
+    pub async fn acquire_for_simulation(
+        &self,
+        principal: &Principal,
+    ) -> Result<QueryPermit, Problem> {
+        self.simulations.acquire(principal).await
     }
 
     /// Runs `judge` with a bundle, or with `None` if the bundle is not recorded or fails to load.
-    pub async fn judge<T: Send + 'static>(
+    pub async fn evaluate<T: Send + 'static>(
         &self,
-        turn: Turn,
+        turn: QueryPermit,
         bundle: Option<Bundle>,
         judge: impl FnOnce(Option<&Engine>) -> T + Send + 'static,
     ) -> Result<T, Problem> {
-        let loaded = Arc::clone(&self.loaded);
-        let judging = turn.work(move || {
+        let loaded = Arc::clone(&self.cache);
+        let judging = turn.run_blocking(move || {
             let engine = bundle.and_then(|bundle| engine(&loaded, bundle));
             judge(engine.as_deref())
         });
@@ -122,15 +128,15 @@ impl Engines {
 
     /// Runs `judge` with a bundle that does not have to be recorded, or returns all of the bundle's validation
     /// errors.
-    pub async fn try_out<T: Send + 'static>(
+    pub async fn evaluate_candidate<T: Send + 'static>(
         &self,
-        turn: Turn,
+        turn: QueryPermit,
         hash: Digest,
         bundle: bundle::Bundle,
         judge: impl FnOnce(&Engine) -> T + Send + 'static,
     ) -> Result<Result<T, Vec<BundleFinding>>, Problem> {
-        let loaded = Arc::clone(&self.loaded);
-        let judging = turn.work(move || {
+        let loaded = Arc::clone(&self.cache);
+        let judging = turn.run_blocking(move || {
             // Check cached bundles too, because a rejection must not depend on the cache's contents.
             let too_much = bounds::findings(&bundle);
             if !too_much.is_empty() {
@@ -143,7 +149,7 @@ impl Engines {
     }
 }
 
-fn engine(loaded: &Mutex<Loaded>, bundle: Bundle) -> Option<Arc<Engine>> {
+fn engine(loaded: &Mutex<EngineCache>, bundle: Bundle) -> Option<Arc<Engine>> {
     let (hash, json) = match bundle {
         Bundle::Loaded(engine) => return Some(engine),
         Bundle::Recorded { hash, json } => (hash, json?),
@@ -156,41 +162,41 @@ fn engine(loaded: &Mutex<Loaded>, bundle: Bundle) -> Option<Arc<Engine>> {
 }
 
 fn load(
-    loaded: &Mutex<Loaded>,
+    loaded: &Mutex<EngineCache>,
     hash: Digest,
     bundle: &bundle::Bundle,
 ) -> Result<Arc<Engine>, Vec<BundleFinding>> {
     // Another request may have loaded it in the meantime.
-    if let Some(engine) = lock(loaded).used(&hash) {
+    if let Some(engine) = lock(loaded).touch(&hash) {
         return Ok(engine);
     }
     let engine = Arc::new(Engine::load(bundle)?);
     let texts = bundle.policies.values().chain([&bundle.schema]);
     let bytes = texts.map(String::len).sum();
-    lock(loaded).keep(hash, Arc::clone(&engine), bytes);
+    lock(loaded).insert(hash, Arc::clone(&engine), bytes);
     Ok(engine)
 }
 
-fn lock(loaded: &Mutex<Loaded>) -> MutexGuard<'_, Loaded> {
+fn lock(loaded: &Mutex<EngineCache>) -> MutexGuard<'_, EngineCache> {
     // The cache cannot be left in an inconsistent state, because nothing panics while holding this lock.
     loaded.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Loaded {
-    fn used(&mut self, hash: &Digest) -> Option<Arc<Engine>> {
+impl EngineCache {
+    fn touch(&mut self, hash: &Digest) -> Option<Arc<Engine>> {
         self.uses += 1;
         let kept = self.by_hash.get_mut(hash)?;
-        kept.used = self.uses;
+        kept.last_used = self.uses;
         Some(Arc::clone(&kept.engine))
     }
 
     /// Caches a bundle and evicts the least recently used ones.
-    fn keep(&mut self, hash: Digest, engine: Arc<Engine>, bytes: usize) {
+    fn insert(&mut self, hash: Digest, engine: Arc<Engine>, bytes: usize) {
         self.uses += 1;
         let used = self.uses;
-        let kept = Kept {
+        let kept = CachedEngine {
             engine,
-            used,
+            last_used: used,
             bytes,
         };
         self.bytes += bytes;
@@ -198,7 +204,7 @@ impl Loaded {
             self.bytes -= before.bytes;
         }
         while self.by_hash.len() > ENGINES_MAX || self.bytes > TEXT_BYTES_MAX {
-            let oldest = self.by_hash.iter().min_by_key(|(_, kept)| kept.used);
+            let oldest = self.by_hash.iter().min_by_key(|(_, kept)| kept.last_used);
             let Some(oldest) = oldest.map(|(hash, _)| *hash) else {
                 break;
             };

@@ -13,22 +13,22 @@ use contracts::{
     canonical::Digest,
     ids::{SkillKey, WorkspaceId},
     problem::{Code, Problem},
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 use journal::stored::Raw;
 use policy::{
     engine::Engine,
-    limits::past::{PastStep, Standings, span, standings},
+    limits::past::{PastStep, UsageByStep, required_time_range, simulate_usage},
 };
 use tokio::task::spawn_blocking;
 
-use super::{evaluated_at, last_verdict, second_verdicts, starts};
+use super::{evaluated_at, last_verdict, latest_reevaluations, step_start_times};
 use crate::{
-    api::{Api, unreadable},
+    api::{Api, read_model_error},
     database::read::{
-        executions::{Place, Span, Wanted},
-        verdicts::{OnRecord, RAN},
+        executions::{ExecutionCursor, ExecutionFilter, TimeRange},
+        verdicts::{EVENTS_WITHOUT_PLAN, RecordedExecution},
     },
 };
 
@@ -39,25 +39,25 @@ const EXECUTIONS_MAX: usize = 20_000;
 const PAGE: u32 = 500;
 
 /// How long before a budget window an execution may have been created for its steps to still count in that window.
-const WAITED_MS: i64 = 24 * 60 * 60 * 1000;
+const LOOKBACK_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// The cached result of the last simulation that had budgets.
 #[derive(Default)]
-pub struct Kept(Mutex<Option<Walked>>);
+pub struct UsageCache(Mutex<Option<CachedUsage>>);
 
 #[derive(Clone)]
-struct Walked {
+struct CachedUsage {
     bundle: Digest,
     workspace: WorkspaceId,
     span: (Timestamp, Timestamp),
-    standings: Arc<Standings>,
+    usage: Arc<UsageByStep>,
 }
 
 /// The budget data available to a simulation.
-pub enum Limited {
+pub enum BudgetData {
     /// The bundle has no budgets.
-    Nothing,
-    Known(Arc<Standings>),
+    NoBudgets,
+    Cached(Arc<UsageByStep>),
     /// The steps that still need to be processed.
     Steps {
         workspace: WorkspaceId,
@@ -67,50 +67,53 @@ pub enum Limited {
     TooMany,
 }
 
-impl Limited {
+impl BudgetData {
     /// Reads the data needed to compute budget usage for the steps of these executions.
-    pub async fn of(
+    pub async fn load(
         api: &Api,
         hash: Digest,
         bundle: &Bundle,
         workspace: &WorkspaceId,
-        executions: &[OnRecord],
+        executions: &[RecordedExecution],
     ) -> Result<Self, Problem> {
-        let places = || executions.iter().map(|it| it.place.at);
+        let places = || executions.iter().map(|it| it.cursor.at);
         let (Some(from), Some(to)) = (places().min(), places().max()) else {
-            return Ok(Self::Nothing);
+            return Ok(Self::NoBudgets);
         };
-        let Some(span) = span(bundle, from, to) else {
-            return Ok(Self::Nothing);
+        let Some(span) = required_time_range(bundle, from, to) else {
+            return Ok(Self::NoBudgets);
         };
-        if let Some(standings) = api.engines.limits.get(hash, workspace, span) {
-            return Ok(Self::Known(standings));
+        if let Some(standings) = api.engines.budget_cache.get(hash, workspace, span) {
+            return Ok(Self::Cached(standings));
         }
         let (begin, end) = span;
-        let of = Wanted {
-            created: Span {
-                from: Some(Timestamp::from_millis(begin.as_millis() - WAITED_MS)),
+        let of = ExecutionFilter {
+            created: TimeRange {
+                from: Some(Timestamp::from_millis(begin.as_millis() - LOOKBACK_MS)),
                 to: Some(end),
             },
-            ..Wanted::all(workspace.clone())
+            ..ExecutionFilter::all(workspace.clone())
         };
         let limits = bundle.limits.values().flat_map(|limit| &limit.of);
         let skills = limits.filter_map(|of| of.split('/').next()?.parse().ok());
         let skills: BTreeSet<SkillKey> = skills.collect();
         let (mut steps, mut seen) = (Vec::new(), BTreeSet::new());
         for skill in skills {
-            let of = Wanted {
+            let of = ExecutionFilter {
                 skill: Some(skill),
                 ..of.clone()
             };
-            let mut after: Option<Place> = None;
+            let mut after: Option<ExecutionCursor> = None;
             loop {
-                let found = api.reader.verdicts(RAN, &of, after, PAGE).await;
-                let found = found.map_err(|error| unreadable(&error))?;
-                after = found.executions.last().map(|last| last.place);
+                let found = api
+                    .reader
+                    .verdicts(EVENTS_WITHOUT_PLAN, &of, after, PAGE)
+                    .await;
+                let found = found.map_err(|error| read_model_error(&error))?;
+                after = found.executions.last().map(|last| last.cursor);
                 // An execution may use several of the skills.
                 let new = found.executions.into_iter();
-                let new: Vec<_> = new.filter(|it| seen.insert(it.place.id)).collect();
+                let new: Vec<_> = new.filter(|it| seen.insert(it.cursor.id)).collect();
                 if seen.len() > EXECUTIONS_MAX {
                     return Ok(Self::TooMany);
                 }
@@ -130,21 +133,26 @@ impl Limited {
     }
 
     /// Returns the budget usage, computing it if it is not cached. Returns `None` if there are too many executions.
-    pub fn standings(self, engine: &Engine, hash: Digest, kept: &Kept) -> Option<Arc<Standings>> {
+    pub fn usage(
+        self,
+        engine: &Engine,
+        hash: Digest,
+        kept: &UsageCache,
+    ) -> Option<Arc<UsageByStep>> {
         match self {
-            Self::Nothing => Some(Arc::default()),
-            Self::Known(standings) => Some(standings),
+            Self::NoBudgets => Some(Arc::default()),
+            Self::Cached(standings) => Some(standings),
             Self::Steps {
                 workspace,
                 span,
                 steps,
             } => {
-                let standings = Arc::new(standings(engine, steps));
-                kept.keep(Walked {
+                let standings = Arc::new(simulate_usage(engine, steps));
+                kept.store(CachedUsage {
                     bundle: hash,
                     workspace,
                     span,
-                    standings: Arc::clone(&standings),
+                    usage: Arc::clone(&standings),
                 });
                 Some(standings)
             }
@@ -153,32 +161,32 @@ impl Limited {
     }
 }
 
-impl Kept {
+impl UsageCache {
     fn get(
         &self,
         hash: Digest,
         workspace: &WorkspaceId,
         (from, to): (Timestamp, Timestamp),
-    ) -> Option<Arc<Standings>> {
+    ) -> Option<Arc<UsageByStep>> {
         let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let kept = kept.as_ref()?;
         let is_same = kept.bundle == hash && kept.workspace == *workspace;
         let is_within = kept.span.0 <= from && to <= kept.span.1;
-        (is_same && is_within).then(|| Arc::clone(&kept.standings))
+        (is_same && is_within).then(|| Arc::clone(&kept.usage))
     }
 
-    fn keep(&self, walked: Walked) {
+    fn store(&self, walked: CachedUsage) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(walked);
     }
 }
 
 /// Returns the steps of an execution, each with its latest verdict.
-fn steps_of(execution: &OnRecord) -> Vec<PastStep> {
-    let events: Vec<Recorded> = execution.events.iter().flat_map(Raw::decode).collect();
+fn steps_of(execution: &RecordedExecution) -> Vec<PastStep> {
+    let events: Vec<RecordedEvent> = execution.events.iter().flat_map(Raw::decode).collect();
     let Some(verified) = last_verdict(&events) else {
         return Vec::new();
     };
-    let (second, started) = (second_verdicts(&events), starts(&events));
+    let (second, started) = (latest_reevaluations(&events), step_start_times(&events));
     let plan = Arc::new(verified.facts.clone());
     let steps = verified.facts.steps.iter().filter_map(|(id, facts)| {
         let first = verified.steps.get(id)?;
@@ -188,14 +196,14 @@ fn steps_of(execution: &OnRecord) -> Vec<PastStep> {
         };
         let start = started.get(id).copied();
         Some(PastStep {
-            execution: execution.place.id,
+            execution: execution.cursor.id,
             id: id.clone(),
             plan: Arc::clone(&plan),
             facts: facts.clone(),
             at: evaluated_at(facts, at, start),
-            was: was.verdict,
+            recorded_verdict: was.verdict,
             has_started: start.is_some(),
-            counted: second
+            reserved_budgets: second
                 .get(id)
                 .map(|it| it.counts.clone())
                 .unwrap_or_default(),

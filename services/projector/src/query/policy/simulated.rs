@@ -14,31 +14,33 @@ use contracts::{
     },
     plan::{RiskTier, Verdict},
     problem::{Code, Problem},
-    record::Recorded,
+    record::RecordedEvent,
     registry::OperationName,
     time::Timestamp,
 };
 use journal::stored::Raw;
 use policy::{
     engine::Engine,
-    judge::{judge_plan, judge_step},
-    limits::past::Standings,
+    judge::{evaluate_plan, evaluate_step},
+    limits::past::UsageByStep,
 };
 use tokio::time::Instant;
 
-use super::{again, evaluated_at, last_verdict, limited::Limited, second_verdicts, starts};
+use super::{
+    again, evaluated_at, last_verdict, latest_reevaluations, limited::BudgetData, step_start_times,
+};
 use crate::{
-    api::{Api, unreadable},
+    api::{Api, read_model_error},
     database::read::{
-        executions::{Place, Span, Wanted},
-        verdicts::{JUDGED, OnRecord},
+        executions::{ExecutionCursor, ExecutionFilter, TimeRange},
+        verdicts::{REEVALUATION_EVENTS, RecordedExecution},
     },
-    query::{Findings, cursor::List, execution},
+    query::{Findings, cursor::ListId, execution},
 };
 
 /// The time limit for one page, after which the remaining executions are left for the next request. A bundle may
 /// have a thousand policies, and a plan many steps.
-const PATIENCE: Duration = Duration::from_secs(2);
+const PAGE_TIME_LIMIT: Duration = Duration::from_secs(2);
 
 /// The size limit for the changes in one page, so that a response fits in one NATS message.
 const BYTES_MAX: usize = 512 * 1024;
@@ -54,125 +56,142 @@ pub async fn simulate(
         let path = format!("/bundle{}", error.path);
         findings.add(&path, INVALID_VALUE, error.to_string());
     }
-    let pages = List::of(OperationName::PolicySimulate, &principal.workspace, &input);
+    let pages = ListId::of(OperationName::PolicySimulate, &principal.workspace, &input);
     let limit = findings.limit(input.limit);
-    let after = pages.read(input.cursor.as_deref(), execution::place, &mut findings);
-    findings.none()?;
+    let after = pages.read(
+        input.cursor.as_deref(),
+        execution::parse_cursor,
+        &mut findings,
+    );
+    findings.finish()?;
     let hash = hash.map_err(|_| Problem::of(Code::Internal))?;
-    api.reached.at_least(input.at_least.as_ref()).await?;
-    let wanted = Wanted {
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let wanted = ExecutionFilter {
         ids: input.execution_id.into_iter().collect(),
         skill: input.skill_key,
-        created: Span {
+        created: TimeRange {
             from: input.created_from,
             to: input.created_to,
         },
-        ..Wanted::all(principal.workspace.clone())
+        ..ExecutionFilter::all(principal.workspace.clone())
     };
-    let turn = api.engines.trial(principal).await?;
-    let found = api.reader.verdicts(JUDGED, &wanted, after, limit).await;
-    let found = found.map_err(|error| unreadable(&error))?;
-    let is_filtered = wanted.skill.is_some() || wanted.created != Span::default();
+    let turn = api.engines.acquire_for_simulation(principal).await?;
+    let found = api
+        .reader
+        .verdicts(REEVALUATION_EVENTS, &wanted, after, limit)
+        .await;
+    let found = found.map_err(|error| read_model_error(&error))?;
+    let is_filtered = wanted.skill.is_some() || wanted.created != TimeRange::default();
     if found.executions.is_empty() && !wanted.ids.is_empty() && !is_filtered && after.is_none() {
         return Err(Problem::of(Code::ExecutionNotFound).with_position(found.position));
     }
     let (executions, more) = (found.executions, found.more);
     let workspace = &principal.workspace;
-    let limited = Limited::of(api, hash, &input.bundle, workspace, &executions).await?;
-    let kept = Arc::clone(&api.engines.limits);
+    let limited = BudgetData::load(api, hash, &input.bundle, workspace, &executions).await?;
+    let kept = Arc::clone(&api.engines.budget_cache);
     let judge = move |engine: &Engine| {
-        let trial = Trial {
+        let trial = CandidateBundle {
             engine,
             hash,
-            standings: limited.standings(engine, hash, &kept),
+            budget_usage: limited.usage(engine, hash, &kept),
         };
-        Page::judge(&trial, &executions, more)
+        Page::evaluate(&trial, &executions, more)
     };
-    let judged = api.engines.try_out(turn, hash, input.bundle, judge).await?;
-    let page = judged.map_err(refused)?;
+    let judged = api
+        .engines
+        .evaluate_candidate(turn, hash, input.bundle, judge)
+        .await?;
+    let page = judged.map_err(invalid_bundle_error)?;
     Ok(SimulateOutput {
         hash,
-        judged: page.judged,
+        judged: page.evaluated,
         provisional: page.provisional,
         changed: page.changed,
-        not_judged: page.not_judged,
+        not_judged: page.not_evaluated,
         next_cursor: page
-            .goes_on_after
-            .map(|place| pages.after(&execution::key_of(place))),
+            .next_after
+            .map(|place| pages.cursor_after(&execution::key_of(place))),
         position: Some(found.position),
     })
 }
 
-fn refused(findings: Vec<BundleFinding>) -> Problem {
+fn invalid_bundle_error(findings: Vec<BundleFinding>) -> Problem {
     let findings = findings.into_iter().map(Into::into);
     Problem::of(Code::PolicyRefused).with_findings(findings.collect())
 }
 
 /// The bundle being simulated.
-struct Trial<'a> {
+struct CandidateBundle<'a> {
     engine: &'a Engine,
     hash: Digest,
     /// The usage of its budgets at the time of each past step, or `None` if there was too much activity to compute
     /// it.
-    standings: Option<Arc<Standings>>,
+    budget_usage: Option<Arc<UsageByStep>>,
 }
 
 #[derive(Default)]
 struct Page {
-    judged: u32,
+    evaluated: u32,
     provisional: u32,
     changed: Vec<ChangedVerdict>,
-    not_judged: Vec<NotJudged>,
+    not_evaluated: Vec<NotJudged>,
     /// The position after which the next page starts, or `None` if no executions remain.
-    goes_on_after: Option<Place>,
+    next_after: Option<ExecutionCursor>,
 }
 
 impl Page {
-    fn judge(trial: &Trial<'_>, executions: &[OnRecord], more: bool) -> Self {
+    fn evaluate(trial: &CandidateBundle<'_>, executions: &[RecordedExecution], more: bool) -> Self {
         let (began, mut bytes) = (Instant::now(), 0);
         let mut page = Self::default();
-        for (at, OnRecord { place, events }) in executions.iter().enumerate() {
+        for (
+            at,
+            RecordedExecution {
+                cursor: place,
+                events,
+            },
+        ) in executions.iter().enumerate()
+        {
             // Unreadable events are skipped.
             let events: Vec<_> = events.iter().flat_map(Raw::decode).collect();
-            match trial.judged_again(place.id, &events) {
+            match trial.reevaluate(place.id, &events) {
                 None => {}
-                Some(Err(reason)) => page.not_judged.push(NotJudged {
+                Some(Err(reason)) => page.not_evaluated.push(NotJudged {
                     execution_id: place.id,
                     reason: reason.to_owned(),
                 }),
                 Some(Ok(steps)) => {
-                    page.judged += 1;
+                    page.evaluated += 1;
                     page.provisional += u32::from(steps.values().any(|step| step.now.dynamic));
-                    if let Some(changed) = changed(*place, steps) {
+                    if let Some(changed) = find_changes(*place, steps) {
                         bytes += serde_json::to_vec(&changed).map_or(0, |json| json.len());
                         page.changed.push(changed);
                     }
                 }
             }
             let is_last = at + 1 == executions.len();
-            if !is_last && (began.elapsed() > PATIENCE || bytes > BYTES_MAX) {
-                page.goes_on_after = Some(*place);
+            if !is_last && (began.elapsed() > PAGE_TIME_LIMIT || bytes > BYTES_MAX) {
+                page.next_after = Some(*place);
                 return page;
             }
         }
         let last = executions.last().filter(|_| more);
-        page.goes_on_after = last.map(|last| last.place);
+        page.next_after = last.map(|last| last.cursor);
         page
     }
 }
 
 type Steps = BTreeMap<StepId, ChangedStep>;
 
-impl Trial<'_> {
+impl CandidateBundle<'_> {
     /// Returns the last recorded verdict and the simulated verdict for each step, or `None` if the plan has no
     /// verdict. The error explains why the plan cannot be reevaluated.
-    fn judged_again(
+    fn reevaluate(
         &self,
         execution: ExecutionId,
-        events: &[Recorded],
+        events: &[RecordedEvent],
     ) -> Option<Result<Steps, &'static str>> {
         let verified = last_verdict(events)?;
-        let Some(plan) = again::judged_on_facts(again::plan_of(events, verified), verified) else {
+        let Some(plan) = again::plan_with_facts(again::plan_of(events, verified), verified) else {
             return Some(Err(
                 "the plan is unreadable or was rejected before policy evaluation",
             ));
@@ -182,7 +201,7 @@ impl Trial<'_> {
                 "the recorded facts have a different version than this build uses",
             ));
         }
-        let (second, started) = (second_verdicts(events), starts(events));
+        let (second, started) = (latest_reevaluations(events), step_start_times(events));
         let mut facts = verified.facts.clone();
         let mut last = BTreeMap::new();
         for (id, first) in &mut facts.steps {
@@ -191,7 +210,8 @@ impl Trial<'_> {
                 None => (&*first, verified.verified_at, verified.policy_version),
             };
             let at = evaluated_at(step, at, started.get(id).copied());
-            let Some(step) = self.given_then((execution, id), step.clone(), at, policy) else {
+            let Some(step) = self.historical_facts((execution, id), step.clone(), at, policy)
+            else {
                 return Some(Err(
                     "too much activity in the budget's hour, day or month to reconstruct its usage",
                 ));
@@ -200,7 +220,7 @@ impl Trial<'_> {
             first.limits.clone_from(&step.limits);
             last.insert(id.clone(), step);
         }
-        let steps = judge_plan(Some(self.engine), &facts, plan).steps;
+        let steps = evaluate_plan(Some(self.engine), &facts, plan).steps;
         let steps = steps.into_iter().filter_map(|(id, first)| {
             let recorded = verified.steps.get(&id)?;
             let second = second.get(&id);
@@ -210,7 +230,7 @@ impl Trial<'_> {
             let is_again = |step: &StepFacts| step.inputs_known && first.dynamic && is_other;
             let step = last.get(&id);
             let now = match step.filter(|step| second.is_some() || is_again(step)) {
-                Some(step) => judge_step(Some(self.engine), &facts, &id, step, &first),
+                Some(step) => evaluate_step(Some(self.engine), &facts, &id, step, &first),
                 None => first,
             };
             Some((id, ChangedStep { was, now }))
@@ -220,7 +240,7 @@ impl Trial<'_> {
 
     /// Returns the facts that the bundle would have received for a step. If the bundle made the original decision,
     /// these are the recorded facts.
-    fn given_then(
+    fn historical_facts(
         &self,
         id: (ExecutionId, &StepId),
         step: StepFacts,
@@ -230,17 +250,17 @@ impl Trial<'_> {
         if policy == Some(self.hash) {
             return Some(step);
         }
-        let standings = self.standings.clone().unwrap_or_default();
-        self.engine.given_then(id, step, at, &standings)
+        let standings = self.budget_usage.clone().unwrap_or_default();
+        self.engine.historical_facts(id, step, at, &standings)
     }
 }
 
 /// Returns the changes, or `None` if every verdict is unchanged.
-fn changed(place: Place, mut steps: Steps) -> Option<ChangedVerdict> {
+fn find_changes(place: ExecutionCursor, mut steps: Steps) -> Option<ChangedVerdict> {
     let was = strictest(steps.values().map(|step| &step.was));
     let now = strictest(steps.values().map(|step| &step.now));
-    steps.retain(|_, step| change(step).is_some());
-    let changes = steps.values().filter_map(change);
+    steps.retain(|_, step| classify_change(step).is_some());
+    let changes = steps.values().filter_map(classify_change);
     Some(ChangedVerdict {
         // A looser verdict on one step is not offset by a stricter verdict on another.
         change: changes.min()?,
@@ -253,7 +273,7 @@ fn changed(place: Place, mut steps: Steps) -> Option<ChangedVerdict> {
 }
 
 /// Compares two verdicts. Different reasons or policies for the same verdict do not count as a change.
-fn change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
+fn classify_change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
     let of = |order: Ordering| match order {
         Ordering::Less => Some(Change::Looser),
         Ordering::Equal => None,

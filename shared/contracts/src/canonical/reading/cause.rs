@@ -1,25 +1,25 @@
 //! Explains JSON syntax errors in terms of what the user wrote. A parser reports only what it expected, so it never
 //! identifies a comment or a Markdown code fence.
 
-use super::{Unreadable, text};
+use super::{JsonParseError, text};
 
 const FENCE: &str = "```";
 
 /// Determines the cause of a syntax error from the text at the position where the parser stopped.
-pub(super) fn of(json: &[u8], error: &serde_json::Error) -> Unreadable {
+pub(super) fn of(json: &[u8], error: &serde_json::Error) -> JsonParseError {
     let (line, column) = (error.line(), error.column());
-    let why = well_known(json, line, column).map_or_else(|| without_place(error), str::to_owned);
-    Unreadable::NotJson { why, line, column }
+    let why = well_known(json, line, column).map_or_else(|| strip_location(error), str::to_owned);
+    JsonParseError::NotJson { why, line, column }
 }
 
-fn without_place(error: &serde_json::Error) -> String {
+fn strip_location(error: &serde_json::Error) -> String {
     let said = error.to_string();
     let place = format!(" at line {} column {}", error.line(), error.column());
     said.strip_suffix(&place).unwrap_or(&said).to_owned()
 }
 
 fn well_known(json: &[u8], line: usize, column: usize) -> Option<&'static str> {
-    if text::is_marked(json) || text::is_unmarked(json) {
+    if text::has_utf16_bom(json) || text::is_utf16_without_bom(json) {
         return Some("the document is encoded in UTF-16; send UTF-8");
     }
     if json.trim_ascii().is_empty() {
@@ -31,7 +31,9 @@ fn well_known(json: &[u8], line: usize, column: usize) -> Option<&'static str> {
     // The parser may or may not have consumed the first unexpected character.
     let places = [column.saturating_sub(1), column.saturating_sub(2)];
     let mut rests = places.iter().filter_map(|start| here.get(*start..));
-    rests.find_map(at).or_else(|| is_yaml(json).then_some(YAML))
+    rests
+        .find_map(at)
+        .or_else(|| is_yaml(json).then_some(YAML_HINT))
 }
 
 fn at(rest: &[u8]) -> Option<&'static str> {
@@ -54,7 +56,7 @@ fn at(rest: &[u8]) -> Option<&'static str> {
     }
 }
 
-const YAML: &str = "the document appears to be YAML; convert it to JSON";
+const YAML_HINT: &str = "the document appears to be YAML; convert it to JSON";
 
 /// Returns whether the first significant line is a YAML field or list item.
 fn is_yaml(json: &[u8]) -> bool {

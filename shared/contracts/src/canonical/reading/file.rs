@@ -19,7 +19,7 @@ pub struct Document {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidDocument {
     #[error(transparent)]
-    Encoding(#[from] text::NotText),
+    Encoding(#[from] text::TextDecodeError),
     #[error("invalid YAML: {0}")]
     Yaml(String),
 }
@@ -33,12 +33,12 @@ pub fn read(path: &Path) -> std::io::Result<Document> {
 /// Decodes a document. It is YAML if its name ends in `.yaml` or `.yml`, and JSON if it ends in `.json`. Otherwise
 /// it is YAML if its first line, apart from comments, has the form `key:` or `---`.
 pub fn decode(bytes: &[u8], name: &Path) -> Result<Document, InvalidDocument> {
-    let text = text::decoded(bytes)?;
+    let text = text::decode_text(bytes)?;
     let extension = name.extension().map(std::ffi::OsStr::to_ascii_lowercase);
     let is_converted = match extension.as_ref().and_then(|it| it.to_str()) {
         Some("yaml" | "yml") => !text.trim().is_empty(),
         Some("json") => false,
-        Some(_) | None => begins_like_yaml(&text),
+        Some(_) | None => looks_like_yaml(&text),
     };
     let json = if is_converted {
         from_yaml(&text).map_err(InvalidDocument::Yaml)?.to_string()
@@ -48,7 +48,7 @@ pub fn decode(bytes: &[u8], name: &Path) -> Result<Document, InvalidDocument> {
     Ok(Document { json, is_converted })
 }
 
-fn begins_like_yaml(text: &str) -> bool {
+fn looks_like_yaml(text: &str) -> bool {
     let mut lines = text.lines().map(str::trim);
     let first = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
     first.is_some_and(|line| {

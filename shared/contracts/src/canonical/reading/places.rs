@@ -4,10 +4,10 @@
 use std::{collections::BTreeMap, fmt};
 
 use super::Digits;
-use crate::{canonical::ecmascript, plan::Finding};
+use crate::{canonical::format_ecmascript, plan::Finding};
 
 /// The maximum number of errors reported. Users are unlikely to fix more than this before retrying.
-const FAULTS_MAX: usize = 100;
+const ERRORS_MAX: usize = 100;
 
 /// The maximum length of a number quoted in a message. The number itself may have any length.
 const QUOTED_CHARS_MAX: usize = 40;
@@ -16,43 +16,43 @@ const QUOTED_CHARS_MAX: usize = 40;
 const DIGITS_MAX: usize = 17;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fault {
+pub struct ContentError {
     /// JSON pointer.
     pub path: String,
     /// The line number, starting at 1.
     pub line: usize,
-    pub kind: Kind,
+    pub kind: ContentErrorKind,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Kind {
+pub enum ContentErrorKind {
     /// A duplicate field. Parsers differ in which occurrence they use.
-    Twice { first_line: usize },
+    DuplicateField { first_line: usize },
     /// A number that would change when it is parsed.
-    NotExact { number: String },
+    InexactNumber { number: String },
 }
 
-impl Fault {
+impl ContentError {
     pub const fn code(&self) -> &'static str {
         match self.kind {
-            Kind::Twice { .. } => "DUPLICATE_MEMBER",
-            Kind::NotExact { .. } => "NUMBER_NOT_EXACT",
+            ContentErrorKind::DuplicateField { .. } => "DUPLICATE_MEMBER",
+            ContentErrorKind::InexactNumber { .. } => "NUMBER_NOT_EXACT",
         }
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for ContentError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let line = self.line;
         match &self.kind {
-            Kind::Twice { first_line } if *first_line == line => {
+            ContentErrorKind::DuplicateField { first_line } if *first_line == line => {
                 write!(f, "duplicate field on line {line}; remove one occurrence")
             }
-            Kind::Twice { first_line } => write!(
+            ContentErrorKind::DuplicateField { first_line } => write!(
                 f,
                 "duplicate field on lines {first_line} and {line}; remove one occurrence"
             ),
-            Kind::NotExact { number } => write!(
+            ContentErrorKind::InexactNumber { number } => write!(
                 f,
                 "{number} on line {line} has too many digits to be represented exactly; send it as a string"
             ),
@@ -60,8 +60,8 @@ impl fmt::Display for Fault {
     }
 }
 
-impl From<&Fault> for Finding {
-    fn from(fault: &Fault) -> Self {
+impl From<&ContentError> for Finding {
+    fn from(fault: &ContentError) -> Self {
         Self {
             path: fault.path.clone(),
             code: fault.code().to_owned(),
@@ -71,7 +71,7 @@ impl From<&Fault> for Finding {
 }
 
 /// Formats the errors as a string, one per line.
-pub(super) fn told(faults: &[Fault]) -> String {
+pub(super) fn told(faults: &[ContentError]) -> String {
     let each = faults
         .iter()
         .map(|fault| format!("`{}`: {fault}", fault.path));
@@ -79,19 +79,23 @@ pub(super) fn told(faults: &[Fault]) -> String {
 }
 
 /// Returns the errors in a syntactically valid JSON document.
-pub(super) fn faults(json: &[u8], digits: Digits) -> Vec<Fault> {
+pub(super) fn find_errors(json: &[u8], digits: Digits) -> Vec<ContentError> {
     let mut faults = Vec::new();
-    let mut walk = Walk::new(json);
+    let mut walk = JsonScanner::new(json);
     walk.value(&mut |found| {
-        let kind = match found.what {
-            What::Again { first_line } => Kind::Twice { first_line },
-            What::Number(text) if !is_kept(text, digits) => Kind::NotExact {
-                number: quoted(text),
-            },
-            What::Number(_) | What::Other => return,
+        let kind = match found.kind {
+            ScannedKind::DuplicateField { first_line } => {
+                ContentErrorKind::DuplicateField { first_line }
+            }
+            ScannedKind::Number(text) if !round_trips(text, digits) => {
+                ContentErrorKind::InexactNumber {
+                    number: truncate_number(text),
+                }
+            }
+            ScannedKind::Number(_) | ScannedKind::Other => return,
         };
-        if faults.len() < FAULTS_MAX {
-            faults.push(Fault {
+        if faults.len() < ERRORS_MAX {
+            faults.push(ContentError {
                 path: found.path.to_owned(),
                 line: found.line,
                 kind,
@@ -103,12 +107,12 @@ pub(super) fn faults(json: &[u8], digits: Digits) -> Vec<Fault> {
 
 /// Returns the numbers in a JSON document, each with its offset.
 pub(in crate::canonical) fn numbers(json: &[u8]) -> impl Iterator<Item = (usize, &str)> {
-    let mut walk = Walk::new(json);
+    let mut walk = JsonScanner::new(json);
     std::iter::from_fn(move || {
         loop {
             match walk.ahead()? {
                 b'"' => {
-                    walk.quoted();
+                    walk.scan_string();
                 }
                 b'-' | b'0'..=b'9' => return Some((walk.at, walk.number())),
                 _ => walk.at += 1,
@@ -120,7 +124,7 @@ pub(in crate::canonical) fn numbers(json: &[u8]) -> impl Iterator<Item = (usize,
 /// Returns the line of the value at a JSON pointer, or of its nearest ancestor if the value does not exist.
 pub fn line(json: &str, pointer: &str) -> usize {
     let mut nearest = (0, 1);
-    let mut walk = Walk::new(json.as_bytes());
+    let mut walk = JsonScanner::new(json.as_bytes());
     walk.value(&mut |found| {
         let rest = pointer.strip_prefix(found.path);
         let is_around = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
@@ -132,30 +136,30 @@ pub fn line(json: &str, pointer: &str) -> usize {
 }
 
 /// A value found during the walk.
-struct Found<'a> {
+struct ScannedItem<'a> {
     path: &'a str,
     line: usize,
-    what: What<'a>,
+    kind: ScannedKind<'a>,
 }
 
-enum What<'a> {
+enum ScannedKind<'a> {
     Number(&'a str),
     /// A field whose name already appeared in the same object.
-    Again {
+    DuplicateField {
         first_line: usize,
     },
     Other,
 }
 
 /// A scanner for JSON that is known to be well-formed. It performs no validation.
-struct Walk<'a> {
+struct JsonScanner<'a> {
     json: &'a [u8],
     at: usize,
     line: usize,
     path: String,
 }
 
-impl<'a> Walk<'a> {
+impl<'a> JsonScanner<'a> {
     fn new(json: &'a [u8]) -> Self {
         Self {
             json,
@@ -192,7 +196,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Consumes a string, including its quotes.
-    fn quoted(&mut self) -> &'a [u8] {
+    fn scan_string(&mut self) -> &'a [u8] {
         let start = self.at;
         self.at += 1;
         while let Some(byte) = self.json.get(self.at) {
@@ -206,41 +210,41 @@ impl<'a> Walk<'a> {
         self.json.get(start..self.at).unwrap_or_default()
     }
 
-    fn tell(&self, what: What<'_>, told: &mut impl FnMut(Found<'_>)) {
-        told(Found {
+    fn emit(&self, what: ScannedKind<'_>, told: &mut impl FnMut(ScannedItem<'_>)) {
+        told(ScannedItem {
             path: &self.path,
             line: self.line,
-            what,
+            kind: what,
         });
     }
 
-    fn value(&mut self, told: &mut impl FnMut(Found<'_>)) {
+    fn value(&mut self, told: &mut impl FnMut(ScannedItem<'_>)) {
         match self.ahead() {
             Some(b'-' | b'0'..=b'9') => {
                 let number = self.number();
-                self.tell(What::Number(number), told);
+                self.emit(ScannedKind::Number(number), told);
             }
             Some(open @ (b'{' | b'[')) => {
-                self.tell(What::Other, told);
+                self.emit(ScannedKind::Other, told);
                 self.at += 1;
                 if open == b'{' {
-                    self.members(told);
+                    self.scan_fields(told);
                 } else {
-                    self.items(told);
+                    self.scan_items(told);
                 }
             }
             Some(b'"') => {
-                self.tell(What::Other, told);
-                self.quoted();
+                self.emit(ScannedKind::Other, told);
+                self.scan_string();
             }
             Some(_) | None => {
-                self.tell(What::Other, told);
+                self.emit(ScannedKind::Other, told);
                 self.take(|byte| byte.is_ascii_alphabetic());
             }
         }
     }
 
-    fn items(&mut self, told: &mut impl FnMut(Found<'_>)) {
+    fn scan_items(&mut self, told: &mut impl FnMut(ScannedItem<'_>)) {
         let mut index = 0_usize;
         while let Some(byte) = self.ahead() {
             match byte {
@@ -257,7 +261,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    fn members(&mut self, told: &mut impl FnMut(Found<'_>)) {
+    fn scan_fields(&mut self, told: &mut impl FnMut(ScannedItem<'_>)) {
         let mut lines: BTreeMap<String, usize> = BTreeMap::new();
         while let Some(byte) = self.ahead() {
             match byte {
@@ -266,12 +270,13 @@ impl<'a> Walk<'a> {
                     return;
                 }
                 b'"' => {
-                    let name: String = serde_json::from_slice(self.quoted()).unwrap_or_default();
+                    let name: String =
+                        serde_json::from_slice(self.scan_string()).unwrap_or_default();
                     let line = self.line;
                     let first = lines.get(&name).copied();
                     self.within(&name, |walk| {
                         if let Some(first_line) = first {
-                            walk.tell(What::Again { first_line }, told);
+                            walk.emit(ScannedKind::DuplicateField { first_line }, told);
                         }
                         // Skip the colon.
                         walk.ahead();
@@ -296,7 +301,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-fn quoted(number: &str) -> String {
+fn truncate_number(number: &str) -> String {
     match number.char_indices().nth(QUOTED_CHARS_MAX) {
         Some((end, _)) => format!("{}…", number.get(..end).unwrap_or_default()),
         None => number.to_owned(),
@@ -304,8 +309,8 @@ fn quoted(number: &str) -> String {
 }
 
 /// Returns whether a number survives parsing unchanged. All 64-bit integers do.
-pub(super) fn is_kept(text: &str, digits: Digits) -> bool {
-    if digits != Digits::Kept || text.parse::<i64>().is_ok() || text.parse::<u64>().is_ok() {
+pub(super) fn round_trips(text: &str, digits: Digits) -> bool {
+    if digits != Digits::Exact || text.parse::<i64>().is_ok() || text.parse::<u64>().is_ok() {
         return true;
     }
     let Ok(read) = text.parse::<f64>() else {
@@ -316,7 +321,7 @@ pub(super) fn is_kept(text: &str, digits: Digits) -> bool {
     };
     let is_written = |again: &str| Decimal::of(again).as_ref() == Some(&written);
     // Languages differ in which of two equally short and equally close representations they print.
-    let is_shortest = || is_written(&ecmascript(read)) || is_written(&format!("{read:e}"));
+    let is_shortest = || is_written(&format_ecmascript(read)) || is_written(&format!("{read:e}"));
     let count = written.digits.len();
     let is_spelt = || is_written(&format!("{read:.*e}", count.saturating_sub(1)));
     is_shortest() || (count <= DIGITS_MAX && is_spelt())

@@ -4,7 +4,7 @@
 use schemars::Schema;
 use serde_json::json;
 
-use super::{Grant, InputVisitor, Kind, Operation, Section, Variation, errors};
+use super::{Grant, GrantVariation, InputVisitor, Kind, Operation, Section, errors};
 use crate::{
     event::EventName,
     operations::{
@@ -14,8 +14,8 @@ use crate::{
     problem::Code,
     registry::{
         examples::{
-            self, BLOCK, EXECUTION, HELD, INCIDENT, INPUTS_DIGEST, INTENT, PERSON, PLAN, PLAN_HASH,
-            READS, TOKEN, WORKSPACE,
+            self, BLOCK, EXECUTION, HOLD_SCOPE, INCIDENT, INPUTS_DIGEST, INTENT, PLAN, PLAN_HASH,
+            PRINCIPAL, READ_POLICY, TOKEN, WORKSPACE,
         },
         schema,
     },
@@ -89,7 +89,7 @@ operations! {
         command(Grant::IntentSubmit) {
             route: Some("/v1/intents"),
             large_values: Some(&["draft", "steps", "*", "with"]),
-            takes_key: true,
+            accepts_idempotency_key: true,
             capability: CORE,
             pii: &["text"],
             errors: &[
@@ -106,7 +106,7 @@ operations! {
     PlanCompile = "controlPlane.plan.compile", plan::CompileInput => plan::CompileOutput,
         command(Grant::PlanCompile) {
             capability: CORE,
-            variations: &[Variation::Suffices { member: "draft", grant: Grant::PlanDraft }],
+            grant_variations: &[GrantVariation::SufficientIfPresent { member: "draft", grant: Grant::PlanDraft }],
             errors: &[
                 Code::IntentNotFound,
                 Code::NotAwaitingDraft,
@@ -168,7 +168,7 @@ operations! {
             errors: errors::APPROVE,
             emits: &[EventName::ExecutionApproved],
             example: || json!({
-                "executionId": EXECUTION, "stepId": "hello", "approvedBy": PERSON, "blockId": BLOCK,
+                "executionId": EXECUTION, "stepId": "hello", "approvedBy": PRINCIPAL, "blockId": BLOCK,
                 "planHash": PLAN_HASH, "inputsDigest": INPUTS_DIGEST, "note": "as we agreed",
             }),
         }
@@ -181,7 +181,7 @@ operations! {
             errors: errors::REJECT,
             emits: &[EventName::ExecutionRejected],
             example: || json!({
-                "executionId": EXECUTION, "stepId": "hello", "rejectedBy": PERSON, "blockId": BLOCK,
+                "executionId": EXECUTION, "stepId": "hello", "rejectedBy": PRINCIPAL, "blockId": BLOCK,
                 "reason": "not today",
             }),
         }
@@ -199,7 +199,7 @@ operations! {
             ],
             emits: &[EventName::CancelRequested],
             example: || json!({
-                "executionId": EXECUTION, "cancelledBy": PERSON, "reason": "asked by mistake",
+                "executionId": EXECUTION, "cancelledBy": PRINCIPAL, "reason": "asked by mistake",
             }),
         }
     ExecutionPause = "controlPlane.execution.pause",
@@ -211,7 +211,7 @@ operations! {
             errors: errors::PAUSE,
             emits: &[EventName::Paused],
             example: || json!({
-                "runId": format!("{EXECUTION}:1"), "pausedBy": PERSON, "reason": "while the shop is closed",
+                "runId": format!("{EXECUTION}:1"), "pausedBy": PRINCIPAL, "reason": "while the shop is closed",
             }),
         }
     ExecutionResume = "controlPlane.execution.resume",
@@ -222,7 +222,7 @@ operations! {
             capability: CORE,
             errors: errors::RESUME,
             emits: &[EventName::Resumed],
-            example: || json!({ "runId": format!("{EXECUTION}:1"), "resumedBy": PERSON }),
+            example: || json!({ "runId": format!("{EXECUTION}:1"), "resumedBy": PRINCIPAL }),
         }
     ExecutionRetry = "controlPlane.execution.retry",
         execution::RetryInput => execution::RetryOutput,
@@ -245,7 +245,7 @@ operations! {
                 EventName::RetryRequested,
             ],
             example: || json!({
-                "runId": format!("{EXECUTION}:1"), "retriedBy": PERSON, "reason": "there is more time now",
+                "runId": format!("{EXECUTION}:1"), "retriedBy": PRINCIPAL, "reason": "there is more time now",
             }),
         }
     ExecutionAbort = "controlPlane.execution.abort",
@@ -257,7 +257,7 @@ operations! {
             errors: errors::ABORT,
             emits: &[EventName::CancelRequested],
             example: || json!({
-                "runId": format!("{EXECUTION}:1"), "abortedBy": PERSON, "reason": "it would be too late",
+                "runId": format!("{EXECUTION}:1"), "abortedBy": PRINCIPAL, "reason": "it would be too late",
             }),
         }
     ExecutionShutdown = "controlPlane.execution.shutdown",
@@ -269,14 +269,14 @@ operations! {
             errors: errors::ABORT,
             emits: &[EventName::CancelRequested],
             example: || json!({
-                "runId": format!("{EXECUTION}:1"), "shutdownBy": PERSON, "reason": "over for today",
+                "runId": format!("{EXECUTION}:1"), "shutdownBy": PRINCIPAL, "reason": "over for today",
             }),
         }
     ExecutionCancelMany = "controlPlane.execution.cancel.many",
         many::ManyInput => many::ManyOutput,
         command(Grant::ExecutionCancel) {
-            takes_key: true,
-            section: Section::Ours,
+            accepts_idempotency_key: true,
+            section: Section::Extension,
             errors: errors::MANY,
             emits: &[EventName::CancelRequested],
             example: || json!({
@@ -286,8 +286,8 @@ operations! {
     ExecutionPauseMany = "controlPlane.execution.pause.many",
         many::ManyInput => many::ManyOutput,
         command(Grant::ExecutionPause) {
-            takes_key: true,
-            section: Section::Ours,
+            accepts_idempotency_key: true,
+            section: Section::Extension,
             errors: errors::MANY,
             emits: &[EventName::Paused],
             example: || json!({
@@ -297,8 +297,8 @@ operations! {
     ExecutionResumeMany = "controlPlane.execution.resume.many",
         many::ResumeManyInput => many::ManyOutput,
         command(Grant::ExecutionPause) {
-            takes_key: true,
-            section: Section::Ours,
+            accepts_idempotency_key: true,
+            section: Section::Extension,
             errors: errors::MANY,
             emits: &[EventName::Resumed],
             example: || json!({ "executionIds": [EXECUTION] }),
@@ -306,8 +306,8 @@ operations! {
     ExecutionRetryMany = "controlPlane.execution.retry.many",
         many::ManyInput => many::ManyOutput,
         command(Grant::ExecutionRetry) {
-            takes_key: true,
-            section: Section::Ours,
+            accepts_idempotency_key: true,
+            section: Section::Extension,
             errors: errors::MANY,
             emits: &[EventName::RetryRequested],
             example: || json!({
@@ -319,7 +319,7 @@ operations! {
         command(Grant::ExecutionApprove) {
             route: Some("/v1/executions/{executionId}/steps/{stepId}/correct"),
             large_values: Some(&["inputs"]),
-            section: Section::Ours,
+            section: Section::Extension,
             pii: &["inputs"],
             errors: &[
                 Code::ExecutionNotFound,
@@ -342,7 +342,7 @@ operations! {
         execution::SignalInput => execution::SignalOutput,
         command(Grant::ExecutionSignal) {
             route: Some("/v1/executions/{executionId}/signal"),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[
                 Code::ExecutionNotFound,
                 Code::ExecutionEnded,
@@ -358,7 +358,7 @@ operations! {
         execution::CommentInput => execution::CommentOutput,
         command(Grant::ExecutionComment) {
             route: Some("/v1/executions/{executionId}/comment"),
-            section: Section::Ours,
+            section: Section::Extension,
             pii: &["text"],
             errors: &[
                 Code::ExecutionNotFound,
@@ -373,7 +373,7 @@ operations! {
     ExecutionCallerReport = "controlPlane.execution.caller.report",
         execution::CallerReportInput => execution::CallerReportOutput,
         command(Grant::IntentSubmit) {
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt],
             emits: &[EventName::CallerReported],
             example: || json!({
@@ -385,7 +385,7 @@ operations! {
         command(Grant::ExecutionResolve) {
             route: Some("/v1/executions/{executionId}/steps/{stepId}/resolve"),
             large_values: Some(&["output"]),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[
                 Code::ExecutionNotFound,
                 Code::StepNotFound,
@@ -409,7 +409,7 @@ operations! {
         command(Grant::StepReport) {
             route: Some("/v1/executions/{executionId}/steps/{stepId}/report"),
             large_values: Some(&["output"]),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[
                 Code::ExecutionNotFound,
                 Code::StepNotFound,
@@ -464,14 +464,14 @@ operations! {
             errors: &[Code::SkillNotFound, Code::ActorMismatch],
             emits: &[EventName::SkillDisabled],
             example: || json!({
-                "skillKey": "acme.notes", "disabledBy": PERSON, "reason": "it is replaced",
+                "skillKey": "acme.notes", "disabledBy": PRINCIPAL, "reason": "it is replaced",
             }),
         }
     ExecutionGet = "controlPlane.execution.get", execution::GetInput => execution::GetOutput,
         query(Grant::ExecutionRead) {
             route: Some("/v1/executions/{executionId}"),
             capability: CORE,
-            variations: &[Variation::NeededForOthers {
+            grant_variations: &[GrantVariation::RequiredForOthers {
                 member: "includePayloads",
                 grant: Grant::TracePayloads,
             }],
@@ -502,7 +502,7 @@ operations! {
         query(Grant::TraceRead) {
             route: Some("/v1/executions/{executionId}/trace"),
             capability: AUDIT,
-            variations: &[Variation::NeededForOthers {
+            grant_variations: &[GrantVariation::RequiredForOthers {
                 member: "includePayloads",
                 grant: Grant::TracePayloads,
             }],
@@ -542,7 +542,7 @@ operations! {
     ApprovalList = "controlPlane.approval.list", approval::ListInput => approval::ListOutput,
         query(Grant::ExecutionRead) {
             route: Some("/v1/approvals"),
-            section: Section::Ours,
+            section: Section::Extension,
             output_pii: &[
                 "items/*/text",
                 "items/*/inputs",
@@ -556,7 +556,7 @@ operations! {
     IncidentList = "controlPlane.incident.list", incident::ListInput => incident::ListOutput,
         query(Grant::ExecutionRead) {
             route: Some("/v1/incidents"),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::PositionNotReached],
             example: || json!({ "status": "open", "limit": 20 }),
         }
@@ -564,7 +564,7 @@ operations! {
         incident::ResolveInput => incident::ResolveOutput,
         command(Grant::IncidentResolve) {
             route: Some("/v1/incidents/{incidentId}/resolve"),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::IncidentNotFound, Code::ActorMismatch],
             emits: &[EventName::IncidentResolved],
             example: || json!({
@@ -574,21 +574,21 @@ operations! {
     HealthGet = "controlPlane.health.get", health::GetInput => health::GetOutput,
         query(Grant::HealthRead) {
             route: Some("/v1/health"),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::PositionNotReached],
             example: || json!({}),
         }
     ActionList = "controlPlane.action.list", action::ListInput => action::ListOutput,
         query(Grant::SkillRead) {
             route: Some("/v1/actions"),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::PositionNotReached],
             example: || json!({ "text": "refund", "limit": 20 }),
         }
     PolicyActivate = "controlPlane.policy.activate",
         policy::ActivateInput => policy::ActivateOutput,
         command(Grant::PolicyActivate) {
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::ActorMismatch, Code::PolicyRefused, Code::OutcomePending],
             emits: &[
                 EventName::PolicyActivationRequested,
@@ -596,35 +596,35 @@ operations! {
                 EventName::PolicyRefused,
             ],
             example: || json!({
-                "bundle": { "policies": { "reads.cedar": READS } }, "activatedBy": PERSON,
+                "bundle": { "policies": { "reads.cedar": READ_POLICY } }, "activatedBy": PRINCIPAL,
             }),
         }
     PolicyGet = "controlPlane.policy.get", policy::GetInput => policy::GetOutput,
         query(Grant::PolicyRead) {
             route: Some("/v1/policies/{hash}"),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::PolicyNotFound, Code::PositionNotReached],
             example: || json!({}),
         }
     PolicyList = "controlPlane.policy.list", policy::ListInput => policy::ListOutput,
         query(Grant::PolicyRead) {
             route: Some("/v1/policies"),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::PositionNotReached],
             example: || json!({ "limit": 20 }),
         }
     PolicySimulate = "controlPlane.policy.simulate",
         policy::SimulateInput => policy::SimulateOutput,
         query(Grant::PolicyRead) {
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::PolicyRefused, Code::ExecutionNotFound, Code::PositionNotReached],
             example: || json!({
-                "bundle": { "policies": { "reads.cedar": READS } }, "limit": 20,
+                "bundle": { "policies": { "reads.cedar": READ_POLICY } }, "limit": 20,
             }),
         }
     NoticeSet = "controlPlane.notice.set", notice::SetInput => notice::SetOutput,
         command(Grant::NoticeSet) {
-            section: Section::Ours,
+            section: Section::Extension,
             emits: &[EventName::NoticesSet, EventName::NoticesReported],
             example: || json!({
                 "rules": [{ "on": ["approval.waits", "approval.expires"], "to": ["approvers"] }],
@@ -632,41 +632,41 @@ operations! {
         }
     NoticeTest = "controlPlane.notice.test", notice::TestInput => notice::TestOutput,
         command(Grant::NoticeSet) {
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::OutcomePending],
             emits: &[EventName::NoticeTestRequested, EventName::NoticesReported],
             example: || json!({ "destination": "approvers" }),
         }
     NoticeList = "controlPlane.notice.list", notice::ListInput => notice::ListOutput,
         query(Grant::NoticeRead) {
-            section: Section::Ours,
+            section: Section::Extension,
             example: || json!({}),
         }
     HoldPlace = "controlPlane.hold.place", hold::PlaceInput => hold::PlaceOutput,
         command(Grant::HoldSet) {
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::SkillNotFound],
             emits: &[EventName::HoldPlaced],
             example: || json!({
-                "scope": HELD, "reason": "it asks for everything twice",
+                "scope": HOLD_SCOPE, "reason": "it asks for everything twice",
             }),
         }
     HoldLift = "controlPlane.hold.lift", hold::LiftInput => hold::LiftOutput,
         command(Grant::HoldSet) {
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::HoldNotFound],
             emits: &[EventName::HoldLifted],
-            example: || json!({ "scope": HELD, "perSecond": 10 }),
+            example: || json!({ "scope": HOLD_SCOPE, "perSecond": 10 }),
         }
     HoldList = "controlPlane.hold.list", hold::ListInput => hold::ListOutput,
         query(Grant::ExecutionRead) {
-            section: Section::Ours,
+            section: Section::Extension,
             example: || json!({}),
         }
     ScheduleCreate = "controlPlane.schedule.create",
         schedule::CreateInput => schedule::CreateOutput,
         command(Grant::ScheduleCreate) {
-            section: Section::Ours,
+            section: Section::Extension,
             pii: &["text"],
             output_pii: &["schedule/text"],
             errors: &[
@@ -681,7 +681,7 @@ operations! {
     ScheduleDisable = "controlPlane.schedule.disable",
         schedule::DisableInput => schedule::DisableOutput,
         command(Grant::ScheduleDisable) {
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::ScheduleNotFound],
             emits: &[EventName::ScheduleDisabled],
             example: || json!({
@@ -690,8 +690,8 @@ operations! {
         }
     ScheduleList = "controlPlane.schedule.list", schedule::ListInput => schedule::ListOutput,
         query(Grant::ScheduleList) {
-            section: Section::Ours,
-            variations: &[Variation::NeededForOthers {
+            section: Section::Extension,
+            grant_variations: &[GrantVariation::RequiredForOthers {
                 member: "includePayloads",
                 grant: Grant::TracePayloads,
             }],
@@ -703,14 +703,14 @@ operations! {
         evidence::CheckpointInput => evidence::CheckpointOutput,
         query(Grant::TraceRead) {
             route: Some("/v1/checkpoint"),
-            section: Section::Ours,
+            section: Section::Extension,
             errors: &[Code::NotSigned, Code::PositionNotReached],
             example: || json!({}),
         }
     EvidenceGet = "controlPlane.evidence.get", evidence::GetInput => evidence::GetOutput,
         query(Grant::EvidenceRead) {
             route: Some("/v1/executions/{executionId}/evidence"),
-            section: Section::Ours,
+            section: Section::Extension,
             output_pii: &["entries/*/payload"],
             errors: &[Code::ExecutionNotFound, Code::NotSigned, Code::PositionNotReached],
             example: || json!({ "executionId": EXECUTION }),

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use compiler::{binding::weight, rules::Rules};
+use compiler::{binding::memory_size, rules::Rules};
 use contracts::{
     events::{
         executor::FailureCode,
@@ -13,40 +13,40 @@ use contracts::{
     ids::{RunId, StepId},
     manifest::Effect,
     operations::approval::{AlikeStatus, ChangeKind},
-    record::Recorded,
+    record::RecordedEvent,
 };
 
 use super::{
-    legal::{Fold, last_run},
-    steps::{moving_step, outcome_became_known, step_of_last_run},
+    legal::{FoldResult, last_run},
+    steps::{outcome_became_known, runnable_step, step_of_last_run},
 };
 use crate::execution::{
     effective::all_sources,
     influence::Influence,
-    state::{Known, Retried, Run, Stage, Verified},
+    state::{ExecutionState, RetriedRun, Run, Stage, VerifiedPlan},
     step::{Rollback, Step, StepState},
 };
 
 /// Records an operator's resolution of a step. The rollback or the next run continues from the resulting step
 /// state.
-pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
+pub(super) fn resolved(known: &mut ExecutionState, event: &Arc<StepResolved>) -> FoldResult {
     let (version, id) = (known.head.version + 1, &event.step_id);
     let rules = Rules::recorded(event.rules);
     let checked = known.check_resolution(id, event.resolution, rules);
     checked.map_err(|rejection| rejection.to_string())?;
-    let is_rolling_back = !known.is_ended();
+    let is_rolling_back = !known.is_finished();
     let step = step_of_last_run(known, event.run_id, id)?;
     match event.resolution {
         Resolution::Done => {
             let output = Arc::new(event.output.clone().unwrap_or_default());
             step.state = StepState::Completed {
-                weight: weight(&output),
+                weight: memory_size(&output),
                 deviations: 0,
                 output,
             };
-            step.over_at = version;
+            step.finished_version = version;
             step.completed_at = Some(event.resolved_at);
-            step.doubts.clear();
+            step.unknown_outcomes.clear();
             step.report = None;
             step.failure = None;
             step.awaits_worker_since = None;
@@ -54,19 +54,19 @@ pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
             step.block = step
                 .block
                 .take()
-                .filter(|it| step.undoes.is_none() || it.is_passed());
+                .filter(|it| step.compensates.is_none() || it.has_quorum());
             let reason = Some(event.reason.as_str());
             let influence =
                 Influence::new(ChangeKind::Output, id, &event.by, event.resolved_at, reason);
             step.influences.push(Arc::new(influence));
         }
-        Resolution::NotDone => step.doubts.clear(),
+        Resolution::NotDone => step.unknown_outcomes.clear(),
         // The outcome of the earlier attempt stays unknown.
         Resolution::Retry => {}
     }
     step.resolved = Some(Arc::clone(event));
     step.resolved_during = is_rolling_back.then_some(Rollback::Current);
-    let was_done = event.resolution == Resolution::Done && step.undoes.is_none();
+    let was_done = event.resolution == Resolution::Done && step.compensates.is_none();
     outcome_became_known(known, event.run_id, id, event.rules)?;
     if was_done && is_rolling_back {
         resume_unless_compensated(known);
@@ -75,22 +75,22 @@ pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
 }
 
 /// Abandons a rollback that has not compensated anything yet, if no failed step remains.
-fn resume_unless_compensated(known: &mut Known) {
+fn resume_unless_compensated(known: &mut ExecutionState) {
     let (Stage::Running(run), Some(stop)) = (&mut known.stage, &known.stop) else {
         return;
     };
     let has_failed = |step: &Step| matches!(step.state, StepState::Failed { .. });
     if stop.code != FailureCode::StepFailed
-        || run.has_undone()
+        || run.has_compensated()
         || run.steps.values().any(has_failed)
     {
         return;
     }
     for step in run.steps.values_mut() {
         step.resolved_during = step.resolved_during.and(Some(Rollback::Abandoned));
-        if step.undoes.is_some() {
+        if step.compensates.is_some() {
             keep_denied_approval(step);
-            *step = restarted(step, true, true);
+            *step = reset_for_retry(step, true, true);
         } else if matches!(step.state, StepState::Proposed { .. }) {
             // The verifier ignored the proposal while the run was stopping, and only a new proposal triggers it.
             step.state = StepState::Pending;
@@ -100,7 +100,7 @@ fn resume_unless_compensated(known: &mut Known) {
 }
 
 /// Replaces the inputs of a step. An open approval request for the old inputs is withdrawn.
-pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
+pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) -> FoldResult {
     let (id, rules) = (&event.step_id, Rules::recorded(event.rules));
     let before = known.effective(id).and_then(|it| it.inputs().ok());
     let has_failed = matches!(known.stage, Stage::Failed { .. });
@@ -110,9 +110,10 @@ pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
     let step = match (has_failed, is_compensation) {
         (true, true) => step_of_last_run(known, event.run_id, id)?,
         (true, false) => step_to_change(known, event.run_id, id)?,
-        (false, _) => moving_step(known, event.run_id, id)?,
+        (false, _) => runnable_step(known, event.run_id, id)?,
     };
-    let is_to_come = (is_compensation || step.given().is_none()) && step.doubts.is_empty();
+    let is_to_come =
+        (is_compensation || step.result().is_none()) && step.unknown_outcomes.is_empty();
     if !is_to_come || (!has_failed && step.open_block().is_none()) {
         return Err("the step cannot be corrected in its current state".to_owned());
     }
@@ -121,18 +122,18 @@ pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
         .take()
         .filter(|_| rules.keep_approval_after_correction())
     {
-        step.kept_approval = Some(block.opened.approval.clone());
+        step.retained_approval = Some(block.opened.approval.clone());
     }
     step.corrected = Some(Arc::clone(event));
     step.correction_outdated_by = None;
     step.influences
         .push(Arc::new(Influence::correction(event, before.as_ref())));
-    amounts_changed(last_run(known, event.run_id)?, rules);
+    require_new_verdicts(last_run(known, event.run_id)?, rules);
     Ok(())
 }
 
 /// Resets a finished step so that it runs again as a new effect, with its own key and reservation.
-pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
+pub(super) fn reopened(known: &mut ExecutionState, event: &StepReopened) -> FoldResult {
     let effect = known.effective(&event.step_id).and_then(|step| {
         let is_write = step
             .planned_facts()
@@ -142,7 +143,7 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
     });
     let outputs = last_outputs(known);
     let step = step_to_change(known, event.run_id, &event.step_id)?;
-    if step.given().is_none() || step.undoes.is_some() {
+    if step.result().is_none() || step.compensates.is_some() {
         return Err("the step had not finished".to_owned());
     }
     // The block is dropped, but a later correction must still find the approval that the step required.
@@ -154,16 +155,16 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
     let kept_approval = approved.map(|it| it.opened.approval.clone());
     if step.output().is_some() && rules.finish_rollbacks() {
         step.earlier_outputs = Some(Arc::new(outputs));
-        step.earlier_over_at = step.over_at;
+        step.earlier_finished_version = step.finished_version;
     }
     *step = Step {
         state: StepState::Pending,
         generation: step.generation + 1,
         reopened_after: step.attempts,
         tries: 0,
-        judgement: None,
+        evaluation: None,
         block: None,
-        kept_approval: kept_approval.or_else(|| step.kept_approval.clone()),
+        retained_approval: kept_approval.or_else(|| step.retained_approval.clone()),
         tokens: BTreeMap::new(),
         report: None,
         failure: None,
@@ -175,33 +176,33 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
     step.influences.retain(|it| it.is_correction());
     step.reservations.consume();
     let run = last_run(known, event.run_id)?;
-    amounts_changed(run, rules);
+    require_new_verdicts(run, rules);
     if rules.keep_approval_after_correction() {
-        outdate_corrections(run, &event.step_id);
+        invalidate_corrections(run, &event.step_id);
     }
     Ok(())
 }
 
 /// Withdraws the approvals of corrected steps that depend on `reopened`. A correction replaces all bindings, so
 /// such a step would ignore the new output.
-fn outdate_corrections(run: &mut Run, reopened: &StepId) {
-    let plan = &run.judged.compiled.plan;
+fn invalidate_corrections(run: &mut Run, reopened: &StepId) {
+    let plan = &run.evaluated.compiled.plan;
     let corrected = run.steps.iter_mut().filter(|it| it.1.corrected.is_some());
     for (id, step) in corrected {
         let is_fed = plan
             .step(id)
             .is_some_and(|it| all_sources(plan, it).contains(reopened));
-        if is_fed || step.undoes.as_ref() == Some(reopened) {
+        if is_fed || step.compensates.as_ref() == Some(reopened) {
             step.correction_outdated_by = Some(reopened.clone());
             let approval = step.block.take().map(|it| it.opened.approval.clone());
-            step.kept_approval = approval.or_else(|| step.kept_approval.take());
+            step.retained_approval = approval.or_else(|| step.retained_approval.take());
         }
     }
 }
 
 /// Returns the output of each step. A step that the same retry has already reopened contributes its previous
 /// output.
-fn last_outputs(known: &Known) -> BTreeMap<StepId, Arc<serde_json::Value>> {
+fn last_outputs(known: &ExecutionState) -> BTreeMap<StepId, Arc<serde_json::Value>> {
     let steps = known.steps().into_iter().flatten();
     let outputs = steps.filter_map(|(id, step)| {
         let output = if let StepState::Completed { output, .. } = &step.state {
@@ -215,16 +216,20 @@ fn last_outputs(known: &Known) -> BTreeMap<StepId, Arc<serde_json::Value>> {
 }
 
 /// Requires new verdicts, because the existing ones were based on a different plan total.
-fn amounts_changed(run: &mut Run, rules: Rules) {
-    if run.judged.verdict.facts.flow.moves_money && rules.sum_current_amounts() {
-        for step in run.steps.values_mut().filter(|it| it.undoes.is_none()) {
+fn require_new_verdicts(run: &mut Run, rules: Rules) {
+    if run.evaluated.verdict.facts.flow.moves_money && rules.sum_current_amounts() {
+        for step in run.steps.values_mut().filter(|it| it.compensates.is_none()) {
             step.needs_verdict = true;
         }
     }
 }
 
 /// Returns a step of a failed run whose plan can resume.
-fn step_to_change<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
+fn step_to_change<'a>(
+    known: &'a mut ExecutionState,
+    run: RunId,
+    id: &StepId,
+) -> FoldResult<&'a mut Step> {
     let Stage::Failed {
         stop,
         run: Some(last),
@@ -233,17 +238,17 @@ fn step_to_change<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a
     else {
         return Err("a step can only be changed after its run has failed".to_owned());
     };
-    if !stop.code.may_retry() || last.has_undone() {
+    if !stop.code.may_retry() || last.has_compensated() {
         return Err("the run cannot resume".to_owned());
     }
     step_of_last_run(known, run, id)
 }
 
 pub(super) fn retry_requested(
-    known: &mut Known,
-    recorded: &Recorded,
+    known: &mut ExecutionState,
+    recorded: &RecordedEvent,
     event: &RetryRequested,
-) -> Fold {
+) -> FoldResult {
     let Stage::Failed {
         stop,
         run: Some(run),
@@ -260,7 +265,7 @@ pub(super) fn retry_requested(
     if !stop.code.may_retry() {
         return Err("a retry would bypass a decision".to_owned());
     }
-    if run.has_undone() {
+    if run.has_compensated() {
         return Err("the run cannot resume because earlier steps were compensated".to_owned());
     }
     let keeps_reports = Rules::recorded(event.rules).keep_reports();
@@ -269,15 +274,15 @@ pub(super) fn retry_requested(
         if Rules::recorded(event.rules).finish_rollbacks() {
             keep_denied_approval(&mut step);
         }
-        let step = if step.given().is_some() && step.undoes.is_none() {
+        let step = if step.result().is_some() && step.compensates.is_none() {
             step
         } else {
-            restarted(&step, event.confirmed.contains(id), keeps_reports)
+            reset_for_retry(&step, event.confirmed.contains(id), keeps_reports)
         };
         let is_second_effect =
             event.confirmed.contains(id) && is_repeated_by_worker(run, id, event);
         let step = if is_second_effect {
-            counted_again(step)
+            count_additional_effect(step)
         } else {
             step
         };
@@ -290,10 +295,10 @@ pub(super) fn retry_requested(
             },
         )
     });
-    known.stage = Stage::Verified(Verified {
-        judged: run.judged.clone(),
+    known.stage = Stage::Verified(VerifiedPlan {
+        evaluated: run.evaluated.clone(),
         start: Some(run.mode),
-        retried: Some(Retried {
+        retried: Some(RetriedRun {
             number: run.number + 1,
             steps: steps.collect(),
         }),
@@ -307,7 +312,7 @@ pub(super) fn retry_requested(
 
 /// Returns the next run, which only retries compensation steps. A step that was never approved still requires
 /// approval.
-fn resumed_rollback(last: &Run, event: &RetryRequested) -> Fold<Run> {
+fn resumed_rollback(last: &Run, event: &RetryRequested) -> FoldResult<Run> {
     let mut run = Run {
         number: last.number + 1,
         compensating: None,
@@ -320,10 +325,10 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> Fold<Run> {
             .filter(|_| last.is_unfinished_compensation(id));
         let step = step.ok_or_else(|| format!("`{id}` is not an unfinished compensation"))?;
         keep_denied_approval(step);
-        *step = restarted(step, event.confirmed.contains(id), true);
+        *step = reset_for_retry(step, event.confirmed.contains(id), true);
         step.needs_verdict = true;
         if event.confirmed.contains(id) && is_repeated_by_worker(last, id, event) {
-            *step = counted_again(step.clone());
+            *step = count_additional_effect(step.clone());
         }
     }
     Ok(run)
@@ -332,9 +337,11 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> Fold<Run> {
 /// Ensures that a compensation step that was rejected, or whose approval expired, requires approval whenever it is
 /// retried.
 fn keep_denied_approval(step: &mut Step) {
-    let denied = step.block.as_ref().filter(|it| !it.is_passed());
-    if let Some(block) = denied.filter(|_| step.undoes.is_some() && step.is_given_up()) {
-        step.kept_approval = Some(block.opened.approval.clone());
+    let denied = step.block.as_ref().filter(|it| !it.has_quorum());
+    if let Some(block) =
+        denied.filter(|_| step.compensates.is_some() && step.is_failed_or_skipped())
+    {
+        step.retained_approval = Some(block.opened.approval.clone());
     }
 }
 
@@ -342,13 +349,14 @@ fn keep_denied_approval(step: &mut Step) {
 fn is_repeated_by_worker(run: &Run, id: &StepId, event: &RetryRequested) -> bool {
     let (rules, planned) = (
         Rules::recorded(event.rules),
-        run.judged.compiled.plan.step(id),
+        run.evaluated.compiled.plan.step(id),
     );
-    rules.sum_current_amounts() && planned.is_some_and(|it| run.asks_before_repeat(it, rules))
+    rules.sum_current_amounts()
+        && planned.is_some_and(|it| run.repeat_needs_confirmation(it, rules))
 }
 
 /// Counts the next call as an additional effect, because the earlier call may have taken effect.
-fn counted_again(mut step: Step) -> Step {
+fn count_additional_effect(mut step: Step) -> Step {
     step.reservations.consume();
     step.unknown_effects += 1;
     step.repeated_after.get_or_insert(step.attempts);
@@ -358,14 +366,14 @@ fn counted_again(mut step: Step) -> Step {
 
 /// Resets a step for a retry. Attempt numbers keep increasing. An approval does not cover a second effect, so it is
 /// dropped if the step `is_repeated` after an unknown outcome.
-fn restarted(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
+fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
     let (report, block) = (step.report.clone(), step.block.clone());
     Step {
         state: StepState::Pending,
         tries: 0,
         // Keep a success report: the effect has happened, although the completion is not stored yet.
         report: report.filter(|it| keeps_reports && it.outcome == ReportedOutcome::Completed),
-        block: block.filter(|it| it.is_passed() && !is_repeated),
+        block: block.filter(|it| it.has_quorum() && !is_repeated),
         awaits_worker_since: None,
         held: None,
         is_rejected: false,

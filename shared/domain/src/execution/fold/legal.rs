@@ -2,20 +2,20 @@
 
 use contracts::ids::RunId;
 
-use crate::execution::state::{Known, Run, Stage};
+use crate::execution::state::{ExecutionState, Run, Stage};
 
 /// The reason why an event is illegal in its state.
-pub(super) type Illegal = String;
-pub(super) type Fold<T = ()> = Result<T, Illegal>;
+pub(super) type IllegalEvent = String;
+pub(super) type FoldResult<T = ()> = Result<T, IllegalEvent>;
 
-pub(super) fn misplaced<T>(known: &Known) -> Fold<T> {
+pub(super) fn illegal_in_status<T>(known: &ExecutionState) -> FoldResult<T> {
     Err(format!(
         "the event is not allowed in status `{}`",
         known.status()
     ))
 }
 
-pub(super) fn running(known: &mut Known, id: RunId) -> Fold<&mut Run> {
+pub(super) fn active_run(known: &mut ExecutionState, id: RunId) -> FoldResult<&mut Run> {
     let execution = known.id;
     let Stage::Running(run) = &mut known.stage else {
         return Err("there is no active run".to_owned());
@@ -28,7 +28,7 @@ pub(super) fn running(known: &mut Known, id: RunId) -> Fold<&mut Run> {
 }
 
 /// Returns the last run, whether it is active or has failed.
-pub(super) fn last_run(known: &mut Known, id: RunId) -> Fold<&mut Run> {
+pub(super) fn last_run(known: &mut ExecutionState, id: RunId) -> FoldResult<&mut Run> {
     let execution = known.id;
     let (Stage::Running(run) | Stage::Failed { run: Some(run), .. }) = &mut known.stage else {
         return Err("there is no active or failed run".to_owned());

@@ -16,26 +16,26 @@ use contracts::{
     plan::Verdict,
 };
 
-use super::legal::{Fold, misplaced};
+use super::legal::{FoldResult, illegal_in_status};
 use crate::execution::{
     planning::DRAFTS_MAX,
-    state::{Judged, Known, Stage, Verified},
+    state::{EvaluatedPlan, ExecutionState, Stage, VerifiedPlan},
 };
 
 /// Rejects planning and verification events while the execution is stopping.
-fn going_on(known: &Known) -> Fold {
+fn check_not_stopping(known: &ExecutionState) -> FoldResult {
     if known.stop.is_some() {
         return Err("planning cannot continue while the execution is stopping".to_owned());
     }
     Ok(())
 }
 
-pub(super) fn draft_requested(known: &mut Known, event: &DraftRequested) -> Fold {
-    going_on(known)?;
+pub(super) fn draft_requested(known: &mut ExecutionState, event: &DraftRequested) -> FoldResult {
+    check_not_stopping(known)?;
     let attempt = match known.stage {
         Stage::Received => 1,
-        Stage::DraftRefused { attempt, .. } if attempt < DRAFTS_MAX => attempt + 1,
-        _ => return misplaced(known),
+        Stage::DraftRejected { attempt, .. } if attempt < DRAFTS_MAX => attempt + 1,
+        _ => return illegal_in_status(known),
     };
     if event.attempt != attempt {
         return Err(format!("expected draft attempt {attempt}"));
@@ -47,10 +47,10 @@ pub(super) fn draft_requested(known: &mut Known, event: &DraftRequested) -> Fold
     Ok(())
 }
 
-pub(super) fn drafted(known: &mut Known, event: &Arc<PlanDrafted>) -> Fold {
-    going_on(known)?;
+pub(super) fn drafted(known: &mut ExecutionState, event: &Arc<PlanDrafted>) -> FoldResult {
+    check_not_stopping(known)?;
     let Stage::AwaitingDraft { attempt, .. } = known.stage else {
-        return misplaced(known);
+        return illegal_in_status(known);
     };
     known.drafted_by = Some(event.by.clone());
     known.stage = Stage::Drafted {
@@ -60,8 +60,8 @@ pub(super) fn drafted(known: &mut Known, event: &Arc<PlanDrafted>) -> Fold {
     Ok(())
 }
 
-pub(super) fn compiled(known: &mut Known, event: &Arc<PlanCompiled>) -> Fold {
-    going_on(known)?;
+pub(super) fn compiled(known: &mut ExecutionState, event: &Arc<PlanCompiled>) -> FoldResult {
+    check_not_stopping(known)?;
     match known.stage {
         Stage::Received | Stage::Drafted { .. } => {
             known.stage = Stage::Compiled {
@@ -69,18 +69,18 @@ pub(super) fn compiled(known: &mut Known, event: &Arc<PlanCompiled>) -> Fold {
             };
             Ok(())
         }
-        _ => misplaced(known),
+        _ => illegal_in_status(known),
     }
 }
 
 /// Accepts a rejection only in the state that matches its cause.
-pub(super) fn rejected(known: &mut Known, event: &PlanRejected) -> Fold {
-    going_on(known)?;
+pub(super) fn rejected(known: &mut ExecutionState, event: &PlanRejected) -> FoldResult {
+    check_not_stopping(known)?;
     let judged = match (&known.stage, event.cause, event.is_final) {
         (Stage::Drafted { attempt, .. }, RejectionCause::Compile, false)
             if *attempt < DRAFTS_MAX =>
         {
-            known.stage = Stage::DraftRefused {
+            known.stage = Stage::DraftRejected {
                 attempt: *attempt,
                 findings: event.findings.clone(),
             };
@@ -89,11 +89,11 @@ pub(super) fn rejected(known: &mut Known, event: &PlanRejected) -> Fold {
         (Stage::Received | Stage::Drafted { .. }, RejectionCause::Compile, true)
         | (Stage::AwaitingDraft { .. }, RejectionCause::DraftTimeout, true) => None,
         (Stage::Verified(verified), RejectionCause::Policy, true)
-            if verified.judged.verdict.verdict == Verdict::Blocked =>
+            if verified.evaluated.verdict.verdict == Verdict::Blocked =>
         {
-            Some(verified.judged.clone())
+            Some(verified.evaluated.clone())
         }
-        _ => return misplaced(known),
+        _ => return illegal_in_status(known),
     };
     known.stage = Stage::Rejected {
         cause: event.cause,
@@ -103,16 +103,16 @@ pub(super) fn rejected(known: &mut Known, event: &PlanRejected) -> Fold {
     Ok(())
 }
 
-pub(super) fn verified(known: &mut Known, event: &Arc<PlanVerified>) -> Fold {
-    going_on(known)?;
+pub(super) fn verified(known: &mut ExecutionState, event: &Arc<PlanVerified>) -> FoldResult {
+    check_not_stopping(known)?;
     let Stage::Compiled { compiled } = &known.stage else {
-        return misplaced(known);
+        return illegal_in_status(known);
     };
     if event.plan_id != compiled.plan_id {
         return Err("the verdict refers to a different plan".to_owned());
     }
-    known.stage = Stage::Verified(Verified {
-        judged: Judged {
+    known.stage = Stage::Verified(VerifiedPlan {
+        evaluated: EvaluatedPlan {
             compiled: Arc::clone(compiled),
             verdict: Arc::clone(event),
         },
@@ -122,35 +122,41 @@ pub(super) fn verified(known: &mut Known, event: &Arc<PlanVerified>) -> Fold {
     Ok(())
 }
 
-pub(super) fn verification_requested(known: &mut Known, event: &PlanVerificationRequested) -> Fold {
-    going_on(known)?;
+pub(super) fn verification_requested(
+    known: &mut ExecutionState,
+    event: &PlanVerificationRequested,
+) -> FoldResult {
+    check_not_stopping(known)?;
     match &known.stage {
         Stage::Verified(verified)
-            if verified.start.is_none() && verified.judged.compiled.plan_id == event.plan_id =>
+            if verified.start.is_none() && verified.evaluated.compiled.plan_id == event.plan_id =>
         {
             known.stage = Stage::Compiled {
-                compiled: Arc::clone(&verified.judged.compiled),
+                compiled: Arc::clone(&verified.evaluated.compiled),
             };
             Ok(())
         }
-        _ => misplaced(known),
+        _ => illegal_in_status(known),
     }
 }
 
 /// Accepts a manual start. Its mode must be at least as strict as the intent's mode.
-pub(super) fn start_requested(known: &mut Known, event: &ExecutionStartRequested) -> Fold {
-    going_on(known)?;
+pub(super) fn start_requested(
+    known: &mut ExecutionState,
+    event: &ExecutionStartRequested,
+) -> FoldResult {
+    check_not_stopping(known)?;
     let intent = &known.intent;
     match &mut known.stage {
         Stage::Verified(verified)
             if verified.mode(intent).is_none()
-                && verified.judged.compiled.plan_id == event.plan_id
-                && verified.judged.verdict.verdict != Verdict::Blocked
+                && verified.evaluated.compiled.plan_id == event.plan_id
+                && verified.evaluated.verdict.verdict != Verdict::Blocked
                 && event.mode >= intent.mode =>
         {
             verified.start = Some(event.mode);
             Ok(())
         }
-        _ => misplaced(known),
+        _ => illegal_in_status(known),
     }
 }

@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use compiler::{binding::weight, rules::Rules};
+use compiler::{binding::memory_size, rules::Rules};
 use contracts::{
     events::{
         executor::{
@@ -21,20 +21,23 @@ use contracts::{
     ids::{RunId, StepId},
     operations::approval::ChangeKind,
     plan::PlanStep,
-    record::Recorded,
+    record::RecordedEvent,
     time::Timestamp,
 };
 
-use super::legal::{Fold, last_run, running};
+use super::legal::{FoldResult, active_run, last_run};
 use crate::execution::{
     influence::Influence,
-    state::{Known, Run, Stop},
-    step::{Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState, is_unsent},
-    steps::{leave, missed, ready},
+    state::{ExecutionState, Run, Stop},
+    step::{
+        Attempt, Block, CALL_LOST, Step, StepEvaluation, StepState, UnknownOutcome,
+        VERDICT_VALID_MS, is_unsent,
+    },
+    steps::{is_ready, leave, missed},
 };
 
-fn step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
-    running(known, run)?
+fn step<'a>(known: &'a mut ExecutionState, run: RunId, id: &StepId) -> FoldResult<&'a mut Step> {
+    active_run(known, run)?
         .steps
         .get_mut(id)
         .ok_or_else(|| format!("the plan has no step `{id}`"))
@@ -42,10 +45,10 @@ fn step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step>
 
 /// Returns a step of the last run, whether that run is active or has failed.
 pub(super) fn step_of_last_run<'a>(
-    known: &'a mut Known,
+    known: &'a mut ExecutionState,
     run: RunId,
     id: &StepId,
-) -> Fold<&'a mut Step> {
+) -> FoldResult<&'a mut Step> {
     last_run(known, run)?
         .steps
         .get_mut(id)
@@ -54,16 +57,23 @@ pub(super) fn step_of_last_run<'a>(
 
 /// Returns a step that is allowed to make progress. While the execution is stopping, only the next compensation
 /// step is.
-pub(super) fn moving_step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
+pub(super) fn runnable_step<'a>(
+    known: &'a mut ExecutionState,
+    run: RunId,
+    id: &StepId,
+) -> FoldResult<&'a mut Step> {
     let stops = known.stop.is_some();
-    let of_run = running(known, run)?;
-    let is_undoing = of_run.steps.get(id).is_some_and(|it| it.undoes.is_some());
+    let of_run = active_run(known, run)?;
+    let is_undoing = of_run
+        .steps
+        .get(id)
+        .is_some_and(|it| it.compensates.is_some());
     match (stops, is_undoing) {
         (true, false) => Err("a step cannot start while the execution is stopping".to_owned()),
         (false, true) => {
             Err("a compensation step can only run while the execution is stopping".to_owned())
         }
-        (true, true) if of_run.to_undo() != Some(id) => {
+        (true, true) if of_run.next_compensation() != Some(id) => {
             Err("another step must be compensated first".to_owned())
         }
         (true, true) | (false, false) => step(known, run, id),
@@ -71,18 +81,18 @@ pub(super) fn moving_step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> 
 }
 
 /// Records which steps are blocked by holds, and clears the hold on all other steps.
-pub(super) fn held(known: &mut Known, event: &ExecutionHeld) -> Fold {
+pub(super) fn held(known: &mut ExecutionState, event: &ExecutionHeld) -> FoldResult {
     if event.held.iter().all(|held| held.steps.is_empty()) {
         return Err("the event lists no held steps".to_owned());
     }
     known.was_held = true;
-    for step in running(known, event.run_id)?.steps.values_mut() {
+    for step in active_run(known, event.run_id)?.steps.values_mut() {
         step.held = None;
     }
     for held in &event.held {
         let hold = Arc::new(held.hold.clone());
         for id in &held.steps {
-            let step = moving_step(known, event.run_id, id)?;
+            let step = runnable_step(known, event.run_id, id)?;
             match step.state {
                 StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
                     step.held = Some(Arc::clone(&hold));
@@ -94,18 +104,22 @@ pub(super) fn held(known: &mut Known, event: &ExecutionHeld) -> Fold {
     Ok(())
 }
 
-pub(super) fn proposed(known: &mut Known, version: u64, event: &StepProposed) -> Fold {
-    let step = moving_step(known, event.run_id, &event.step_id)?;
+pub(super) fn proposed(
+    known: &mut ExecutionState,
+    version: u64,
+    event: &StepProposed,
+) -> FoldResult {
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
     match step.state {
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
             step.held = None;
-            let may_have_happened = !step.doubts.is_empty();
+            let may_have_happened = !step.unknown_outcomes.is_empty();
             step.reservations
                 .replace_inputs(event.inputs_digest, may_have_happened);
             step.state = StepState::Proposed {
                 version,
                 inputs: Arc::new(event.inputs.clone()),
-                weight: weight(&event.inputs),
+                weight: memory_size(&event.inputs),
                 inputs_digest: event.inputs_digest,
             };
             Ok(())
@@ -114,16 +128,16 @@ pub(super) fn proposed(known: &mut Known, version: u64, event: &StepProposed) ->
     }
 }
 
-pub(super) fn judged(known: &mut Known, event: &Arc<StepJudged>) -> Fold {
-    let until = judged_until(running(known, event.run_id)?, event);
-    let step = moving_step(known, event.run_id, &event.step_id)?;
+pub(super) fn judged(known: &mut ExecutionState, event: &Arc<StepJudged>) -> FoldResult {
+    let until = verdict_valid_until(active_run(known, event.run_id)?, event);
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
     if let StepState::Proposed { version, .. } = &step.state
         && *version == event.answers
     {
         step.state = StepState::Pending;
         step.reservations.record_verdict(event);
         step.needs_verdict = false;
-        step.judgement = Some(Judgement {
+        step.evaluation = Some(StepEvaluation {
             event: Arc::clone(event),
             until,
         });
@@ -134,23 +148,23 @@ pub(super) fn judged(known: &mut Known, event: &Arc<StepJudged>) -> Fold {
 
 /// Returns the time until which a verdict allows the step to start. If approval is required first, a new verdict is
 /// requested after the approval.
-fn judged_until(run: &Run, event: &StepJudged) -> Option<Timestamp> {
-    if !event.facts.are_momentary() {
+fn verdict_valid_until(run: &Run, event: &StepJudged) -> Option<Timestamp> {
+    if !event.facts.are_time_dependent() {
         return None;
     }
-    let planned = run.judged.compiled.plan.step(&event.step_id)?;
+    let planned = run.evaluated.compiled.plan.step(&event.step_id)?;
     let state = run.steps.get(&event.step_id)?;
     let leave = leave(run, planned, state, &event.verdict, event.inputs_digest);
-    let ms = if leave.is_some() { MOMENT_MS } else { 0 };
+    let ms = if leave.is_some() { VERDICT_VALID_MS } else { 0 };
     Some(event.judged_at.plus_ms(ms))
 }
 
-pub(super) fn blocked(known: &mut Known, event: &Arc<StepBlocked>) -> Fold {
-    let tier = running(known, event.run_id)?
+pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> FoldResult {
+    let tier = active_run(known, event.run_id)?
         .verdict(&event.step_id)
         .map(|verdict| verdict.tier)
         .ok_or("the step has no verdict")?;
-    let step = moving_step(known, event.run_id, &event.step_id)?;
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
     match step.state {
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
             step.state = StepState::Pending;
@@ -169,12 +183,16 @@ pub(super) fn blocked(known: &mut Known, event: &Arc<StepBlocked>) -> Fold {
 
 /// Applies an approval. It counts if its block is open, it was recorded before the expiry, and the voter is
 /// eligible. Other votes remain in the history but have no effect.
-pub(super) fn approved(known: &mut Known, recorded: &Recorded, event: &ExecutionApproved) -> Fold {
+pub(super) fn approved(
+    known: &mut ExecutionState,
+    recorded: &RecordedEvent,
+    event: &ExecutionApproved,
+) -> FoldResult {
     let effective = known.effective(&event.step_id);
     let is_author =
         effective.is_some_and(|it| it.is_author(&event.by, Rules::recorded(event.rules)));
     let requester = known.intent.actor.clone();
-    let step = moving_step(known, event.run_id, &event.step_id)?;
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
     let Some(block) = step
         .block
         .as_mut()
@@ -190,9 +208,9 @@ pub(super) fn approved(known: &mut Known, recorded: &Recorded, event: &Execution
     let names_inputs = event
         .inputs_digest
         .is_none_or(|digest| digest == block.opened.inputs_digest);
-    let counts = !block.is_passed()
-        && in_time(block, recorded)
-        && rule.admits(
+    let counts = !block.has_quorum()
+        && is_before_expiry(block, recorded)
+        && rule.is_eligible_at(
             &event.by,
             &requester,
             block.opened.blocked_at,
@@ -204,27 +222,31 @@ pub(super) fn approved(known: &mut Known, recorded: &Recorded, event: &Execution
     if counts {
         block
             .votes
-            .entry(event.by.person().clone())
+            .entry(event.by.acting_principal().clone())
             .or_insert(recorded.time());
     }
     Ok(())
 }
 
-pub(super) fn rejected(known: &mut Known, recorded: &Recorded, event: &ExecutionRejected) -> Fold {
+pub(super) fn rejected(
+    known: &mut ExecutionState,
+    recorded: &RecordedEvent,
+    event: &ExecutionRejected,
+) -> FoldResult {
     let requester = known.intent.actor.clone();
-    let step = moving_step(known, event.run_id, &event.step_id)?;
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
     let counts = step.block.as_ref().is_some_and(|block| {
         block.opened.block_id == event.block_id
-            && !block.is_passed()
-            && in_time(block, recorded)
-            && block.opened.approval.admits(
+            && !block.has_quorum()
+            && is_before_expiry(block, recorded)
+            && block.opened.approval.is_eligible_at(
                 &event.by,
                 &requester,
                 block.opened.blocked_at,
                 recorded.time(),
             )
     });
-    if counts && step.undoes.is_some() {
+    if counts && step.compensates.is_some() {
         let (by, why) = (&event.by.id, &event.reason);
         step.is_rejected = true;
         step.state = StepState::Skipped {
@@ -240,20 +262,25 @@ pub(super) fn rejected(known: &mut Known, recorded: &Recorded, event: &Execution
     Ok(())
 }
 
-fn in_time(block: &Block, vote: &Recorded) -> bool {
+fn is_before_expiry(block: &Block, vote: &RecordedEvent) -> bool {
     vote.time() < block.opened.expires_at
 }
 
-pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarted) -> Fold {
-    let run = running(known, event.run_id)?;
-    let compiled = Arc::clone(&run.judged.compiled);
+pub(super) fn started(
+    known: &mut ExecutionState,
+    recorded: &RecordedEvent,
+    event: &StepStarted,
+) -> FoldResult {
+    let run = active_run(known, event.run_id)?;
+    let compiled = Arc::clone(&run.evaluated.compiled);
     let plan_step = compiled.plan.step(&event.step_id);
-    let may_start =
-        |step: &PlanStep| step.undoes.is_some() || ready(run, step) && missed(run, step).is_none();
+    let may_start = |step: &PlanStep| {
+        step.undoes.is_some() || is_ready(run, step) && missed(run, step).is_none()
+    };
     if !plan_step.is_some_and(may_start) {
         return Err("a required step has not completed".to_owned());
     }
-    let step = moving_step(known, event.run_id, &event.step_id)?;
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
     if event.attempt != step.attempts + 1 {
         return Err(format!("expected attempt {}", step.attempts + 1));
     }
@@ -265,12 +292,12 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
     }
     if let StepState::Started(left) = &step.state {
         // After a takeover, the outcome of the abandoned call is unknown.
-        let doubt = Doubt {
+        let doubt = UnknownOutcome {
             since: event.started_at,
             code: CALL_LOST.to_owned(),
             delays_compensation: delays_compensation(event.rules),
         };
-        step.doubts.insert(left.number, doubt);
+        step.unknown_outcomes.insert(left.number, doubt);
     }
     step.held = None;
     step.attempts = event.attempt;
@@ -284,23 +311,23 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
     step.state = StepState::Started(Attempt {
         number: event.attempt,
         owner: event.owner,
-        wake: recorded.attributes.causation,
+        trigger: recorded.attributes.causation,
         started_at: event.started_at,
         timeout_at: event.timeout_at,
         inputs_digest: event.inputs_digest,
         token_hash: event.token_hash,
     });
-    if step.undoes.is_some() && Rules::recorded(event.rules).finish_rollbacks() {
-        running(known, event.run_id)?.compensating = Some(event.step_id.clone());
+    if step.compensates.is_some() && Rules::recorded(event.rules).finish_rollbacks() {
+        active_run(known, event.run_id)?.compensating = Some(event.step_id.clone());
     }
     Ok(())
 }
 
 fn delays_compensation(rules: u32) -> bool {
-    Rules::recorded(rules).ask_before_undoing_beside_unknown()
+    Rules::recorded(rules).approve_compensation_while_unknown()
 }
 
-pub(super) fn accepted(known: &mut Known, event: &StepAccepted) -> Fold {
+pub(super) fn accepted(known: &mut ExecutionState, event: &StepAccepted) -> FoldResult {
     let step = step(known, event.run_id, &event.step_id)?;
     let StepState::Started(attempt) = &step.state else {
         return Err("the step is not running".to_owned());
@@ -317,12 +344,12 @@ pub(super) fn accepted(known: &mut Known, event: &StepAccepted) -> Fold {
 
 /// Records a report. The report itself does not finish the step: the process that drives the execution acts on it.
 /// After a step's last attempt, a failure report resolves that attempt's unknown outcome.
-pub(super) fn reported(known: &mut Known, event: &Arc<StepReported>) -> Fold {
+pub(super) fn reported(known: &mut ExecutionState, event: &Arc<StepReported>) -> FoldResult {
     let step = step_of_last_run(known, event.run_id, &event.step_id)?;
     let is_over = matches!(step.state, StepState::Failed { .. });
     let counts = match event.outcome {
-        ReportedOutcome::Completed => step.may_succeed(),
-        ReportedOutcome::Failed if is_over => step.may_fail(event.attempt),
+        ReportedOutcome::Completed => step.accepts_success(),
+        ReportedOutcome::Failed if is_over => step.accepts_failure(event.attempt),
         ReportedOutcome::Failed => step.in_flight(),
     };
     if !counts {
@@ -336,7 +363,7 @@ pub(super) fn reported(known: &mut Known, event: &Arc<StepReported>) -> Fold {
     }
     step.report = Some(Arc::clone(event));
     if is_over && event.outcome == ReportedOutcome::Failed {
-        step.doubts.remove(&event.attempt);
+        step.unknown_outcomes.remove(&event.attempt);
         outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;
     }
     Ok(())
@@ -344,9 +371,9 @@ pub(super) fn reported(known: &mut Known, event: &Arc<StepReported>) -> Fold {
 
 /// Applies a success. The first success for a step's key wins, from any attempt. It counts even if a later attempt
 /// has since failed or the run has finished.
-pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
+pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> FoldResult {
     let version = known.head.version + 1;
-    let supplier = supplier(known, event);
+    let supplier = output_supplier(known, event);
     let step = step_of_last_run(known, event.run_id, &event.step_id)?;
     let is_late = !step.in_flight();
     if event.attempt <= step.reopened_after || event.attempt > step.attempts {
@@ -366,26 +393,26 @@ pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
             let at = reported.map_or(event.completed_at, |report| report.reported_at);
             step.state = StepState::Completed {
                 output: Arc::new(event.output.clone()),
-                weight: weight(&event.output) + event.native.as_ref().map_or(0, weight),
+                weight: memory_size(&event.output) + event.native.as_ref().map_or(0, memory_size),
                 deviations: event.deviations.len(),
             };
-            step.doubts.clear();
+            step.unknown_outcomes.clear();
             step.failure = None;
             step.awaits_worker_since = None;
-            step.over_at = version;
+            step.finished_version = version;
             step.completed_at = Some(at);
             step.influences.extend(supplier.map(Arc::new));
             if is_late {
                 outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;
             }
-            ended_well(known, event.run_id, at)
+            record_success_time(known, event.run_id, at)
         }
         _ => Err("the step has already finished".to_owned()),
     }
 }
 
 /// Returns who supplied a step's output: the sender of a signal with data, or the user who reported it.
-fn supplier(known: &Known, event: &StepCompleted) -> Option<Influence> {
+fn output_supplier(known: &ExecutionState, event: &StepCompleted) -> Option<Influence> {
     let (id, step) = (&event.step_id, known.effective(&event.step_id)?);
     if let Some(name) = step.signal_name() {
         let signal = known.signals.get(&name).filter(|it| it.data.is_some())?;
@@ -413,14 +440,19 @@ fn supplier(known: &Known, event: &StepCompleted) -> Option<Influence> {
 }
 
 /// Updates the rollback after a step's outcome becomes known late.
-pub(super) fn outcome_became_known(known: &mut Known, run: RunId, id: &StepId, rules: u32) -> Fold {
+pub(super) fn outcome_became_known(
+    known: &mut ExecutionState,
+    run: RunId,
+    id: &StepId,
+    rules: u32,
+) -> FoldResult {
     if !Rules::recorded(rules).finish_rollbacks() {
         return Ok(());
     }
-    let is_ended = known.is_ended();
+    let is_ended = known.is_finished();
     let run = last_run(known, run)?;
     run.reconsider_compensations();
-    let is_done = |step: &Step| step.undoes.is_none() && step.output().is_some();
+    let is_done = |step: &Step| step.compensates.is_none() && step.output().is_some();
     if run.steps.get(id).is_some_and(is_done) {
         run.withdraw_compensation_approvals(id);
     }
@@ -433,19 +465,19 @@ pub(super) fn outcome_became_known(known: &mut Known, run: RunId, id: &StepId, r
         .steps
         .get(id)
         .filter(|it| is_ended && it.output().is_some());
-    if let Some(reversed) = completed.and_then(|it| it.undoes.clone()) {
-        run.mark_undone(&reversed);
+    if let Some(reversed) = completed.and_then(|it| it.compensates.clone()) {
+        run.mark_compensated(&reversed);
     }
     Ok(())
 }
 
-fn ended_well(known: &mut Known, run: RunId, at: Timestamp) -> Fold {
+fn record_success_time(known: &mut ExecutionState, run: RunId, at: Timestamp) -> FoldResult {
     let run = last_run(known, run)?;
-    run.last_end_at = run.last_end_at.max(at);
+    run.last_success_at = run.last_success_at.max(at);
     Ok(())
 }
 
-pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
+pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> FoldResult {
     let (stopping, version) = (known.stop.is_some(), known.head.version + 1);
     let step = step(known, event.run_id, &event.step_id)?;
     if !step.in_flight() || event.attempt != step.attempts {
@@ -457,7 +489,7 @@ pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
         let is_its = report.attempt == event.attempt;
         is_last && is_its && report.outcome == ReportedOutcome::Failed
     });
-    step.over_at = version;
+    step.finished_version = version;
     step.failure = Some(Arc::clone(event));
     if is_unsent(&event.error_code, event.unsent) {
         step.reservations.record_unsent_attempt();
@@ -466,15 +498,15 @@ pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
         .unsent
         .then(|| step.awaits_worker_since.unwrap_or(event.failed_at));
     if event.outcome == EffectOutcome::Unknown && !event.unsent {
-        let doubt = Doubt {
+        let doubt = UnknownOutcome {
             since: event.failed_at,
             code: event.error_code.clone(),
             delays_compensation: delays_compensation(event.rules),
         };
-        step.doubts.insert(event.attempt, doubt);
+        step.unknown_outcomes.insert(event.attempt, doubt);
     }
     if let Some(at) = event.next_attempt_at {
-        if stopping && step.undoes.is_none() {
+        if stopping && step.compensates.is_none() {
             return Err("a step cannot be retried while the execution is stopping".to_owned());
         }
         step.tries = step.tries_after(&event.error_code, event.unsent);
@@ -500,35 +532,35 @@ pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
     Ok(())
 }
 
-pub(super) fn skipped(known: &mut Known, event: &StepSkipped) -> Fold {
-    let run = running(known, event.run_id)?;
-    let compiled = Arc::clone(&run.judged.compiled);
+pub(super) fn skipped(known: &mut ExecutionState, event: &StepSkipped) -> FoldResult {
+    let run = active_run(known, event.run_id)?;
+    let compiled = Arc::clone(&run.evaluated.compiled);
     let plan_step = compiled.plan.step(&event.step_id);
-    if !plan_step.is_some_and(|step| step.undoes.is_some() || ready(run, step)) {
+    if !plan_step.is_some_and(|step| step.undoes.is_some() || is_ready(run, step)) {
         return Err("a preceding step has not finished".to_owned());
     }
-    let step = moving_step(known, event.run_id, &event.step_id)?;
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
     match step.state {
         StepState::Pending | StepState::Proposed { .. } | StepState::RetryWait { .. } => {
             step.state = StepState::Skipped {
                 reason: Arc::from(event.reason.as_str()),
             };
-            ended_well(known, event.run_id, event.skipped_at)
+            record_success_time(known, event.run_id, event.skipped_at)
         }
         _ => Err("the step is not waiting to start".to_owned()),
     }
 }
 
 /// Marks a step as compensated. Its compensation step must already have completed.
-pub(super) fn compensated(known: &mut Known, event: &StepCompensated) -> Fold {
-    let run = running(known, event.run_id)?;
-    let next = run.to_undo().and_then(|id| run.steps.get(id));
+pub(super) fn compensated(known: &mut ExecutionState, event: &StepCompensated) -> FoldResult {
+    let run = active_run(known, event.run_id)?;
+    let next = run.next_compensation().and_then(|id| run.steps.get(id));
     let is_done = next.is_some_and(|step| {
-        step.undoes.as_ref() == Some(&event.step_id) && step.output().is_some()
+        step.compensates.as_ref() == Some(&event.step_id) && step.output().is_some()
     });
     if !is_done {
         return Err("no compensation has completed for the step".to_owned());
     }
-    run.mark_undone(&event.step_id);
+    run.mark_compensated(&event.step_id);
     Ok(())
 }

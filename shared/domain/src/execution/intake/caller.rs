@@ -7,7 +7,7 @@
 use contracts::{
     canonical::Digest,
     events::{
-        RULES,
+        RULES_VERSION,
         executor::FailureCode,
         intake::{CallerReported, CallerState},
     },
@@ -19,11 +19,11 @@ use contracts::{
 use uuid::Uuid;
 
 use super::{
-    rejection::{Decision, Rejection, open},
-    submission::named,
+    rejection::{Decision, Rejection, check_open},
+    submission::derive_uuid,
 };
 use crate::{
-    execution::state::{Caller, Known},
+    execution::state::{Caller, ExecutionState},
     record,
 };
 
@@ -46,52 +46,61 @@ pub fn repetition_id(
     const NAMESPACE: Uuid = Uuid::from_u128(0x6c41_e9b3_2f7d_4a58_b0c6_91d4_7e35_a8f2);
     let (request, number) = (request.to_string(), number.to_string());
     let parts = [workspace.as_str(), sender.as_str(), &request, &number];
-    ExecutionId::of(named(&NAMESPACE, parts))
+    ExecutionId::of(derive_uuid(&NAMESPACE, parts))
 }
 
 /// Returns whether an identical request joins this execution instead of starting a new one.
-pub fn is_joinable(known: &Known, join: Join, now: Timestamp) -> bool {
+pub fn is_joinable(known: &ExecutionState, join: Join, now: Timestamp) -> bool {
     if join == Join::IfApprovalRequired && record::record(known).requires_approval != Some(true) {
         return false;
     }
     if is_cancelled_without_effect(known) {
         return false;
     }
-    !known.is_ended()
+    !known.is_finished()
         || (known.collected_at().is_none() && now.since_ms(known.updated_at()) < JOIN_WINDOW_MS)
 }
 
 /// Returns whether the execution was cancelled before any step could take effect. It then has no result to collect.
-fn is_cancelled_without_effect(known: &Known) -> bool {
-    let is_cancelled = known.ends_by(FailureCode::Cancelled).is_some();
+fn is_cancelled_without_effect(known: &ExecutionState) -> bool {
+    let is_cancelled = known.stop_with_code(FailureCode::Cancelled).is_some();
     let mut steps = known.steps().into_iter().flatten();
     is_cancelled
         && steps.all(|(_, step)| {
-            !step.in_flight() && step.output().is_none() && step.in_doubt().is_none()
+            !step.in_flight()
+                && step.output().is_none()
+                && step.describe_unknown_attempts().is_none()
         })
 }
 
 /// Records the requester's state. Appends nothing if the state is unchanged or does not apply, because a report can
 /// always lose a race with the end of the execution or with a retry.
-pub fn report_caller(known: &Known, state: CallerState, by: &Actor, now: Timestamp) -> Decision {
+pub fn report_caller(
+    known: &ExecutionState,
+    state: CallerState,
+    by: &Actor,
+    now: Timestamp,
+) -> Decision {
     let requester = known.requester();
-    if by.person() != requester.person() {
-        return Err(Rejection::NotRequester(requester.person().clone()));
+    if by.acting_principal() != requester.acting_principal() {
+        return Err(Rejection::NotRequester(
+            requester.acting_principal().clone(),
+        ));
     }
     let is_news = match state {
         CallerState::Disconnected => {
             let has_room = known.head.version < DISCONNECTS_UNTIL_VERSION;
-            has_room && open(known).is_ok() && known.caller == Caller::Waiting
+            has_room && check_open(known).is_ok() && known.caller == Caller::Waiting
         }
-        CallerState::Waiting => open(known).is_ok() && known.caller != Caller::Waiting,
-        CallerState::Collected => known.is_ended() && known.collected_at().is_none(),
+        CallerState::Waiting => check_open(known).is_ok() && known.caller != Caller::Waiting,
+        CallerState::Collected => known.is_finished() && known.collected_at().is_none(),
     };
     let event = CallerReported {
         execution_id: known.id,
         state,
         by: by.clone(),
         reported_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     Ok(is_news.then(|| event.into()).into_iter().collect())
 }

@@ -2,7 +2,7 @@
 
 use contracts::{
     events::{
-        RULES,
+        RULES_VERSION,
         executor::FailureCode,
         intake::{CancelRequested, Paused, Resumed, RetryRequested},
     },
@@ -11,42 +11,42 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::rejection::{Decision, Rejection, open};
-use crate::execution::state::{Known, Run, Stage};
+use super::rejection::{Decision, Rejection, check_open};
+use crate::execution::state::{ExecutionState, Run, Stage};
 
 /// The position of a run within its execution.
-enum Place<'a> {
+enum RunPosition<'a> {
     /// The active run.
-    UnderWay(&'a Run),
+    Active(&'a Run),
     /// The last run, which has finished.
     Last,
     /// A run that was superseded by a later one.
     Earlier,
     /// A requested run that the executor has not started yet.
-    ToCome,
+    Pending,
     /// A requested run that never started because the execution finished first.
-    NeverBegun,
+    NeverStarted,
 }
 
-fn place(known: &Known, run: RunId) -> Result<Place<'_>, Rejection> {
+fn locate_run(known: &ExecutionState, run: RunId) -> Result<RunPosition<'_>, Rejection> {
     let (number, place) = match &known.stage {
-        Stage::Running(under_way) => (under_way.number, Place::UnderWay(under_way)),
-        Stage::Completed { run_id, .. } => (run_id.number, Place::Last),
+        Stage::Running(under_way) => (under_way.number, RunPosition::Active(under_way)),
+        Stage::Completed { run_id, .. } => (run_id.number, RunPosition::Last),
         Stage::Failed {
             never_begun: Some(number),
             ..
-        } if run.number == *number => (*number, Place::NeverBegun),
+        } if run.number == *number => (*number, RunPosition::NeverStarted),
         Stage::Failed {
             run: Some(last), ..
-        } => (last.number, Place::Last),
+        } => (last.number, RunPosition::Last),
         Stage::Verified(verified) => match &verified.retried {
-            Some(retried) => (retried.number, Place::ToCome),
+            Some(retried) => (retried.number, RunPosition::Pending),
             None => return Err(Rejection::RunNotFound(run)),
         },
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Rejected { .. }
         | Stage::Failed { run: None, .. } => return Err(Rejection::RunNotFound(run)),
@@ -57,40 +57,42 @@ fn place(known: &Known, run: RunId) -> Result<Place<'_>, Rejection> {
     Ok(if run.number == number {
         place
     } else {
-        Place::Earlier
+        RunPosition::Earlier
     })
 }
 
 /// Returns the last run, which is the default when a request specifies only the execution.
-pub fn last_run(known: &Known) -> Result<RunId, Rejection> {
-    let is_over = known.is_ended() || known.stop.is_some();
+pub fn last_run(known: &ExecutionState) -> Result<RunId, Rejection> {
+    let is_over = known.is_finished() || known.stop.is_some();
     known.run_id().ok_or_else(|| match known.status() {
-        status if is_over => Rejection::Ended(status),
+        status if is_over => Rejection::Finished(status),
         status => Rejection::NotRunning(status),
     })
 }
 
 /// Returns the run if it is active and not stopping.
-fn under_way(known: &Known, run: RunId) -> Result<&Run, Rejection> {
-    match place(known, run)? {
-        Place::UnderWay(under_way) => {
-            open(known)?;
+fn require_active_run(known: &ExecutionState, run: RunId) -> Result<&Run, Rejection> {
+    match locate_run(known, run)? {
+        RunPosition::Active(under_way) => {
+            check_open(known)?;
             Ok(under_way)
         }
-        Place::ToCome => Err(Rejection::NotRunning(known.status())),
-        Place::Last | Place::Earlier | Place::NeverBegun => Err(Rejection::RunEnded(run)),
+        RunPosition::Pending => Err(Rejection::NotRunning(known.status())),
+        RunPosition::Last | RunPosition::Earlier | RunPosition::NeverStarted => {
+            Err(Rejection::RunEnded(run))
+        }
     }
 }
 
 /// Pauses a run. No new steps start, but running steps still finish and votes still count.
 pub fn pause(
-    known: &Known,
+    known: &ExecutionState,
     run: RunId,
     by: &Actor,
     reason: Option<&str>,
     now: Timestamp,
 ) -> Decision {
-    if under_way(known, run)?.paused {
+    if require_active_run(known, run)?.paused {
         return Ok(Vec::new());
     }
     Ok(vec![
@@ -100,14 +102,14 @@ pub fn pause(
             by: by.clone(),
             reason: reason.map(str::to_owned),
             paused_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])
 }
 
-pub fn resume(known: &Known, run: RunId, by: &Actor, now: Timestamp) -> Decision {
-    let under_way = under_way(known, run)?;
+pub fn resume(known: &ExecutionState, run: RunId, by: &Actor, now: Timestamp) -> Decision {
+    let under_way = require_active_run(known, run)?;
     if !under_way.paused {
         // If the run was ever paused, it has already been resumed and this request is a duplicate.
         return if under_way.was_paused {
@@ -122,7 +124,7 @@ pub fn resume(known: &Known, run: RunId, by: &Actor, now: Timestamp) -> Decision
             run_id: run,
             by: by.clone(),
             resumed_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])
@@ -132,7 +134,7 @@ pub fn resume(known: &Known, run: RunId, by: &Actor, now: Timestamp) -> Decision
 /// would bypass the decision. An irreversible step with an unknown outcome is repeated only if the caller confirms
 /// it.
 pub fn retry(
-    known: &Known,
+    known: &ExecutionState,
     run: RunId,
     confirm: &[StepId],
     by: &Actor,
@@ -150,7 +152,12 @@ pub fn retry(
 
 /// Retries the last run as part of a bulk retry, without confirmations. An execution whose caller has collected the
 /// failure is rejected, because the caller may have resubmitted the request.
-pub fn retry_in_bulk(known: &Known, by: &Actor, reason: Option<&str>, now: Timestamp) -> Decision {
+pub fn retry_in_bulk(
+    known: &ExecutionState,
+    by: &Actor,
+    reason: Option<&str>,
+    now: Timestamp,
+) -> Decision {
     let events = retry(known, last_run(known)?, &[], by, reason, now)?;
     if !events.is_empty() && known.collected_at().is_some() {
         return Err(Rejection::Collected);
@@ -170,7 +177,7 @@ pub struct Retry<'a> {
 
 /// Like [`retry`], but can record a step other than the failed one as the starting point.
 pub fn retry_from(
-    known: &Known,
+    known: &ExecutionState,
     &Retry {
         run,
         confirm,
@@ -180,13 +187,13 @@ pub fn retry_from(
     from: Option<&StepId>,
     now: Timestamp,
 ) -> Decision {
-    match place(known, run)? {
+    match locate_run(known, run)? {
         // The retry was already requested and produced a later run.
-        Place::Earlier => Ok(Vec::new()),
-        Place::UnderWay(_) | Place::ToCome => Err(Rejection::NotFailed(known.status())),
+        RunPosition::Earlier => Ok(Vec::new()),
+        RunPosition::Active(_) | RunPosition::Pending => Err(Rejection::NotFailed(known.status())),
         // The preceding run is still the last one that actually ran.
-        Place::NeverBegun => Err(Rejection::RunNotFound(run)),
-        Place::Last => {
+        RunPosition::NeverStarted => Err(Rejection::RunNotFound(run)),
+        RunPosition::Last => {
             let Stage::Failed {
                 stop, run: last, ..
             } = &known.stage
@@ -201,7 +208,7 @@ pub fn retry_from(
             if known.head.version >= known.rules.events_max() {
                 return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
             }
-            if resumes_plan && last.as_ref().is_some_and(Run::has_undone) {
+            if resumes_plan && last.as_ref().is_some_and(Run::has_compensated) {
                 let is_compensation = |id: &&StepId| {
                     known
                         .effective(id)
@@ -209,11 +216,11 @@ pub fn retry_from(
                 };
                 return Err(match from.filter(is_compensation) {
                     Some(id) => Rejection::NothingToCompensate(id.clone()),
-                    None => Rejection::Undone(run),
+                    None => Rejection::Compensated(run),
                 });
             }
             let confirmed = match last {
-                Some(last) => confirmed(known, last, confirm, &compensations)?,
+                Some(last) => confirmed_steps(known, last, confirm, &compensations)?,
                 None => Vec::new(),
             };
             let failed_step = stop.step.as_ref().filter(|_| resumes_plan);
@@ -227,7 +234,7 @@ pub fn retry_from(
                     confirmed,
                     compensations,
                     requested_at: now,
-                    rules: RULES,
+                    rules: RULES_VERSION,
                 }
                 .into(),
             ])
@@ -237,7 +244,7 @@ pub fn retry_from(
 
 /// Returns the compensation steps that a retry of a failed run repeats. The list is empty if the retry resumes the
 /// plan instead, which it does when that is still possible and `from` is not a compensation step.
-pub fn retried_compensations(known: &Known, from: Option<&StepId>) -> Vec<StepId> {
+pub fn retried_compensations(known: &ExecutionState, from: Option<&StepId>) -> Vec<StepId> {
     let Stage::Failed {
         stop,
         run: Some(run),
@@ -246,7 +253,7 @@ pub fn retried_compensations(known: &Known, from: Option<&StepId>) -> Vec<StepId
     else {
         return Vec::new();
     };
-    let can_resume = stop.code.may_retry() && !run.has_undone();
+    let can_resume = stop.code.may_retry() && !run.has_compensated();
     let unfinished = run.unfinished_compensations();
     let wanted = unfinished.filter(|id| from.map_or(!can_resume, |from| from == *id));
     wanted
@@ -256,76 +263,82 @@ pub fn retried_compensations(known: &Known, from: Option<&StepId>) -> Vec<StepId
 }
 
 /// Returns the steps that prevent a failed run from resuming: those with an unknown outcome and no resolution.
-pub fn unresolved(known: &Known, run: RunId) -> Vec<StepId> {
+pub fn unresolved_steps(known: &ExecutionState, run: RunId) -> Vec<StepId> {
     let last = known.run().filter(|last| last.id(known.id) == run);
     let is_over = matches!(known.stage, Stage::Failed { .. });
     let compensations = retried_compensations(known, None);
     match last
         .filter(|_| is_over)
-        .map(|last| confirmed(known, last, &[], &compensations))
+        .map(|last| confirmed_steps(known, last, &[], &compensations))
     {
-        Some(Err(Rejection::MayHaveBeenDone(open))) => open,
+        Some(Err(Rejection::OutcomeUnknown(open))) => open,
         Some(Ok(_) | Err(_)) | None => Vec::new(),
     }
 }
 
 /// Returns the steps to repeat despite an unknown outcome. Fails unless every step that requires confirmation is
 /// confirmed by the caller or by an earlier resolution.
-fn confirmed(
-    known: &Known,
+fn confirmed_steps(
+    known: &ExecutionState,
     run: &Run,
     confirm: &[StepId],
     compensations: &[StepId],
 ) -> Result<Vec<StepId>, Rejection> {
-    let steps = &run.judged.compiled.plan.steps;
+    let steps = &run.evaluated.compiled.plan.steps;
     if let Some(unknown) = confirm.iter().find(|id| !run.steps.contains_key(*id)) {
         return Err(Rejection::StepNotFound(unknown.clone()));
     }
     let in_doubt = steps.iter().filter(|step| {
         let state = run.steps.get(&step.id);
         let is_repeated = compensations.is_empty() || compensations.contains(&step.id);
-        is_repeated && state.is_some_and(|state| !state.doubts.is_empty())
+        is_repeated && state.is_some_and(|state| !state.unknown_outcomes.is_empty())
     });
     let id = run.id(known.id);
     let (confirmed, open): (Vec<_>, Vec<_>) = in_doubt.partition(|step| {
         let state = run.steps.get(&step.id);
-        confirm.contains(&step.id) || state.is_some_and(|state| state.is_to_repeat(id))
+        confirm.contains(&step.id) || state.is_some_and(|state| state.is_resolved_to_repeat(id))
     });
     let open: Vec<_> = open
         .into_iter()
-        .filter(|step| run.asks_before_repeat(step, known.rules))
+        .filter(|step| run.repeat_needs_confirmation(step, known.rules))
         .map(|step| step.id.clone())
         .collect();
     if open.is_empty() {
         Ok(confirmed.into_iter().map(|step| step.id.clone()).collect())
     } else {
-        Err(Rejection::MayHaveBeenDone(open))
+        Err(Rejection::OutcomeUnknown(open))
     }
 }
 
 /// Like [`cancel`], but identifies the execution by a run ID.
 pub fn cancel_run(
-    known: &Known,
+    known: &ExecutionState,
     run: RunId,
     by: &Actor,
     reason: Option<&str>,
     now: Timestamp,
 ) -> Decision {
-    match place(known, run)? {
-        Place::UnderWay(_) | Place::Last | Place::ToCome | Place::NeverBegun => {
-            cancel(known, by, reason, now)
-        }
-        Place::Earlier => Err(Rejection::RunEnded(run)),
+    match locate_run(known, run)? {
+        RunPosition::Active(_)
+        | RunPosition::Last
+        | RunPosition::Pending
+        | RunPosition::NeverStarted => cancel(known, by, reason, now),
+        RunPosition::Earlier => Err(Rejection::RunEnded(run)),
     }
 }
 
-pub fn cancel(known: &Known, by: &Actor, reason: Option<&str>, now: Timestamp) -> Decision {
-    if known.ends_by(FailureCode::Cancelled).is_some() {
+pub fn cancel(
+    known: &ExecutionState,
+    by: &Actor,
+    reason: Option<&str>,
+    now: Timestamp,
+) -> Decision {
+    if known.stop_with_code(FailureCode::Cancelled).is_some() {
         return Ok(Vec::new());
     }
     // A cancellation is accepted even if the history is full.
-    if known.is_ended() || (known.stop.is_some() && !known.may_cancel_stopping(known.rules)) {
-        return Err(Rejection::Ended(known.status()));
+    if known.is_finished() || (known.stop.is_some() && !known.may_cancel_stopping(known.rules)) {
+        return Err(Rejection::Finished(known.status()));
     }
     Ok(vec![
         CancelRequested {
@@ -333,7 +346,7 @@ pub fn cancel(known: &Known, by: &Actor, reason: Option<&str>, now: Timestamp) -
             by: by.clone(),
             reason: reason.map(str::to_owned),
             requested_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])

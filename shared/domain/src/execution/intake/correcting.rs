@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use compiler::{
-    binding::{self, Binding, Bound},
+    binding::{self, Binding, LocatedBinding},
     compile,
     schema::{findings::INVALID_VALUE, join, misspelt},
 };
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{StepCorrected, StepReopened},
     },
     facts::{Actor, value_digest},
@@ -24,13 +24,13 @@ use serde_json::Value;
 use super::{
     control::{self, Retry},
     rejection::{Decision, Rejection},
-    votes::{Ballot, votable},
+    votes::{Ballot, require_votable_block},
 };
 use crate::{
     catalogue::Catalogue,
     execution::{
         effective::all_sources,
-        state::{Known, Run, Stage},
+        state::{ExecutionState, Run, Stage},
         step::StepState,
     },
 };
@@ -41,7 +41,7 @@ const FINDINGS_MAX: usize = 200;
 /// Replaces the inputs of a step that is awaiting approval. Policy re-evaluates the new inputs, and voting starts
 /// over.
 pub fn correct(
-    known: &Known,
+    known: &ExecutionState,
     ballot: &Ballot,
     inputs: &Value,
     reason: &str,
@@ -55,20 +55,20 @@ pub fn correct(
     if earlier.is_some_and(is_repeated) {
         return Ok(Vec::new());
     }
-    let (run, _) = votable(known, ballot, now)?;
+    let (run, _) = require_votable_block(known, ballot, now)?;
     // An earlier attempt may still take effect with its original inputs.
-    if state.is_some_and(|state| !state.doubts.is_empty()) {
-        return Err(Rejection::NotToCorrect(ballot.step.clone()));
+    if state.is_some_and(|state| !state.unknown_outcomes.is_empty()) {
+        return Err(Rejection::NotCorrectable(ballot.step.clone()));
     }
-    let step = planned(run, &ballot.step)?;
-    fits(known, step, inputs, catalogue)?;
+    let step = find_plan_step(run, &ballot.step)?;
+    validate_inputs(known, step, inputs, catalogue)?;
     let said = (&ballot.by, reason);
     Ok(vec![corrected(known, run, &step.id, inputs, said, now)])
 }
 
 /// The changes to apply when a failed run is retried.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Changes {
+pub struct RetryChanges {
     /// The step to rerun, together with all finished steps that depend on it.
     pub from: Option<StepId>,
     /// Replacement inputs, by step.
@@ -77,10 +77,10 @@ pub struct Changes {
 
 /// Like [`control::retry`], but applies changes first. A completed step with side effects is repeated only if the
 /// caller confirms it.
-pub fn retry_changed(
-    known: &Known,
+pub fn retry_with_changes(
+    known: &ExecutionState,
     asked: &Retry<'_>,
-    changes: &Changes,
+    changes: &RetryChanges,
     catalogue: &Catalogue,
     now: Timestamp,
 ) -> Decision {
@@ -93,13 +93,13 @@ pub fn retry_changed(
     }
     let compensations = control::retried_compensations(known, changes.from.as_ref());
     let again = match &changes.from {
-        Some(from) if compensations.is_empty() => done_after(run, from)?,
+        Some(from) if compensations.is_empty() => finished_steps_from(run, from)?,
         Some(_) | None => BTreeSet::new(),
     };
     if known.rules.keep_inputs_while_unknown() {
-        check_inputs_stay(run, &again)?;
+        check_inputs_stable(run, &again)?;
     }
-    let facts = &run.judged.verdict.facts.steps;
+    let facts = &run.evaluated.verdict.facts.steps;
     let changes_something = |id: &&&StepId| {
         let is_done = run
             .steps
@@ -112,27 +112,27 @@ pub fn retry_changed(
         .map(|id| (*id).clone())
         .collect();
     if !unconfirmed.is_empty() {
-        return Err(Rejection::WasDone(unconfirmed));
+        return Err(Rejection::AlreadyCompleted(unconfirmed));
     }
     let mut events: Vec<Event> = (again.iter())
         .map(|id| reopened(known, run, id, asked.by, now))
         .collect();
     for (id, inputs) in &changes.inputs {
-        let step = planned(run, id)?;
+        let step = find_plan_step(run, id)?;
         let state = run.steps.get(id);
         let is_over = if compensations.is_empty() {
-            state.is_some_and(|state| state.given().is_some()) && !again.contains(id)
+            state.is_some_and(|state| state.result().is_some()) && !again.contains(id)
         } else {
             !compensations.contains(id)
         };
-        if is_over || state.is_some_and(|state| !state.doubts.is_empty()) {
-            return Err(Rejection::NotToCorrect(id.clone()));
+        if is_over || state.is_some_and(|state| !state.unknown_outcomes.is_empty()) {
+            return Err(Rejection::NotCorrectable(id.clone()));
         }
         let earlier = state.and_then(|state| state.corrected.as_deref());
         if earlier.is_some_and(|earlier| is_same(&earlier.inputs, inputs)) {
             continue;
         }
-        fits(known, step, inputs, catalogue)?;
+        validate_inputs(known, step, inputs, catalogue)?;
         let said = (
             asked.by,
             asked.reason.unwrap_or("retried with other inputs"),
@@ -146,11 +146,17 @@ pub fn retry_changed(
 /// Checks that no reopened step feeds a write with an unknown outcome, or that write's compensation. The write
 /// would be repeated with different inputs under the same idempotency key, and the compensation might not match
 /// what happened.
-fn check_inputs_stay(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
-    let (plan, facts) = (&run.judged.compiled.plan, &run.judged.verdict.facts.steps);
+fn check_inputs_stable(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
+    let (plan, facts) = (
+        &run.evaluated.compiled.plan,
+        &run.evaluated.verdict.facts.steps,
+    );
     for step in &plan.steps {
         let id = step.undoes.as_ref().unwrap_or(&step.id);
-        let is_unknown = run.steps.get(id).is_some_and(|it| !it.doubts.is_empty());
+        let is_unknown = run
+            .steps
+            .get(id)
+            .is_some_and(|it| !it.unknown_outcomes.is_empty());
         let is_write = facts.get(id).is_none_or(|it| it.effect != Effect::Read);
         let is_corrected = run
             .steps
@@ -174,7 +180,7 @@ fn check_inputs_stay(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Reje
 
 /// Re-derives one of the reopen events that precede a retry, for replay.
 pub fn reopen(
-    known: &Known,
+    known: &ExecutionState,
     run: RunId,
     step: &StepId,
     by: &Actor,
@@ -195,20 +201,20 @@ pub fn reopen(
     };
     control::retry_from(known, &asked, None, now)?;
     let last = known.run().ok_or(Rejection::RunNotFound(run))?;
-    planned(last, step)?;
+    find_plan_step(last, step)?;
     Ok(reopened(known, last, step, by, now))
 }
 
-fn planned<'a>(run: &'a Run, id: &StepId) -> Result<&'a PlanStep, Rejection> {
-    let plan = &run.judged.compiled.plan;
+fn find_plan_step<'a>(run: &'a Run, id: &StepId) -> Result<&'a PlanStep, Rejection> {
+    let plan = &run.evaluated.compiled.plan;
     plan.step(id)
         .ok_or_else(|| Rejection::StepNotFound(id.clone()))
 }
 
 /// Returns the finished steps among `from` and its transitive dependents.
-fn done_after<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a StepId>, Rejection> {
-    let steps = &run.judged.compiled.plan.steps;
-    let first = planned(run, from)?;
+fn finished_steps_from<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a StepId>, Rejection> {
+    let steps = &run.evaluated.compiled.plan.steps;
+    let first = find_plan_step(run, from)?;
     if first.undoes.is_some() {
         // An unfinished compensation would have been retried instead.
         return Err(Rejection::StepNotFound(from.clone()));
@@ -236,8 +242,8 @@ fn done_after<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a StepId>, R
 }
 
 /// Validates user-supplied inputs. Every value except secrets must be a literal.
-fn fits(
-    known: &Known,
+fn validate_inputs(
+    known: &ExecutionState,
     step: &PlanStep,
     inputs: &Value,
     catalogue: &Catalogue,
@@ -249,13 +255,13 @@ fn fits(
         message,
     };
     let refused = |findings| Err(Rejection::InputsInvalid(findings));
-    let limit = known.rules.sizes().bound;
-    if binding::size(inputs) > limit {
+    let limit = known.rules.sizes().bound_outputs;
+    if binding::json_size(inputs) > limit {
         let message = format!("the inputs exceed {limit} bytes");
         return refused(vec![finding("", message)]);
     }
     let (mut secrets, mut findings) = (Vec::new(), Vec::new());
-    let present = known.effective_of(step).inputs().ok();
+    let present = known.effective_for(step).inputs().ok();
     for bound in binding::find(inputs) {
         if let Ok(Binding::Secret(_)) = bound.binding {
             secrets.push(bound.path);
@@ -274,14 +280,14 @@ fn fits(
         )),
         Some(action) => {
             let secrets: Vec<&str> = secrets.iter().map(String::as_str).collect();
-            match compile::inputs::faults(&action.input, inputs, &secrets) {
+            match compile::inputs::find_violations(&action.input, inputs, &secrets) {
                 Ok(faults) => {
                     let faults = faults.into_iter();
                     findings.extend(faults.map(|it| finding(&it.path, it.message)));
                 }
                 Err(error) => findings.push(finding("", error.to_string())),
             }
-            if let Some(present) = present.filter(|_| known.rules.reject_misspelt_corrections()) {
+            if let Some(present) = present.filter(|_| known.rules.reject_misspelled_corrections()) {
                 let misspelt = misspelt::fields(&action.input, &present, inputs).into_iter();
                 findings.extend(misspelt.map(|(path, name)| {
                     finding(&path, format!("unknown field: did you mean `{name}`?"))
@@ -299,7 +305,7 @@ fn fits(
 
 /// Returns whether an object with a field starting with `$` is plain data. Corrections are never resolved, so a
 /// valid binding is a mistake unless the step's `present` inputs have the same fields at that path.
-fn is_data(bound: &Bound, inputs: &Value, present: Option<&Value>) -> bool {
+fn is_data(bound: &LocatedBinding, inputs: &Value, present: Option<&Value>) -> bool {
     let Some(object) = inputs.pointer(&bound.path) else {
         return false;
     };
@@ -308,7 +314,7 @@ fn is_data(bound: &Bound, inputs: &Value, present: Option<&Value>) -> bool {
         let mut names = object.as_object()?.keys();
         Some(names.all(|name| before.contains_key(name)))
     };
-    !binding::holds_secret(object) && (bound.binding.is_err() || was_there() == Some(true))
+    !binding::contains_secret(object) && (bound.binding.is_err() || was_there() == Some(true))
 }
 
 fn is_same(one: &Value, other: &Value) -> bool {
@@ -316,7 +322,7 @@ fn is_same(one: &Value, other: &Value) -> bool {
 }
 
 fn corrected(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     step: &StepId,
     inputs: &Value,
@@ -331,19 +337,19 @@ fn corrected(
         by: by.clone(),
         reason: reason.to_owned(),
         corrected_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
-fn reopened(known: &Known, run: &Run, step: &StepId, by: &Actor, now: Timestamp) -> Event {
+fn reopened(known: &ExecutionState, run: &Run, step: &StepId, by: &Actor, now: Timestamp) -> Event {
     StepReopened {
         execution_id: known.id,
         run_id: run.id(known.id),
         step_id: step.clone(),
         by: by.clone(),
         reopened_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }

@@ -2,7 +2,7 @@
 
 use contracts::{
     events::{
-        RULES,
+        RULES_VERSION,
         intake::PlanDrafted,
         planner::{PlanCompiled, PlanSource, RejectionCause},
     },
@@ -14,8 +14,8 @@ use contracts::{
 };
 use serde_json::Value;
 
-use super::rejection::{Decision, Rejection, open};
-use crate::execution::state::{Known, Stage};
+use super::rejection::{Decision, Rejection, check_open};
+use crate::execution::state::{ExecutionState, Stage};
 
 /// The plan that a caller requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub enum RequestedPlan {
 }
 
 impl RequestedPlan {
-    fn is_answered_by(self, compiled: &PlanCompiled) -> bool {
+    fn matches(self, compiled: &PlanCompiled) -> bool {
         match (self, &compiled.source) {
             (Self::Recorded, _) => true,
             (Self::Of(asked), PlanSource::Draft { draft_id }) => *draft_id == asked,
@@ -43,13 +43,13 @@ pub fn draft_id(execution: ExecutionId, draft: &Value) -> DraftId {
 }
 
 /// Returns whether the planner is about to continue automatically. A draft submitted now is early, not invalid.
-pub fn planner_goes_on(known: &Known) -> bool {
-    let is_passing = matches!(known.stage, Stage::Received | Stage::DraftRefused { .. });
+pub fn planner_will_continue(known: &ExecutionState) -> bool {
+    let is_passing = matches!(known.stage, Stage::Received | Stage::DraftRejected { .. });
     is_passing && known.stop.is_none()
 }
 
-pub fn offer_draft(
-    known: &Known,
+pub fn submit_draft(
+    known: &ExecutionState,
     draft: &Value,
     planner_model: Option<&str>,
     by: &Actor,
@@ -58,7 +58,7 @@ pub fn offer_draft(
     let id = draft_id(known.id, draft);
     let is_planned = known
         .compiled()
-        .is_some_and(|compiled| RequestedPlan::Of(id).is_answered_by(compiled));
+        .is_some_and(|compiled| RequestedPlan::Of(id).matches(compiled));
     if is_planned {
         return Ok(Vec::new());
     }
@@ -68,7 +68,7 @@ pub fn offer_draft(
         Stage::AwaitingDraft { .. }
         | Stage::Received
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Running(_)
@@ -84,16 +84,19 @@ pub fn offer_draft(
             planner_model: planner_model.map(str::to_owned),
             by: by.clone(),
             drafted_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])
 }
 
 /// Returns the plan, or `None` while the planner is still working on it.
-pub fn plan(known: &Known, asked: RequestedPlan) -> Result<Option<&PlanCompiled>, Rejection> {
+pub fn plan(
+    known: &ExecutionState,
+    asked: RequestedPlan,
+) -> Result<Option<&PlanCompiled>, Rejection> {
     if let Some(compiled) = known.compiled() {
-        return if asked.is_answered_by(compiled) {
+        return if asked.matches(compiled) {
             Ok(Some(compiled))
         } else {
             // A different draft was compiled, so this one never will be.
@@ -106,12 +109,12 @@ pub fn plan(known: &Known, asked: RequestedPlan) -> Result<Option<&PlanCompiled>
                 cause, findings, ..
             },
             _,
-        ) => Err(refused(*cause, findings)),
-        (Stage::DraftRefused { findings, .. }, RequestedPlan::Of(_)) => {
-            Err(refused(RejectionCause::Compile, findings))
+        ) => Err(rejection_for_cause(*cause, findings)),
+        (Stage::DraftRejected { findings, .. }, RequestedPlan::Of(_)) => {
+            Err(rejection_for_cause(RejectionCause::Compile, findings))
         }
         (Stage::AwaitingDraft { .. }, RequestedPlan::Recorded) => {
-            open(known)?;
+            check_open(known)?;
             Err(Rejection::DraftRequired)
         }
         // The planner will continue, unless the execution is stopping or has finished.
@@ -119,18 +122,18 @@ pub fn plan(known: &Known, asked: RequestedPlan) -> Result<Option<&PlanCompiled>
             Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRefused { .. }
+            | Stage::DraftRejected { .. }
             | Stage::Compiled { .. }
             | Stage::Verified(_)
             | Stage::Running(_)
             | Stage::Completed { .. }
             | Stage::Failed { .. },
             _,
-        ) => open(known).map(|()| None),
+        ) => check_open(known).map(|()| None),
     }
 }
 
-fn refused(cause: RejectionCause, findings: &[Finding]) -> Rejection {
+fn rejection_for_cause(cause: RejectionCause, findings: &[Finding]) -> Rejection {
     let unsupported = Code::NotSupportedYet.as_str();
     let findings = findings.to_vec();
     if !findings.is_empty() && findings.iter().all(|finding| finding.code == unsupported) {

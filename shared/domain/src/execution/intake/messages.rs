@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{ExecutionCommented, ExecutionSignalled},
     },
     facts::{Actor, facts_digest},
@@ -13,8 +13,8 @@ use contracts::{
 };
 use serde_json::Value;
 
-use super::rejection::{Decision, Rejection, open};
-use crate::execution::{effective::EffectiveStep, state::Known, steps::awaits_signal};
+use super::rejection::{Decision, Rejection, check_open};
+use crate::execution::{effective::EffectiveStep, state::ExecutionState, steps::awaits_signal};
 
 /// Maximum number of signals per execution. All of them are kept in its state.
 const SIGNALS_MAX: usize = 100;
@@ -22,7 +22,7 @@ const SIGNALS_MAX: usize = 100;
 /// Records an external signal. The first signal with a given name wins, whether or not a step is already waiting
 /// for it.
 pub fn signal(
-    known: &Known,
+    known: &ExecutionState,
     name: &SignalName,
     data: Option<&Value>,
     by: &Actor,
@@ -39,7 +39,7 @@ pub fn signal(
             })
         };
     }
-    open(known)?;
+    check_open(known)?;
     if let Some(expected) =
         expected_signals(known).filter(|_| known.rules.reject_unawaited_signals())
         && !expected.contains(name)
@@ -59,7 +59,7 @@ pub fn signal(
             data: data.cloned(),
             by: by.clone(),
             signalled_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])
@@ -67,7 +67,7 @@ pub fn signal(
 
 /// Returns the signals that steps are waiting for or will wait for. Returns `None` while the plan or any signal
 /// name is unknown.
-fn expected_signals(known: &Known) -> Option<BTreeSet<SignalName>> {
+fn expected_signals(known: &ExecutionState) -> Option<BTreeSet<SignalName>> {
     known.compiled()?;
     let steps = known.effective_steps();
     let waiting = steps.filter(|step| awaits_signal(step.planned) && !step.is_skipped());
@@ -75,16 +75,18 @@ fn expected_signals(known: &Known) -> Option<BTreeSet<SignalName>> {
 }
 
 /// Records a comment. An immediate duplicate from the same author is ignored.
-pub fn comment(known: &Known, text: &str, by: &Actor, now: Timestamp) -> Decision {
+pub fn comment(known: &ExecutionState, text: &str, by: &Actor, now: Timestamp) -> Decision {
     let last = known.comments.back();
     if last.is_some_and(|last| last.by.id == by.id && last.text == text) {
         return Ok(Vec::new());
     }
     // Approvers need to discuss compensations, so comments are accepted during a rollback, unlike most requests.
-    let is_rolling_back =
-        known.stop.is_some() && known.run().is_some_and(|run| run.to_undo().is_some());
+    let is_rolling_back = known.stop.is_some()
+        && known
+            .run()
+            .is_some_and(|run| run.next_compensation().is_some());
     if !is_rolling_back || known.head.version >= known.rules.events_max() {
-        open(known)?;
+        check_open(known)?;
     }
     Ok(vec![
         ExecutionCommented {
@@ -92,7 +94,7 @@ pub fn comment(known: &Known, text: &str, by: &Actor, now: Timestamp) -> Decisio
             text: text.to_owned(),
             by: by.clone(),
             commented_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])

@@ -8,7 +8,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use crate::execution::state::Known;
+use crate::execution::state::ExecutionState;
 
 /// The reason why a request was rejected. A rejection is a definitive response, never a transient error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -25,8 +25,8 @@ pub enum Rejection {
     StepNotFound(StepId),
     #[error("the idempotency key was already used with a different request")]
     IdempotencyConflict,
-    #[error("{}", ended(*.0))]
-    Ended(Status),
+    #[error("{}", describe_finished(*.0))]
+    Finished(Status),
     #[error("the execution is not waiting for a draft: it is {0}")]
     NotAwaitingDraft(Status),
     #[error("the execution has no plan yet: it is waiting for a `draft` from an external planner")]
@@ -83,7 +83,7 @@ pub enum Rejection {
     #[error("the run ended with `{}`: a retry would bypass that decision", .0.as_str())]
     RetryNotPermitted(FailureCode),
     #[error("run `{0}` was compensated, so its plan cannot resume")]
-    Undone(RunId),
+    Compensated(RunId),
     #[error(
         "compensation `{0}` has nothing to reverse: its step had no effect or is already compensated"
     )]
@@ -106,19 +106,19 @@ pub enum Rejection {
     Collected,
     #[error(
         "{}: list each step to repeat in `confirm`; steps that required approval must be approved again",
-        may_have_been_done(.0)
+        describe_unknown_outcomes(.0)
     )]
-    MayHaveBeenDone(Vec<StepId>),
+    OutcomeUnknown(Vec<StepId>),
     #[error(
         "{}: list each step to repeat in `confirm`; steps that required approval must be approved again",
-        were_done(.0)
+        describe_completed_steps(.0)
     )]
-    WasDone(Vec<StepId>),
+    AlreadyCompleted(Vec<StepId>),
     #[error(
         "the inputs of step `{0}` cannot be changed because it has completed or has an unknown outcome: use \
          `from` to rerun a completed step, or resolve the unknown outcome first"
     )]
-    NotToCorrect(StepId),
+    NotCorrectable(StepId),
     #[error(
         "step `{step}` has an unknown outcome, and repeating `{input}` could change its inputs or those of its \
          compensation: first resolve `{step}` without resuming (`--no-resume`)"
@@ -140,7 +140,7 @@ pub enum Rejection {
         "`{0}` cannot resolve this step: it must be resolved by a user who neither requested it nor changed \
          its inputs"
     )]
-    MayNotResolve(PrincipalId),
+    NotEligibleToResolve(PrincipalId),
     #[error("the output does not match the action's schema: pass a complete `output` (`--output`)")]
     OutputInvalid(Vec<Finding>),
     #[error("`{by}` already sent the signal `{name}` with different data at {at}")]
@@ -149,7 +149,7 @@ pub enum Rejection {
         by: PrincipalId,
         at: Timestamp,
     },
-    #[error("no step is waiting for the signal `{name}`: {}", expected(.awaited))]
+    #[error("no step is waiting for the signal `{name}`: {}", describe_expected_signals(.awaited))]
     SignalNotAwaited {
         name: SignalName,
         awaited: Vec<SignalName>,
@@ -176,7 +176,7 @@ impl Rejection {
             Self::PlanNotFound(_) => "PLAN_NOT_FOUND",
             Self::StepNotFound(_) => "STEP_NOT_FOUND",
             Self::IdempotencyConflict => "IDEMPOTENCY_CONFLICT",
-            Self::Ended(_) => "EXECUTION_ENDED",
+            Self::Finished(_) => "EXECUTION_ENDED",
             Self::NotAwaitingDraft(_) => "NOT_AWAITING_DRAFT",
             Self::DraftRequired => "DRAFT_REQUIRED",
             Self::DraftTimedOut | Self::PlanRejected(_) => "PLAN_REJECTED",
@@ -202,21 +202,21 @@ impl Rejection {
             | Self::RollingBack(_)
             | Self::BeingCompensated(_) => "NOT_FAILED",
             Self::RetryNotPermitted(_)
-            | Self::Undone(_)
+            | Self::Compensated(_)
             | Self::NothingToCompensate(_)
             | Self::Collected => "RETRY_NOT_PERMITTED",
-            Self::MayHaveBeenDone(_) | Self::WasDone(_) | Self::FeedsUnknownOutcome { .. } => {
-                "MAY_HAVE_BEEN_DONE"
-            }
+            Self::OutcomeUnknown(_)
+            | Self::AlreadyCompleted(_)
+            | Self::FeedsUnknownOutcome { .. } => "MAY_HAVE_BEEN_DONE",
             Self::NothingToResolve(_) => "NOTHING_TO_RESOLVE",
             Self::AlreadyResolved { .. } => "ALREADY_RESOLVED",
             Self::AlreadySignalled { .. } => "ALREADY_SIGNALLED",
             Self::TooManySignals(_)
             | Self::SignalNotAwaited { .. }
-            | Self::NotToCorrect(_)
+            | Self::NotCorrectable(_)
             | Self::InputsInvalid(_)
             | Self::OutputInvalid(_) => "INVALID_INPUT",
-            Self::MayNotResolve(_) => "MAY_NOT_RESOLVE",
+            Self::NotEligibleToResolve(_) => "MAY_NOT_RESOLVE",
             Self::NotRequester(_) => "FORBIDDEN",
             Self::TokenInvalid(_) => "TOKEN_INVALID",
             Self::StepNotInFlight(_) => "STEP_NOT_IN_FLIGHT",
@@ -238,7 +238,7 @@ impl Rejection {
     }
 }
 
-fn ended(status: Status) -> String {
+fn describe_finished(status: Status) -> String {
     if status == Status::Stopping {
         return "the execution is already stopping: to delay a compensation, place a hold on its skill, and to prevent \
                 it, reject its approval request"
@@ -247,7 +247,7 @@ fn ended(status: Status) -> String {
     format!("the execution is {status} and accepts no more requests")
 }
 
-fn expected(signals: &[SignalName]) -> String {
+fn describe_expected_signals(signals: &[SignalName]) -> String {
     let names: Vec<_> = signals.iter().map(|name| format!("`{name}`")).collect();
     match names.as_slice() {
         [] => "the plan expects no signals".to_owned(),
@@ -255,16 +255,16 @@ fn expected(signals: &[SignalName]) -> String {
     }
 }
 
-fn may_have_been_done(steps: &[StepId]) -> String {
-    format!("{} may already have taken effect", named(steps))
+fn describe_unknown_outcomes(steps: &[StepId]) -> String {
+    format!("{} may already have taken effect", format_steps(steps))
 }
 
-fn were_done(steps: &[StepId]) -> String {
+fn describe_completed_steps(steps: &[StepId]) -> String {
     let were = if steps.len() == 1 { "was" } else { "were" };
-    format!("{} {were} already completed", named(steps))
+    format!("{} {were} already completed", format_steps(steps))
 }
 
-fn named(steps: &[StepId]) -> String {
+fn format_steps(steps: &[StepId]) -> String {
     let names: Vec<_> = steps.iter().map(|step| format!("`{step}`")).collect();
     let steps = if names.len() == 1 { "step" } else { "steps" };
     format!("{steps} {}", names.join(", "))
@@ -274,12 +274,12 @@ fn named(steps: &[StepId]) -> String {
 pub type Decision = Result<Vec<Event>, Rejection>;
 
 /// Rejects a request if the execution has finished or is stopping.
-pub(super) fn open(known: &Known) -> Result<(), Rejection> {
-    if known.is_ended() || known.stop.is_some() {
-        Err(Rejection::Ended(known.status()))
+pub(super) fn check_open(known: &ExecutionState) -> Result<(), Rejection> {
+    if known.is_finished() || known.stop.is_some() {
+        Err(Rejection::Finished(known.status()))
     } else if known.head.version >= known.rules.events_max() {
         // The history is full, so the executor will stop the execution on its next decision.
-        Err(Rejection::Ended(Status::Stopping))
+        Err(Rejection::Finished(Status::Stopping))
     } else {
         Ok(())
     }

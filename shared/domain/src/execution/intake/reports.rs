@@ -3,7 +3,7 @@
 use contracts::{
     canonical::Digest,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{ReportedOutcome, StepReported},
     },
     facts::{Actor, facts_digest},
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::rejection::{Decision, Rejection};
 use crate::execution::{
-    state::{Known, Stage, Verified},
+    state::{ExecutionState, Stage, VerifiedPlan},
     step::Step,
 };
 
@@ -25,12 +25,12 @@ pub struct Report {
     /// Hash of the completion token, which only the recipient of the call knows.
     pub token_hash: Digest,
     pub by: Actor,
-    pub result: Result<Value, Failed>,
+    pub result: Result<Value, ReportedFailure>,
 }
 
 /// A reported failure, which means that the effect did not happen.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Failed {
+pub struct ReportedFailure {
     pub code: Option<String>,
     pub message: Option<String>,
     pub retryable: bool,
@@ -39,14 +39,14 @@ pub struct Failed {
 /// Decides on a report. A success is accepted for any attempt, and a failure only for the current attempt. After
 /// the last attempt, or after the run has finished, either can still resolve an unknown outcome. Such a report is
 /// recorded but does not resume the execution.
-pub fn report(known: &Known, report: &Report, now: Timestamp) -> Decision {
+pub fn report(known: &ExecutionState, report: &Report, now: Timestamp) -> Decision {
     let run = match &known.stage {
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => run,
         Stage::Completed { steps, .. } => {
-            return Err(after(steps.get(&report.step), known, report));
+            return Err(reject_late_report(steps.get(&report.step), known, report));
         }
         // The step is about to run again, and the report can be resent then.
-        Stage::Verified(Verified {
+        Stage::Verified(VerifiedPlan {
             retried: Some(retried),
             ..
         }) if retried.steps.contains_key(&report.step) => {
@@ -55,7 +55,7 @@ pub fn report(known: &Known, report: &Report, now: Timestamp) -> Decision {
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
-        | Stage::DraftRefused { .. }
+        | Stage::DraftRejected { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Rejected { .. }
@@ -78,28 +78,28 @@ pub fn report(known: &Known, report: &Report, now: Timestamp) -> Decision {
             Err(_) => ReportedOutcome::Failed,
         },
         output: report.result.as_ref().ok().cloned(),
-        error: failed(report).and_then(|failed| failed.message.clone()),
-        error_code: failed(report).and_then(|failed| failed.code.clone()),
-        retryable: failed(report).map(|failed| failed.retryable),
+        error: reported_failure(report).and_then(|failed| failed.message.clone()),
+        error_code: reported_failure(report).and_then(|failed| failed.code.clone()),
+        retryable: reported_failure(report).map(|failed| failed.retryable),
         by: Some(report.by.clone()),
         reported_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     if let Some(earlier) = step.earlier_report(attempt) {
-        return if says_the_same(earlier, &event) {
+        return if is_same_report(earlier, &event) {
             Ok(Vec::new())
         } else {
             Err(Rejection::AlreadyReported(report.step.clone()))
         };
     }
     let counts = match report.result {
-        Ok(_) => step.may_succeed(),
-        Err(_) => step.may_fail(attempt),
+        Ok(_) => step.accepts_success(),
+        Err(_) => step.accepts_failure(attempt),
     };
     if counts {
         Ok(vec![event.into()])
-    } else if known.is_ended() {
-        Err(Rejection::Ended(known.status()))
+    } else if known.is_finished() {
+        Err(Rejection::Finished(known.status()))
     } else {
         Err(Rejection::StepNotInFlight(report.step.clone()))
     }
@@ -107,11 +107,11 @@ pub fn report(known: &Known, report: &Report, now: Timestamp) -> Decision {
 
 /// Returns the rejection for a report on a completed run. Duplicate reports are idempotent only while the run is
 /// active.
-fn after(step: Option<&Step>, known: &Known, report: &Report) -> Rejection {
+fn reject_late_report(step: Option<&Step>, known: &ExecutionState, report: &Report) -> Rejection {
     match step.map(|step| attempt_of(step, report)) {
         None => Rejection::StepNotFound(report.step.clone()),
         Some(Err(rejection)) => rejection,
-        Some(Ok(_)) => Rejection::Ended(known.status()),
+        Some(Ok(_)) => Rejection::Finished(known.status()),
     }
 }
 
@@ -123,11 +123,11 @@ fn attempt_of(step: &Step, report: &Report) -> Result<u32, Rejection> {
         .ok_or_else(|| Rejection::TokenInvalid(report.step.clone()))
 }
 
-fn failed(report: &Report) -> Option<&Failed> {
+fn reported_failure(report: &Report) -> Option<&ReportedFailure> {
     report.result.as_ref().err()
 }
 
-fn says_the_same(one: &StepReported, other: &StepReported) -> bool {
+fn is_same_report(one: &StepReported, other: &StepReported) -> bool {
     one.attempt == other.attempt
         && one.outcome == other.outcome
         // An earlier release stored `1.0` for a number that this one reads as 1.

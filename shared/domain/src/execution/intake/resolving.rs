@@ -8,7 +8,7 @@ use compiler::{
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         executor::FailureCode,
         intake::{Resolution, StepResolved},
     },
@@ -27,7 +27,7 @@ use crate::{
     catalogue::Catalogue,
     execution::{
         effective::EffectiveStep,
-        state::{Known, Run, Stage},
+        state::{ExecutionState, Run, Stage},
         step::Step,
         steps::asks_people,
     },
@@ -35,7 +35,7 @@ use crate::{
 
 /// An operator's resolution of a step.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Answer {
+pub struct ResolutionRequest {
     pub step: StepId,
     /// The failed run that the operator reviewed. Defaults to the last run.
     pub run: Option<RunId>,
@@ -46,23 +46,28 @@ pub struct Answer {
     pub reason: String,
 }
 
-/// Records the outcome of a step. This alone does not resume the execution: see [`go_on`].
+/// Records the outcome of a step. This alone does not resume the execution: see [`resume_after_resolution`].
 ///
 /// The first resolution cannot be contradicted. Agents cannot resolve steps. The requester cannot resolve a step
 /// that requires approval, just as they cannot vote on it.
-pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Timestamp) -> Decision {
+pub fn resolve(
+    known: &ExecutionState,
+    answer: &ResolutionRequest,
+    catalogue: &Catalogue,
+    now: Timestamp,
+) -> Decision {
     let step = known
         .compiled()
         .and_then(|compiled| compiled.plan.step(&answer.step))
         .ok_or_else(|| Rejection::StepNotFound(answer.step.clone()))?;
-    if let Some(earlier) = earlier(known, answer) {
-        return if says_the_same(earlier, answer) {
+    if let Some(earlier) = find_existing_resolution(known, answer) {
+        return if is_same_resolution(earlier, answer) {
             Ok(Vec::new())
         } else {
             Err(Rejection::AlreadyResolved {
                 step: answer.step.clone(),
                 resolution: earlier.resolution,
-                by: earlier.by.person().clone(),
+                by: earlier.by.acting_principal().clone(),
                 at: earlier.resolved_at,
                 reason: earlier.reason.clone(),
             })
@@ -71,7 +76,7 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
     let checked = known.check_resolution(&answer.step, answer.resolution, known.rules);
     if let (Some(named), Stage::Failed { run: Some(run), .. } | Stage::Running(run)) =
         (answer.run, &known.stage)
-        && (known.is_ended() || checked.is_ok())
+        && (known.is_finished() || checked.is_ok())
     {
         let last = run.id(known.id);
         if named.execution != known.id || named.number > last.number {
@@ -82,18 +87,18 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
         }
     }
     let run = checked?;
-    let is_requester = answer.by.shares_a_person_with(known.requester())
-        || known.effective_of(step).is_author(&answer.by, known.rules);
+    let is_requester = answer.by.shares_principal_with(known.requester())
+        || known.effective_for(step).is_author(&answer.by, known.rules);
     let is_agent = answer.by.kind == ActorType::Agent;
     if is_agent || (is_requester && asks_people(run, &answer.step)) {
-        return Err(Rejection::MayNotResolve(answer.by.id.clone()));
+        return Err(Rejection::NotEligibleToResolve(answer.by.id.clone()));
     }
     if let Some(output) = answer
         .output
         .as_ref()
         .filter(|it| !is_omitted(known, &answer.step, it))
     {
-        let findings = misfits(known, step, output, catalogue);
+        let findings = validate_output(known, step, output, catalogue);
         if !findings.is_empty() {
             return Err(Rejection::OutputInvalid(findings));
         }
@@ -101,7 +106,7 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
     Ok(vec![resolved(known, run, answer, now)])
 }
 
-impl Known {
+impl ExecutionState {
     /// Checks that the state permits this resolution, regardless of who requests it. Returns the step's run.
     pub(crate) fn check_resolution(
         &self,
@@ -119,28 +124,29 @@ impl Known {
             return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
         }
         let step = run.steps.get(id).ok_or_else(nothing)?;
-        let is_unknown = !step.doubts.is_empty();
+        let is_unknown = !step.unknown_outcomes.is_empty();
         let is_unfinished = rules.finish_rollbacks() && run.is_unfinished_compensation(id);
-        let target = step.undoes.as_ref().and_then(|it| run.steps.get(it));
+        let target = step.compensates.as_ref().and_then(|it| run.steps.get(it));
         let is_idle = !step.in_flight() && !target.is_some_and(Step::in_flight);
         let is_reversed_manually =
             is_unfinished && resolution == Resolution::Done && is_idle && step.output().is_none();
-        let is_failed_compensation = is_reversed_manually || (is_unfinished && step.is_given_up());
-        if rules.finish_rollbacks() && step.undoes.is_some() && step.output().is_some() {
+        let is_failed_compensation =
+            is_reversed_manually || (is_unfinished && step.is_failed_or_skipped());
+        if rules.finish_rollbacks() && step.compensates.is_some() && step.output().is_some() {
             return Err(nothing());
         }
-        if !self.is_ended() {
+        if !self.is_finished() {
             let next = run
                 .compensating
                 .as_ref()
-                .filter(|it| run.to_undo() == Some(it));
-            if next.and_then(|it| run.steps.get(it)?.undoes.as_ref()) == Some(id) {
+                .filter(|it| run.next_compensation() == Some(it));
+            if next.and_then(|it| run.steps.get(it)?.compensates.as_ref()) == Some(id) {
                 return Err(Rejection::BeingCompensated(id.clone()));
             }
             if resolution == Resolution::Retry {
                 return Err(Rejection::RollingBack(id.clone()));
             }
-            let has_ended = step.undoes.is_none() && !step.in_flight();
+            let has_ended = step.compensates.is_none() && !step.in_flight();
             if !(is_failed_compensation || (is_unknown && has_ended)) {
                 return Err(Rejection::NotFailed(self.status()));
             }
@@ -149,8 +155,8 @@ impl Known {
             if !cause.code.may_retry() {
                 return Err(Rejection::RetryNotPermitted(cause.code));
             }
-            if run.has_undone() {
-                return Err(Rejection::Undone(run.id(self.id)));
+            if run.has_compensated() {
+                return Err(Rejection::Compensated(run.id(self.id)));
             }
         }
         let is_open = is_failed_compensation || step.may_be_resolved();
@@ -163,7 +169,7 @@ impl Known {
 
 /// Checks that a resolution alone cannot resume the plan. During a rollback it can, unless the execution is
 /// cancelled.
-pub fn check_stays_stopped(known: &Known) -> Result<(), Rejection> {
+pub fn check_stays_stopped(known: &ExecutionState) -> Result<(), Rejection> {
     if known.may_cancel_stopping(known.rules) {
         return Err(Rejection::MayResume);
     }
@@ -172,7 +178,7 @@ pub fn check_stays_stopped(known: &Known) -> Result<(), Rejection> {
 
 /// Returns whether an output is empty and no other step can read it. In that case the operator does not have to
 /// supply one.
-fn is_omitted(known: &Known, id: &StepId, output: &Value) -> bool {
+fn is_omitted(known: &ExecutionState, id: &StepId, output: &Value) -> bool {
     let may_read = |step: EffectiveStep<'_>| {
         let is_conditional = step.planned.when.is_some() && step.planned.id != *id;
         is_conditional || step.sources().contains(id)
@@ -184,17 +190,23 @@ fn is_omitted(known: &Known, id: &StepId, output: &Value) -> bool {
 /// Retries a failed execution after a step was resolved, resuming either the plan or the resolved compensation.
 /// Appends nothing if the execution cannot be retried, another step's outcome is still unknown, or the caller may
 /// have resubmitted the request. An active rollback continues without an event.
-pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp) -> Decision {
+pub fn resume_after_resolution(
+    known: &ExecutionState,
+    run: RunId,
+    by: &Actor,
+    reason: &str,
+    now: Timestamp,
+) -> Decision {
     let steps = known.steps().into_iter().flatten();
     let resolved = steps.filter_map(|(_, step)| Some((step, step.resolved_after(run)?)));
     let last = resolved.max_by_key(|(_, it)| it.resolved_at);
-    let compensation = last.filter(|(step, _)| step.undoes.is_some());
+    let compensation = last.filter(|(step, _)| step.compensates.is_some());
     let from = compensation.map(|(_, it)| &it.step_id);
     let resumes_rollback = !retried_compensations(known, from).is_empty();
     if last.is_some_and(|(step, _)| step.resolved_during.is_some())
         || !matches!(known.stage, Stage::Failed { .. })
         || resumes_rollback != from.is_some()
-        || (!resumes_rollback && is_left_to_caller(known, run))
+        || (!resumes_rollback && is_retry_left_to_caller(known, run))
     {
         return Ok(Vec::new());
     }
@@ -206,9 +218,9 @@ pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp
     };
     match retry_from(known, &asked, from, now) {
         Err(
-            Rejection::MayHaveBeenDone(_)
+            Rejection::OutcomeUnknown(_)
             | Rejection::RetryNotPermitted(_)
-            | Rejection::Undone(_)
+            | Rejection::Compensated(_)
             | Rejection::NothingToCompensate(_),
         ) => Ok(Vec::new()),
         decided => decided,
@@ -216,21 +228,26 @@ pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp
 }
 
 /// Returns whether resuming would start effects that nobody requested, after the caller has collected the failure.
-fn is_left_to_caller(known: &Known, run: RunId) -> bool {
+fn is_retry_left_to_caller(known: &ExecutionState, run: RunId) -> bool {
     let steps = || known.steps().into_iter().flatten().map(|(_, step)| step);
     let is_done = |step: &Step| {
-        step.given().is_some()
-            || step.undoes.is_some()
+        step.result().is_some()
+            || step.compensates.is_some()
             || step
                 .resolved_after(run)
                 .is_some_and(|it| it.resolution == Resolution::Done)
     };
     known.collected_at().is_some()
         && !steps().all(is_done)
-        && !steps().any(|step| step.is_to_repeat(run))
+        && !steps().any(|step| step.is_resolved_to_repeat(run))
 }
 
-fn resolved(known: &Known, run: &Run, answer: &Answer, now: Timestamp) -> Event {
+fn resolved(
+    known: &ExecutionState,
+    run: &Run,
+    answer: &ResolutionRequest,
+    now: Timestamp,
+) -> Event {
     StepResolved {
         execution_id: known.id,
         run_id: run.id(known.id),
@@ -240,19 +257,22 @@ fn resolved(known: &Known, run: &Run, answer: &Answer, now: Timestamp) -> Event 
         by: answer.by.clone(),
         reason: answer.reason.clone(),
         resolved_at: now,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }
 
 /// Returns an existing resolution of the same step outcome. After a later run the step can be resolved again,
 /// unless the caller specifies the earlier run.
-fn earlier<'a>(known: &'a Known, answer: &Answer) -> Option<&'a StepResolved> {
+fn find_existing_resolution<'a>(
+    known: &'a ExecutionState,
+    answer: &ResolutionRequest,
+) -> Option<&'a StepResolved> {
     let state = known.steps()?.get(&answer.step)?;
     let earlier = state.resolved.as_deref()?;
     // A compensation that did not happen can still be done manually afterwards.
     let is_done_since = known.rules.finish_rollbacks()
-        && state.undoes.is_some()
+        && state.compensates.is_some()
         && earlier.resolution != Resolution::Done
         && answer.resolution == Resolution::Done
         && answer.run.is_none_or(|run| Some(run) == known.run_id());
@@ -268,20 +288,25 @@ fn earlier<'a>(known: &'a Known, answer: &Answer) -> Option<&'a StepResolved> {
     is_it.then_some(earlier)
 }
 
-fn says_the_same(earlier: &StepResolved, answer: &Answer) -> bool {
+fn is_same_resolution(earlier: &StepResolved, answer: &ResolutionRequest) -> bool {
     earlier.resolution == answer.resolution
         && facts_digest(&earlier.output) == facts_digest(&answer.output)
 }
 
 /// Validates an operator-supplied output, which must match the action's schema like a worker's output.
-fn misfits(known: &Known, step: &PlanStep, output: &Value, catalogue: &Catalogue) -> Vec<Finding> {
+fn validate_output(
+    known: &ExecutionState,
+    step: &PlanStep,
+    output: &Value,
+    catalogue: &Catalogue,
+) -> Vec<Finding> {
     let finding = |message: String| Finding {
         path: "/output".to_owned(),
         code: INVALID_VALUE.to_owned(),
         message,
     };
     let most = known.rules.sizes().step_memory;
-    if binding::weight(output) > most {
+    if binding::memory_size(output) > most {
         return vec![finding(format!(
             "the output uses more than {most} bytes of memory"
         ))];
@@ -293,7 +318,7 @@ fn misfits(known: &Known, step: &PlanStep, output: &Value, catalogue: &Catalogue
             step.uses
         ))];
     };
-    let faults = findings::faults(&action.output, output).into_iter();
+    let faults = findings::validate_document(&action.output, output).into_iter();
     faults
         .map(|fault| Finding {
             path: format!("/output{}", fault.path),

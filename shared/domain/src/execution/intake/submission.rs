@@ -2,7 +2,7 @@
 
 use contracts::{
     canonical::Digest,
-    events::{RULES, intake::IntentReceived},
+    events::{RULES_VERSION, intake::IntentReceived},
     facts::Actor,
     ids::{EventId, ExecutionId, IntentId, WorkspaceId, uuid_v5},
     plan::{Mode, Start},
@@ -62,20 +62,28 @@ impl Submission {
 
 /// The endpoint that received an idempotency key. Keys are scoped to one endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Door {
+pub enum SubmissionEndpoint {
     Http,
     CloudEvents,
 }
 
 /// Derives the execution ID for a submission with an idempotency key. Duplicates get the same ID.
-pub fn keyed_id(workspace: &WorkspaceId, door: Door, sender: &str, key: &str) -> ExecutionId {
+pub fn keyed_id(
+    workspace: &WorkspaceId,
+    door: SubmissionEndpoint,
+    sender: &str,
+    key: &str,
+) -> ExecutionId {
     /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x1d0e_53a7_90c4_4a4e_8a55_0b1c_5e0f_7d21);
     let door = match door {
-        Door::Http => "http",
-        Door::CloudEvents => "ce",
+        SubmissionEndpoint::Http => "http",
+        SubmissionEndpoint::CloudEvents => "ce",
     };
-    ExecutionId::of(named(&NAMESPACE, [workspace.as_str(), door, sender, key]))
+    ExecutionId::of(derive_uuid(
+        &NAMESPACE,
+        [workspace.as_str(), door, sender, key],
+    ))
 }
 
 /// Derives the ID of an operation request with an idempotency key. Duplicates get the same ID. Events record it as
@@ -83,14 +91,14 @@ pub fn keyed_id(workspace: &WorkspaceId, door: Door, sender: &str, key: &str) ->
 pub fn request_id(workspace: &WorkspaceId, operation: &str, sender: &str, key: &str) -> EventId {
     /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x7b52_0c9e_44d1_4f0b_9f6e_31a8_c2d7_605f);
-    EventId::of(named(
+    EventId::of(derive_uuid(
         &NAMESPACE,
         [workspace.as_str(), operation, sender, key],
     ))
 }
 
 /// Derives a UUID from four strings. Each is length-prefixed, so different inputs cannot produce the same name.
-pub(crate) fn named(namespace: &Uuid, parts: [&str; 4]) -> Uuid {
+pub(crate) fn derive_uuid(namespace: &Uuid, parts: [&str; 4]) -> Uuid {
     let mut name = Vec::new();
     for part in parts {
         name.extend_from_slice(&(part.len() as u64).to_be_bytes());
@@ -128,13 +136,13 @@ pub fn submit(
                 mode: submission.mode,
                 deadline_at: submission.deadline_at,
                 schedule: submission.schedule.clone(),
-                rules: RULES,
+                rules: RULES_VERSION,
             }
             .into(),
         ]),
         // A duplicate request returns the same execution.
-        Execution::Known(known) if known.intent.request_digest == digest => Ok(Vec::new()),
-        Execution::Known(_) => Err(Rejection::IdempotencyConflict),
+        Execution::Valid(known) if known.intent.request_digest == digest => Ok(Vec::new()),
+        Execution::Valid(_) => Err(Rejection::IdempotencyConflict),
         Execution::Corrupt(_) => Err(Rejection::Corrupt),
     }
 }

@@ -3,7 +3,7 @@
 use contracts::{
     canonical::Digest,
     events::{
-        RULES,
+        RULES_VERSION,
         executor::FailureCode,
         intake::{ExecutionApproved, ExecutionRejected},
     },
@@ -12,9 +12,9 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::rejection::{Decision, Rejection, open};
+use super::rejection::{Decision, Rejection, check_open};
 use crate::execution::{
-    state::{Known, Run, Stage},
+    state::{ExecutionState, Run, Stage},
     step::{Block, Step},
 };
 
@@ -28,20 +28,27 @@ pub struct Ballot {
     pub inputs_digest: Option<Digest>,
 }
 
-pub fn approve(known: &Known, ballot: &Ballot, note: Option<&str>, now: Timestamp) -> Decision {
+pub fn approve(
+    known: &ExecutionState,
+    ballot: &Ballot,
+    note: Option<&str>,
+    now: Timestamp,
+) -> Decision {
     let block = step(known, &ballot.step).and_then(|step| step.block.as_ref());
     let voted = block.is_some_and(|block| {
-        block.votes.contains_key(ballot.by.person())
+        block.votes.contains_key(ballot.by.acting_principal())
             && ballot.block.is_none_or(|id| id == block.opened.block_id)
     });
     if voted {
         // A second approval by the same approver is idempotent.
         return Ok(Vec::new());
     }
-    let (run, block) = votable(known, ballot, now)?;
+    let (run, block) = require_votable_block(known, ballot, now)?;
     let step = known.effective(&ballot.step);
     if step.is_some_and(|step| step.is_author(&ballot.by, known.rules)) {
-        return Err(Rejection::AuthorCannotApprove(ballot.by.person().clone()));
+        return Err(Rejection::AuthorCannotApprove(
+            ballot.by.acting_principal().clone(),
+        ));
     }
     if ballot.plan_hash.is_none() && block.opened.approval.plan_hash_required {
         return Err(Rejection::PlanHashRequired);
@@ -57,21 +64,21 @@ pub fn approve(known: &Known, ballot: &Ballot, note: Option<&str>, now: Timestam
             inputs_digest: ballot.inputs_digest,
             note: note.map(str::to_owned),
             approved_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])
 }
 
 /// Rejects a step. An approver who has already approved can still reject until the quorum is reached.
-pub fn reject(known: &Known, ballot: &Ballot, reason: &str, now: Timestamp) -> Decision {
+pub fn reject(known: &ExecutionState, ballot: &Ballot, reason: &str, now: Timestamp) -> Decision {
     let rejected = known
-        .ends_by(FailureCode::ApprovalRejected)
+        .stop_with_code(FailureCode::ApprovalRejected)
         .is_some_and(|stop| stop.step.as_ref() == Some(&ballot.step));
     if rejected && may_vote(known, ballot) {
         return Ok(Vec::new());
     }
-    let (run, block) = votable(known, ballot, now)?;
+    let (run, block) = require_votable_block(known, ballot, now)?;
     Ok(vec![
         ExecutionRejected {
             execution_id: known.id,
@@ -83,43 +90,44 @@ pub fn reject(known: &Known, ballot: &Ballot, reason: &str, now: Timestamp) -> D
             inputs_digest: ballot.inputs_digest,
             reason: reason.to_owned(),
             rejected_at: now,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
     ])
 }
 
-fn step<'a>(known: &'a Known, id: &StepId) -> Option<&'a Step> {
+fn step<'a>(known: &'a ExecutionState, id: &StepId) -> Option<&'a Step> {
     known.steps()?.get(id)
 }
 
-fn may_vote(known: &Known, ballot: &Ballot) -> bool {
+fn may_vote(known: &ExecutionState, ballot: &Ballot) -> bool {
     step(known, &ballot.step)
         .and_then(|step| step.block.as_ref())
         .is_some_and(|block| {
-            block
-                .opened
-                .approval
-                .names(&ballot.by, known.requester(), block.opened.blocked_at)
+            block.opened.approval.is_ever_eligible(
+                &ballot.by,
+                known.requester(),
+                block.opened.blocked_at,
+            )
         })
 }
 
-fn open_block<'a>(known: &'a Known, id: &StepId) -> Option<(&'a Run, &'a Block)> {
+fn open_block<'a>(known: &'a ExecutionState, id: &StepId) -> Option<(&'a Run, &'a Block)> {
     let Stage::Running(run) = &known.stage else {
         return None;
     };
     Some((run, run.steps.get(id)?.open_block()?))
 }
 
-pub(super) fn votable<'a>(
-    known: &'a Known,
+pub(super) fn require_votable_block<'a>(
+    known: &'a ExecutionState,
     ballot: &Ballot,
     now: Timestamp,
 ) -> Result<(&'a Run, &'a Block), Rejection> {
     // Votes on compensation steps are accepted while the execution is stopping, unlike most requests.
-    let undoes = step(known, &ballot.step).is_some_and(|step| step.undoes.is_some());
+    let undoes = step(known, &ballot.step).is_some_and(|step| step.compensates.is_some());
     if !undoes || known.stop.is_none() {
-        open(known)?;
+        check_open(known)?;
     }
     let Some((run, block)) = open_block(known, &ballot.step) else {
         let known_step = known
@@ -134,11 +142,11 @@ pub(super) fn votable<'a>(
     if let Some(id) = ballot.block.filter(|id| *id != block.opened.block_id) {
         return Err(Rejection::BlockSuperseded(id));
     }
-    if ballot.by.shares_a_person_with(known.requester()) {
+    if ballot.by.shares_principal_with(known.requester()) {
         return Err(Rejection::RequesterCannotVote);
     }
     let (rule, opened) = (&block.opened.approval, block.opened.blocked_at);
-    if !rule.names(&ballot.by, known.requester(), opened) {
+    if !rule.is_ever_eligible(&ballot.by, known.requester(), opened) {
         return Err(Rejection::NotEligible(ballot.by.id.clone()));
     }
     // An event's recorded time is never earlier than that of the previous event.
@@ -146,9 +154,9 @@ pub(super) fn votable<'a>(
     if at >= block.opened.expires_at {
         return Err(Rejection::ApprovalExpired(block.opened.expires_at));
     }
-    if !rule.admits(&ballot.by, known.requester(), opened, at) {
+    if !rule.is_eligible_at(&ballot.by, known.requester(), opened, at) {
         let own = rule
-            .periods(opened)
+            .deputy_periods(opened)
             .filter(|it| it.who.includes(&ballot.by));
         let voter = ballot.by.id.clone();
         return Err(

@@ -20,13 +20,13 @@ use crate::execution::{
 
 pub(super) enum Permission {
     /// A verdict must be requested first.
-    Asked(ProposalReason),
-    Given,
-    ByPeople {
+    NeedsVerdict(ProposalReason),
+    Granted,
+    NeedsApproval {
         rule: ApprovalRule,
         reason: String,
     },
-    Refused(String),
+    Denied(String),
 }
 
 /// The context that a verdict must match to remain valid.
@@ -41,10 +41,10 @@ pub(super) struct Basis {
 
 /// Who authorizes a step to start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Leave {
+pub enum Authorizer {
     /// Policy alone.
     Policy,
-    People,
+    Approvers,
 }
 
 impl Run {
@@ -54,10 +54,12 @@ impl Run {
             let (source, by) = (state.correction_outdated_by.as_ref()?, &state.corrected.as_ref()?.by);
             Some(format!(
                 "`{}` corrected these inputs before step `{source}` was retried, so they ignore its new output",
-                by.person()
+                by.acting_principal()
             ))
         });
-        let causes = outdated.into_iter().chain(self.doubt_about_undone(step));
+        let causes = outdated
+            .into_iter()
+            .chain(self.compensation_approval_cause(step));
         causes.reduce(|one, other| format!("{one}; {other}"))
     }
 
@@ -68,7 +70,7 @@ impl Run {
 }
 
 /// Returns the permission for a step with these inputs, under the currently active policy.
-pub(super) fn of(
+pub(super) fn evaluate(
     run: &Run,
     step: &PlanStep,
     state: &Step,
@@ -77,22 +79,22 @@ pub(super) fn of(
     now: Timestamp,
 ) -> Permission {
     let Some(verdict) = run.verdict(&step.id) else {
-        return Permission::Refused("the step has no verdict".to_owned());
+        return Permission::Denied("the step has no verdict".to_owned());
     };
-    if let Some(reason) = question(run, step, state, inputs_digest, basis) {
-        return Permission::Asked(reason);
+    if let Some(reason) = proposal_reason(run, step, state, inputs_digest, basis) {
+        return Permission::NeedsVerdict(reason);
     }
     if verdict.verdict == Verdict::Blocked {
-        return Permission::Refused(verdict.reasons.join("; "));
+        return Permission::Denied(verdict.reasons.join("; "));
     }
-    let judged_until = state.judgement.as_ref().and_then(|it| it.until);
+    let judged_until = state.evaluation.as_ref().and_then(|it| it.until);
     match leave(run, step, state, verdict, inputs_digest) {
         Some(_) if judged_until.is_some_and(|until| now >= until) => {
-            Permission::Asked(ProposalReason::AboutToStart)
+            Permission::NeedsVerdict(ProposalReason::AboutToStart)
         }
-        Some(_) => Permission::Given,
-        None => Permission::ByPeople {
-            rule: approval(state, verdict),
+        Some(_) => Permission::Granted,
+        None => Permission::NeedsApproval {
+            rule: approval_rule(state, verdict),
             reason: block_reason(run, step, state, verdict),
         },
     }
@@ -105,23 +107,25 @@ pub(in crate::execution) fn leave(
     state: &Step,
     verdict: &StepVerdict,
     inputs_digest: Digest,
-) -> Option<Leave> {
+) -> Option<Authorizer> {
     match verdict.verdict {
         Verdict::Blocked => None,
         Verdict::Autonomous
-            if !by_people(run, verdict)
-                && state.kept_approval.is_none()
+            if !forces_approval(run, verdict)
+                && state.retained_approval.is_none()
                 && run.approval_cause(step).is_none() =>
         {
-            Some(Leave::Policy)
+            Some(Authorizer::Policy)
         }
         Verdict::Autonomous | Verdict::Assist => {
-            let plan_hash = run.judged.compiled.deterministic_hash;
-            let (rule, tier) = (approval(state, verdict), verdict.tier);
+            let plan_hash = run.evaluated.compiled.deterministic_hash;
+            let (rule, tier) = (approval_rule(state, verdict), verdict.tier);
             let block = state.block.as_ref();
             block
-                .is_some_and(|block| stands(block, &rule, tier, inputs_digest, plan_hash))
-                .then_some(Leave::People)
+                .is_some_and(|block| {
+                    is_approval_valid(block, &rule, tier, inputs_digest, plan_hash)
+                })
+                .then_some(Authorizer::Approvers)
         }
     }
 }
@@ -130,31 +134,31 @@ pub(in crate::execution) fn leave(
 pub(in crate::execution) fn asks_people(run: &Run, step: &StepId) -> bool {
     run.steps
         .get(step)
-        .is_some_and(|it| it.kept_approval.is_some())
-        || run
-            .verdict(step)
-            .is_none_or(|verdict| by_people(run, verdict) || verdict.verdict != Verdict::Autonomous)
+        .is_some_and(|it| it.retained_approval.is_some())
+        || run.verdict(step).is_none_or(|verdict| {
+            forces_approval(run, verdict) || verdict.verdict != Verdict::Autonomous
+        })
 }
 
 /// Returns whether the mode or risk tier forces approval. High-risk steps always require it, regardless of policy.
-fn by_people(run: &Run, verdict: &StepVerdict) -> bool {
+fn forces_approval(run: &Run, verdict: &StepVerdict) -> bool {
     run.mode == Mode::Assist || verdict.tier >= RiskTier::High
 }
 
 /// Returns why the step needs a new verdict before it can continue, if it does.
-fn question(
+fn proposal_reason(
     run: &Run,
     step: &PlanStep,
     state: &Step,
     inputs_digest: Digest,
     basis: Basis,
 ) -> Option<ProposalReason> {
-    let (judged_by, catalogue, inputs_known) = if let Some(judgement) = &state.judgement {
+    let (judged_by, catalogue, inputs_known) = if let Some(judgement) = &state.evaluation {
         let judgement = &judgement.event;
         let same = judgement.inputs_digest == inputs_digest;
         (judgement.policy_version, judgement.catalogue, same)
     } else {
-        let plan = &run.judged.verdict;
+        let plan = &run.evaluated.verdict;
         let verdict = plan.steps.get(&step.id);
         (
             plan.policy_version,
@@ -162,8 +166,8 @@ fn question(
             verdict.is_some_and(|verdict| !verdict.dynamic) && state.corrected.is_none(),
         )
     };
-    let is_planned = state.judgement.is_none() && state.corrected.is_none();
-    let judgement = state.judgement.as_ref();
+    let is_planned = state.evaluation.is_none() && state.corrected.is_none();
+    let judgement = state.evaluation.as_ref();
     let named_approvers = judgement.is_some_and(|it| it.event.facts.requires_approval);
     if !inputs_known && is_planned && !step.has_bindings() {
         Some(ProposalReason::AboutToStart)
@@ -179,12 +183,12 @@ fn question(
 /// Returns the approval rule for a step. If policy specifies none, as in `mode: assist`, one approval is enough:
 /// from one of the step's earlier approvers, or otherwise from anyone with the grant, within a day. At high risk, a
 /// vote must include the plan hash.
-fn approval(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
+fn approval_rule(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
     if let Some(rule) = &verdict.approval {
         return rule.clone();
     }
     let plan_hash_required = verdict.tier >= RiskTier::High;
-    match &state.kept_approval {
+    match &state.retained_approval {
         Some(kept) => ApprovalRule {
             quorum: 1,
             plan_hash_required,
@@ -202,14 +206,14 @@ fn approval(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
 }
 
 /// Returns whether an earlier approval is still valid for this rule, tier, inputs and plan.
-fn stands(
+fn is_approval_valid(
     block: &Block,
     rule: &ApprovalRule,
     tier: RiskTier,
     inputs_digest: Digest,
     plan_hash: Digest,
 ) -> bool {
-    block.is_passed()
+    block.has_quorum()
         && block.opened.approval == *rule
         && block.tier == tier
         && block.opened.inputs_digest == inputs_digest
@@ -217,7 +221,7 @@ fn stands(
 }
 
 fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict) -> String {
-    if state.kept_approval.is_some() && verdict.verdict == Verdict::Autonomous {
+    if state.retained_approval.is_some() && verdict.verdict == Verdict::Autonomous {
         let reason = if step.undoes.is_some() {
             "the compensation required approval before it was corrected or retried, or before another step was found \
              to have taken effect"
@@ -227,7 +231,7 @@ fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict)
         return reason.to_owned();
     }
     if !verdict.reasons.is_empty() {
-        let judgement = state.judgement.as_ref();
+        let judgement = state.evaluation.as_ref();
         let note = if judgement.is_some_and(|it| !it.event.facts.limits.is_empty()) {
             "; totals are as of this request, exclude other pending approvals, and are checked again after approval"
         } else {
@@ -235,7 +239,7 @@ fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict)
         };
         return format!("{}{note}", verdict.reasons.join("; "));
     }
-    if run.doubt_about_undone(step).is_some() {
+    if run.compensation_approval_cause(step).is_some() {
         "an approver must decide whether to compensate".to_owned()
     } else if state.correction_outdated_by.is_some() {
         "an approver must decide whether the inputs still apply".to_owned()

@@ -1,10 +1,10 @@
 //! Decides whether a step is skipped: its condition is false, or a step that it needs was skipped.
 
-use compiler::{binding::Given, condition, rules::Rules};
+use compiler::{binding::StepResult, condition, rules::Rules};
 use contracts::{
     event::Event,
     events::{
-        RULES,
+        RULES_VERSION,
         executor::{FailureCode, StepSkipped},
     },
     ids::StepId,
@@ -12,19 +12,23 @@ use contracts::{
 };
 
 use crate::execution::{
-    context::{Context, Reason},
-    state::{Known, Run},
+    context::{Context, StopReason},
+    state::{ExecutionState, Run},
 };
 
 /// Returns the first step in `needs` that was skipped.
 pub(in crate::execution) fn missed<'a>(run: &Run, step: &'a PlanStep) -> Option<&'a StepId> {
-    let is_skipped = |id: &&StepId| run.given(id) == Some(Given::Nothing);
+    let is_skipped = |id: &&StepId| run.step_result(id) == Some(StepResult::Skipped);
     step.needs.iter().find(is_skipped)
 }
 
 /// Returns the reason for skipping a ready step, if any. A condition that fails to evaluate is neither true nor
 /// false, and stops the run.
-pub(super) fn needless(rules: Rules, run: &Run, step: &PlanStep) -> Result<Option<String>, Reason> {
+pub(super) fn skip_reason(
+    rules: Rules,
+    run: &Run,
+    step: &PlanStep,
+) -> Result<Option<String>, StopReason> {
     if let Some(missed) = missed(run, step) {
         let reason = format!("required step `{missed}` was skipped");
         return Ok(Some(reason));
@@ -32,7 +36,7 @@ pub(super) fn needless(rules: Rules, run: &Run, step: &PlanStep) -> Result<Optio
     let Some(when) = &step.when else {
         return Ok(None);
     };
-    match condition::holds_by(rules, when, |id| run.given(id)) {
+    match condition::evaluate_with_rules(rules, when, |id| run.step_result(id)) {
         Ok(true) => Ok(None),
         Ok(false) => Ok(Some(format!("its condition is false: {}", when.cel))),
         Err(why) => {
@@ -40,13 +44,17 @@ pub(super) fn needless(rules: Rules, run: &Run, step: &PlanStep) -> Result<Optio
                 "cannot evaluate the condition of step `{}`: {why}: {}",
                 step.id, when.cel
             );
-            Err(Reason::of_step(FailureCode::StepFailed, &step.id, message))
+            Err(StopReason::of_step(
+                FailureCode::StepFailed,
+                &step.id,
+                message,
+            ))
         }
     }
 }
 
 pub(super) fn skipped(
-    known: &Known,
+    known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
     reason: String,
@@ -60,7 +68,7 @@ pub(super) fn skipped(
         skipped_at: context.now,
         catalogue: None,
         facts_digest: None,
-        rules: RULES,
+        rules: RULES_VERSION,
     }
     .into()
 }

@@ -3,7 +3,7 @@
 use compiler::{schema::misspelt, skills::InstalledSkill};
 use contracts::{
     facts::{ApprovalRule, Eligible},
-    wording::{count, plain},
+    wording::{count, sanitize_text},
 };
 use serde_json::Value;
 
@@ -14,33 +14,33 @@ use crate::execution::{
 };
 
 /// Maximum number of misspelled inputs reported.
-const MISSPELT_MAX: usize = 3;
+const MISSPELLED_MAX: usize = 3;
 
 /// Returns `reason`, prefixed with warnings about unknown outcomes, repeated effects, inputs that the tool may
 /// ignore and an unreachable quorum.
-pub(super) fn before(
+pub(super) fn prepend_warnings(
     reason: String,
     run: &Run,
     step: EffectiveStep<'_>,
     (rule, skill): (&ApprovalRule, &InstalledSkill),
     inputs: &Value,
 ) -> String {
-    let own = step.state.and_then(Step::in_doubt_with_error);
+    let own = step.state.and_then(Step::describe_unknown_with_error);
     let reversed = step.planned.undoes.as_ref();
-    let left = reversed.and_then(|id| run.steps.get(id)?.left_by_repetition(id));
+    let left = reversed.and_then(|id| run.steps.get(id)?.describe_earlier_effects(id));
     let action = skill.metadata.actions.get(&step.planned.action);
     let misspelt = action
         .into_iter()
         .flat_map(|it| misspelt::fields(&it.input, &Value::Null, inputs));
-    let misspelt = misspelt.take(MISSPELT_MAX).map(|(path, name)| {
-        let (path, name) = (plain(&path), plain(name));
+    let misspelt = misspelt.take(MISSPELLED_MAX).map(|(path, name)| {
+        let (path, name) = (sanitize_text(&path), sanitize_text(name));
         format!("the tool may ignore the unknown input `{path}`, which resembles `{name}`")
     });
     let warnings = [
         run.approval_cause(step.planned),
         own,
         left,
-        dependants(run, step),
+        describe_dependents(run, step),
     ]
     .into_iter()
     .flatten()
@@ -51,9 +51,9 @@ pub(super) fn before(
 
 /// Reports the downstream steps that a correction of `step` may also change, because policy may let them run
 /// without approval.
-fn dependants(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
+fn describe_dependents(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
     step.state?.corrected.as_ref()?;
-    let plan = &run.judged.compiled.plan;
+    let plan = &run.evaluated.compiled.plan;
     let steps = plan.steps.iter().filter(|it| it.undoes.is_none());
     let mut fed = steps.filter(|it| all_sources(plan, it).contains(&step.planned.id));
     let first = &fed.next()?.id;
@@ -68,7 +68,7 @@ fn dependants(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
 
 /// Reports a rule that has too few eligible approvers once the authors of the inputs are excluded.
 fn too_few_approvers(step: EffectiveStep<'_>, rule: &ApprovalRule) -> Option<String> {
-    let authors = step.author_names();
+    let authors = step.author_ids();
     if authors.is_empty() || rule.edit_and_approve {
         return None;
     }

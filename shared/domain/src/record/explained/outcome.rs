@@ -12,24 +12,26 @@ use contracts::{
 };
 use serde_json::Value;
 
-use super::{bare, of_step, say, then};
+use super::{build_explanation, explain_step, trim_period, with_next_action};
 
-pub(super) fn end(record: &ExecutionRecord) -> Explained {
+pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
     let at = record.updated_at;
     let failure = record.failure.as_ref();
-    let message = failure.and_then(|it| it.message.as_deref()).map(bare);
+    let message = failure
+        .and_then(|it| it.message.as_deref())
+        .map(trim_period);
     let why = message.map_or_else(String::new, |message| format!(": {message}"));
     let code = failure.map_or("", |failure| failure.code.as_str());
     let ended = |kind, text| Explained {
         since: Some(at),
-        ..say(kind, text)
+        ..build_explanation(kind, text)
     };
     match record.status {
         Status::Completed if record.mode == Some(Mode::Observe) => ended(
             Standing::Observed,
             format!("The plan was evaluated at {at}. No steps run in mode `observe`."),
         ),
-        Status::Corrupt => then(
+        Status::Corrupt => with_next_action(
             ended(
                 Standing::Corrupt,
                 format!("The history has been corrupt since {at}{why}."),
@@ -37,7 +39,7 @@ pub(super) fn end(record: &ExecutionRecord) -> Explained {
             "Processing has stopped. See the execution's incident.",
             [OperationName::IncidentList],
         ),
-        Status::Rejected => then(
+        Status::Rejected => with_next_action(
             ended(
                 Standing::Rejected,
                 format!("The plan was rejected at {at}{why}."),
@@ -45,14 +47,14 @@ pub(super) fn end(record: &ExecutionRecord) -> Explained {
             "Fix the cause, then submit the intent again.",
             [OperationName::IntentSubmit],
         ),
-        Status::Failed => failed(
+        Status::Failed => explain_failed(
             record,
             ended(
                 Standing::Failed,
                 format!(
                     "Failed with `{code}` at {at}{why}.{}{}",
-                    taken_back(record),
-                    left_done(record)
+                    describe_compensated(record),
+                    describe_uncompensated(record)
                 ),
             ),
         ),
@@ -69,15 +71,15 @@ pub(super) fn end(record: &ExecutionRecord) -> Explained {
             Standing::Completed,
             format!(
                 "Completed at {at}{}.{}",
-                without(record),
-                left_by_earlier_runs(record)
+                describe_skipped(record),
+                describe_earlier_effects(record)
             ),
         ),
     }
 }
 
 /// Lists the steps that a failed execution has compensated.
-fn taken_back(record: &ExecutionRecord) -> String {
+fn describe_compensated(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let undone = steps.filter(|step| step.status == StepStatus::Compensated);
     let undone: Vec<String> = undone.map(|step| format!("`{}`", step.id)).collect();
@@ -88,7 +90,7 @@ fn taken_back(record: &ExecutionRecord) -> String {
 }
 
 /// Lists the completed writes of a failed execution that were not compensated.
-fn left_done(record: &ExecutionRecord) -> String {
+fn describe_uncompensated(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let may_be_reversed = |id| {
         let mut steps = record.steps.iter().flatten();
@@ -109,7 +111,7 @@ fn left_done(record: &ExecutionRecord) -> String {
 
 /// Lists the effects that a completed execution had before `retry --from`. They remain because only a failed run is
 /// rolled back.
-fn left_by_earlier_runs(record: &ExecutionRecord) -> String {
+fn describe_earlier_effects(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let left = steps.filter(|step| step.earlier_effects.is_some());
     let left: Vec<String> = left.map(|step| format!("`{}`", step.id)).collect();
@@ -124,7 +126,7 @@ fn left_by_earlier_runs(record: &ExecutionRecord) -> String {
 
 /// Summarizes the skipped steps of a completed execution. Gives one reason, preferably a condition. The other
 /// reasons are shown with their steps.
-fn without(record: &ExecutionRecord) -> String {
+fn describe_skipped(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let steps = steps.filter(|step| step.undoes.is_none() && step.earlier_effects.is_none());
     let skipped = steps.filter_map(|step| Some((step, step.skipped_because.as_deref()?)));
@@ -137,7 +139,7 @@ fn without(record: &ExecutionRecord) -> String {
         0 => String::new(),
         others => format!(" and {}", count(others as u64, "other step")),
     };
-    format!(", skipping step `{id}`{others}: {}", bare(why))
+    format!(", skipping step `{id}`{others}: {}", trim_period(why))
 }
 
 /// Returns whether a retry would resume the plan of a failed execution.
@@ -152,7 +154,7 @@ fn may_resume(record: &ExecutionRecord) -> bool {
     code.is_some_and(FailureCode::may_retry) && !steps.any(|it| it.undoes.is_some() && has_run(it))
 }
 
-fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
+fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
     let failed = Explained {
         step_id: record.failure.as_ref().and_then(|it| it.step_id.clone()),
         ..failed
@@ -164,11 +166,11 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         } else {
             "The rollback is incomplete."
         };
-        return then(failed, advice, []);
+        return with_next_action(failed, advice, []);
     }
     let was_repeated = |it: &StepSummary| it.status == StepStatus::Compensated && it.attempts > 1;
     match record.may_retry {
-        Some(true) if record.collected_at.is_some() => then(
+        Some(true) if record.collected_at.is_some() => with_next_action(
             failed,
             "The caller has received the failure and may have resubmitted the request. Check whether it did \
              before you resolve or retry the execution.",
@@ -177,7 +179,7 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
                 OperationName::ExecutionRetry,
             ],
         ),
-        Some(true) if record.may_have_been_done.is_some() => then(
+        Some(true) if record.may_have_been_done.is_some() => with_next_action(
             failed,
             "Check whether the step took effect, and resolve it. Unless you disable resuming, the plan then \
              continues without repeating completed steps.",
@@ -186,30 +188,30 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
                 OperationName::ExecutionRetry,
             ],
         ),
-        Some(true) => then(
+        Some(true) => with_next_action(
             failed,
             "Retry the execution. Completed steps are not repeated.",
             [OperationName::ExecutionRetry],
         ),
-        Some(false) | None if record.may_have_been_done.is_some() => then(
+        Some(false) | None if record.may_have_been_done.is_some() => with_next_action(
             failed,
             "The execution cannot be retried. Check the step with the unknown outcome and record the \
              result. Then submit only the remaining work.",
             [OperationName::ExecutionResolve, OperationName::IntentSubmit],
         ),
-        Some(false) | None if !left_done(record).is_empty() => then(
+        Some(false) | None if !describe_uncompensated(record).is_empty() => with_next_action(
             failed,
             "The execution cannot be retried. A new intent would repeat the completed steps, so submit only \
              the remaining work, or reverse them manually.",
             [OperationName::IntentSubmit],
         ),
-        Some(false) | None if record.steps.iter().flatten().any(was_repeated) => then(
+        Some(false) | None if record.steps.iter().flatten().any(was_repeated) => with_next_action(
             failed,
             "The execution cannot be retried. A compensated step had several attempts, so check that none \
              of them is still in effect before you submit the intent again.",
             [OperationName::IntentSubmit],
         ),
-        Some(false) | None => then(
+        Some(false) | None => with_next_action(
             failed,
             "The execution cannot be retried. Submit the intent again if it is still needed.",
             [OperationName::IntentSubmit],
@@ -218,7 +220,7 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
 }
 
 /// Explains a compensation that a failed execution left unfinished. The suggested operations apply to this step.
-pub(super) fn unfinished_compensation(
+pub(super) fn explain_unfinished_compensation(
     record: &ExecutionRecord,
     step: &StepSummary,
 ) -> Option<Explained> {
@@ -233,7 +235,7 @@ pub(super) fn unfinished_compensation(
     let what = match cause {
         Some(cause) => format!(
             "did not reverse `{reversed}` during the rollback: {}",
-            bare(cause)
+            trim_period(cause)
         ),
         None => format!("has not reversed `{reversed}`"),
     };
@@ -253,8 +255,8 @@ pub(super) fn unfinished_compensation(
     } else {
         "Retry from this step to run it again".to_owned()
     };
-    Some(then(
-        of_step(Standing::Failed, step, &what, None, None),
+    Some(with_next_action(
+        explain_step(Standing::Failed, step, &what, None, None),
         &format!("{retry}. If you reversed the effect manually, resolve it as done instead."),
         [
             OperationName::ExecutionRetry,
@@ -263,9 +265,9 @@ pub(super) fn unfinished_compensation(
     ))
 }
 
-pub(super) fn stopping(record: &ExecutionRecord) -> Explained {
+pub(super) fn explain_stopping(record: &ExecutionRecord) -> Explained {
     let why = record.stopping.as_ref();
-    let message = why.and_then(|it| it.message.as_deref()).map(bare);
+    let message = why.and_then(|it| it.message.as_deref()).map(trim_period);
     let why = message.map_or_else(String::new, |message| format!(": {message}"));
     let is_undone =
         |step: &StepSummary| step.undoes.is_some() && step.status != StepStatus::Skipped;
@@ -274,18 +276,27 @@ pub(super) fn stopping(record: &ExecutionRecord) -> Explained {
     } else {
         "Stopping"
     };
-    say(Standing::Stopping, format!("{what}{why}."))
+    build_explanation(Standing::Stopping, format!("{what}{why}."))
 }
 
-pub(super) fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
+pub(super) fn explain_unknown_outcome(
+    record: &ExecutionRecord,
+    step: &StepSummary,
+) -> Option<Explained> {
     let doubt = step.may_have_been_done.as_ref()?;
     let explained = Explained {
         since: Some(doubt.since),
-        ..of_step(Standing::InDoubt, step, bare(&doubt.message), None, None)
+        ..explain_step(
+            Standing::InDoubt,
+            step,
+            trim_period(&doubt.message),
+            None,
+            None,
+        )
     };
     if step.may_resolve == Some(true) {
         let consequence = match (step.undoes.is_some(), record.status == Status::Stopping) {
-            (false, _) if !taken_back(record).is_empty() => "",
+            (false, _) if !describe_compensated(record).is_empty() => "",
             (false, true)
                 if record
                     .stopping
@@ -304,21 +315,21 @@ pub(super) fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Expl
             }
             (false, false) => "",
         };
-        return Some(then(
+        return Some(with_next_action(
             explained,
             &format!("Check whether the step took effect, and resolve it.{consequence}"),
             [OperationName::ExecutionResolve],
         ));
     }
     if step.status == StepStatus::Blocked {
-        return Some(then(
+        return Some(with_next_action(
             explained,
             "Check whether the step took effect before you approve repeating it. If it did, cancel the \
              execution and then resolve the step.",
             [OperationName::ExecutionCancel],
         ));
     }
-    Some(then(
+    Some(with_next_action(
         explained,
         "Check whether the step took effect. Its worker can still report the outcome.",
         [OperationName::StepReport],
@@ -326,18 +337,18 @@ pub(super) fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Expl
 }
 
 /// Explains an operator's resolution of a step. It is always shown, regardless of later events.
-pub(super) fn resolved(step: &StepSummary) -> Option<Explained> {
+pub(super) fn explain_resolution(step: &StepSummary) -> Option<Explained> {
     let said = step.resolved.as_ref()?;
     let what = match said.resolution {
         Resolution::Done => "was done",
         Resolution::NotDone => "was not done",
         Resolution::Retry => "should be repeated, although it may already have taken effect",
     };
-    let (id, by, at, reason) = (&step.id, &said.by, said.at, bare(&said.reason));
+    let (id, by, at, reason) = (&step.id, &said.by, said.at, trim_period(&said.reason));
     let text = format!("`{by}` reported at {at} that step `{id}` {what}: {reason}.");
     Some(Explained {
         step_id: Some(id.clone()),
         since: Some(at),
-        ..say(Standing::Resolved, text)
+        ..build_explanation(Standing::Resolved, text)
     })
 }

@@ -9,10 +9,10 @@ use contracts::{
     registry::OperationName,
 };
 use domain::execution::{
-    Execution, Known, Stage,
+    Execution, ExecutionState, Stage,
     intake::{
-        self, Answer as Said, Ballot, Decision, Failed, Rejection, Report, RequestedPlan,
-        Submission,
+        self, Ballot, Decision, Rejection, Report, ReportedFailure, RequestedPlan,
+        ResolutionRequest as Said, Submission,
     },
 };
 use serde_json::{Value, json};
@@ -70,7 +70,7 @@ pub fn asks() -> Vec<Ask> {
                 }),
                 ("with a different intent ID", |world| {
                     let other = IntentId::of(Uuid::nil());
-                    let known = intake::of_intent(&world.state, execution_id(), other);
+                    let known = intake::state_for_intent(&world.state, execution_id(), other);
                     answered(known.map(|_| Vec::new()), None)
                 }),
             ],
@@ -362,21 +362,21 @@ const LAST_RUN: &str = "the current or last run";
 const EARLIER_RUN: &str = "an earlier run";
 const NO_RUN: &str = "an unknown run";
 
-type OfRun = fn(&Known, RunId, contracts::time::Timestamp) -> Decision;
+type OfRun = fn(&ExecutionState, RunId, contracts::time::Timestamp) -> Decision;
 
-fn pause(known: &Known, run: RunId, now: contracts::time::Timestamp) -> Decision {
+fn pause(known: &ExecutionState, run: RunId, now: contracts::time::Timestamp) -> Decision {
     intake::pause(known, run, &who("ann"), None, now)
 }
 
-fn resume(known: &Known, run: RunId, now: contracts::time::Timestamp) -> Decision {
+fn resume(known: &ExecutionState, run: RunId, now: contracts::time::Timestamp) -> Decision {
     intake::resume(known, run, &who("ann"), now)
 }
 
-fn retry(known: &Known, run: RunId, now: contracts::time::Timestamp) -> Decision {
+fn retry(known: &ExecutionState, run: RunId, now: contracts::time::Timestamp) -> Decision {
     intake::retry(known, run, &[], &who("ann"), None, now)
 }
 
-fn abort(known: &Known, run: RunId, now: contracts::time::Timestamp) -> Decision {
+fn abort(known: &ExecutionState, run: RunId, now: contracts::time::Timestamp) -> Decision {
     intake::cancel_run(known, run, &who("ann"), None, now)
 }
 
@@ -386,13 +386,13 @@ fn of_run(world: &World, run: Option<RunId>, ask: OfRun) -> Answer {
         return Answer::NoSuchThing;
     };
     answered(
-        intake::of_run(&world.state, run).and_then(|known| ask(known, run, now(world))),
+        intake::state_for_run(&world.state, run).and_then(|known| ask(known, run, now(world))),
         None,
     )
 }
 
 fn last_run(world: &World) -> Option<RunId> {
-    world.state.known()?.run_id()
+    world.state.valid_state()?.run_id()
 }
 
 fn earlier_run(world: &World) -> Option<RunId> {
@@ -414,8 +414,8 @@ fn now(world: &World) -> contracts::time::Timestamp {
     at(world.now)
 }
 
-fn existing(world: &World) -> Result<&Known, Rejection> {
-    intake::existing(&world.state, execution_id())
+fn existing(world: &World) -> Result<&ExecutionState, Rejection> {
+    intake::require_existing(&world.state, execution_id())
 }
 
 fn answered(decision: Decision, awaited: Option<Service>) -> Answer {
@@ -430,7 +430,7 @@ fn answered(decision: Decision, awaited: Option<Service>) -> Answer {
 /// Resubmits the request that created the execution, after applying `change`.
 fn submit(world: &World, change: impl FnOnce(&mut Submission)) -> Answer {
     let mut submission = match &world.state {
-        Execution::Known(known) => {
+        Execution::Valid(known) => {
             let intent = known.intent.as_ref().clone();
             Submission {
                 actor: intent.actor,
@@ -451,9 +451,9 @@ fn submit(world: &World, change: impl FnOnce(&mut Submission)) -> Answer {
     answered(decision, None)
 }
 
-fn of_its_intent(world: &World) -> Result<&Known, Rejection> {
+fn of_its_intent(world: &World) -> Result<&ExecutionState, Rejection> {
     let id = execution_id();
-    intake::of_intent(&world.state, id, intake::intent_id(id))
+    intake::state_for_intent(&world.state, id, intake::intent_id(id))
 }
 
 fn compile(world: &World) -> Answer {
@@ -480,10 +480,10 @@ fn offer(world: &World, draft: &Value) -> Answer {
         Ok(known) => known,
         Err(rejection) => return Answer::Refused(rejection),
     };
-    if intake::planner_goes_on(known) {
+    if intake::planner_will_continue(known) {
         return Answer::Waits(Service::Planner);
     }
-    match intake::offer_draft(known, draft, Some("llm"), &who("bot"), now(world)) {
+    match intake::submit_draft(known, draft, Some("llm"), &who("bot"), now(world)) {
         Ok(events) if events.is_empty() => {
             let asked = RequestedPlan::Of(intake::draft_id(known.id, draft));
             match intake::plan(known, asked) {
@@ -497,7 +497,7 @@ fn offer(world: &World, draft: &Value) -> Answer {
 }
 
 fn plan_of(world: &World) -> PlanId {
-    let compiled = world.state.known().and_then(|known| known.compiled());
+    let compiled = world.state.valid_state().and_then(|known| known.compiled());
     compiled.map_or(PlanId::of(Uuid::nil()), |compiled| compiled.plan_id)
 }
 
@@ -510,7 +510,7 @@ fn verify(world: &World, plan: PlanId) -> Answer {
 fn mode_of(world: &World) -> Mode {
     world
         .state
-        .known()
+        .valid_state()
         .map_or(Mode::Autonomous, |known| known.intent.mode)
 }
 
@@ -523,7 +523,7 @@ fn start(world: &World, plan: PlanId, mode: Option<Mode>) -> Answer {
         existing(world).and_then(|known| intake::start(known, plan, mode, &who("sam"), now(world)));
     let is_to_come = world
         .state
-        .known()
+        .valid_state()
         .is_some_and(|known| matches!(known.stage, Stage::Verified(_)));
     answered(decision, is_to_come.then_some(Service::Executor))
 }
@@ -575,7 +575,13 @@ fn resolve(world: &World, said: &Said) -> Answer {
         for event in &events {
             after.store(event.clone(), Service::Intake, None);
         }
-        let next = intake::go_on(after.known(), run, &said.by, &said.reason, now(world))?;
+        let next = intake::resume_after_resolution(
+            after.known(),
+            run,
+            &said.by,
+            &said.reason,
+            now(world),
+        )?;
         events.extend(next);
         Ok(events)
     });
@@ -587,7 +593,7 @@ fn report(
     world: &World,
     step: &str,
     token_hash: Option<Digest>,
-    result: Result<Value, Failed>,
+    result: Result<Value, ReportedFailure>,
 ) -> Answer {
     let Some(token_hash) = token_hash else {
         return Answer::NoSuchThing;
@@ -602,8 +608,8 @@ fn report(
     answered(decision, None)
 }
 
-fn broken() -> Failed {
-    Failed {
+fn broken() -> ReportedFailure {
+    ReportedFailure {
         code: None,
         message: None,
         retryable: true,
@@ -611,13 +617,13 @@ fn broken() -> Failed {
 }
 
 fn last_token(world: &World) -> Option<Digest> {
-    let steps = world.state.known()?.steps()?;
+    let steps = world.state.valid_state()?.steps()?;
     let step = steps.get(&"a".parse().unwrap())?;
     step.tokens.get(&step.attempts).copied()
 }
 
 fn compiled_hash(world: &World) -> Option<Digest> {
-    let compiled = world.state.known()?.compiled()?;
+    let compiled = world.state.valid_state()?.compiled()?;
     Some(compiled.deterministic_hash)
 }
 
@@ -625,7 +631,7 @@ fn compiled_hash(world: &World) -> Option<Digest> {
 fn earlier(world: &World) -> Option<Ballot> {
     let block = world
         .state
-        .known()?
+        .valid_state()?
         .steps()?
         .get(&"a".parse().unwrap())?
         .block

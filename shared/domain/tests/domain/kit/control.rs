@@ -3,7 +3,7 @@
 use contracts::{
     event::Service,
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{Paused, Resumed, RetryRequested},
     },
     ids::RunId,
@@ -35,7 +35,7 @@ pub fn paused(mut world: World) -> World {
         by: who("ann"),
         reason: None,
         paused_at: at(world.now),
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     world.store(event.into(), Service::Intake, None);
     world
@@ -47,7 +47,7 @@ pub fn resumed(mut world: World) -> World {
         run_id: run_id(&world),
         by: who("ann"),
         resumed_at: at(world.now),
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     world.store(event.into(), Service::Intake, None);
     world
@@ -63,7 +63,7 @@ pub fn retried(mut world: World) -> World {
         from: None,
         confirmed: Vec::new(),
         requested_at: at(world.now),
-        rules: RULES,
+        rules: RULES_VERSION,
     };
     world.store(event.into(), Service::Intake, None);
     world

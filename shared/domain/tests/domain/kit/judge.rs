@@ -11,7 +11,7 @@ use contracts::{
     manifest::{DeclaredRisk, Effect},
     plan::{Plan, PlanStep, RiskTier, Verdict},
 };
-use domain::execution::verification::PlanAnswer;
+use domain::execution::verification::PlanEvaluation;
 
 use super::people::{HOUR, who};
 
@@ -127,7 +127,7 @@ impl Judge {
         }
     }
 
-    pub fn plan(&self, policy: Option<Digest>, plan: &Plan) -> PlanAnswer {
+    pub fn plan(&self, policy: Option<Digest>, plan: &Plan) -> PlanEvaluation {
         let steps: BTreeMap<StepId, StepVerdict> = plan
             .steps
             .iter()
@@ -140,7 +140,7 @@ impl Judge {
             .collect();
         let verdict = steps.values().map(|step| step.verdict).max();
         let tier = steps.values().map(|step| step.tier).max();
-        PlanAnswer {
+        PlanEvaluation {
             facts: facts(plan),
             verdict: verdict.unwrap_or(Verdict::Blocked),
             requires_approval: verdict == Some(Verdict::Assist),

@@ -9,7 +9,7 @@ use contracts::{
 use domain::execution::{
     Stage, Step, StepState,
     ending::{Failure, Outcome},
-    intake::{self, Answer, Ballot, Changes, Retry, Submission},
+    intake::{self, Ballot, ResolutionRequest, Retry, RetryChanges, Submission},
     waits,
 };
 use proptest::{collection::vec, prelude::*, sample::select};
@@ -330,12 +330,12 @@ fn retried_from(mut world: World, step: usize) -> World {
         by: &by,
         reason: None,
     };
-    let changes = Changes {
+    let changes = RetryChanges {
         from: all.get(step).cloned(),
-        ..Changes::default()
+        ..RetryChanges::default()
     };
     let (now, catalogue) = (at(world.now), &world.shop.catalogue);
-    let decided = intake::retry_changed(world.known(), &asked, &changes, catalogue, now);
+    let decided = intake::retry_with_changes(world.known(), &asked, &changes, catalogue, now);
     for event in decided.unwrap_or_default() {
         world.store(event, Service::Intake, None);
     }
@@ -397,7 +397,7 @@ fn decide_to_rest(mut world: World, input: &Input) -> World {
     }
     match input {
         Input::Planner => {
-            for wait in waits::of_planner(&world.state) {
+            for wait in waits::planner_timers(&world.state) {
                 assert!(
                     wait.due > at(world.now),
                     "the planner left a due timer: {wait:?}"
@@ -503,7 +503,7 @@ fn may_pause(world: &World, is_paused: bool) -> bool {
 
 /// Resolves a step, if any step can be resolved.
 fn resolved(mut world: World, step: usize, resolution: Resolution) -> World {
-    let answer = Answer {
+    let answer = ResolutionRequest {
         step: pick(&world, step, Step::may_be_resolved).parse().unwrap(),
         run: None,
         resolution,
@@ -516,7 +516,9 @@ fn resolved(mut world: World, step: usize, resolution: Resolution) -> World {
     for event in said.unwrap_or_default() {
         let run = world.known().run_id().unwrap();
         world.store(event, Service::Intake, None);
-        for event in intake::go_on(world.known(), run, &answer.by, "seen", now).unwrap() {
+        for event in
+            intake::resume_after_resolution(world.known(), run, &answer.by, "seen", now).unwrap()
+        {
             world.store(event, Service::Intake, None);
         }
     }
@@ -529,7 +531,7 @@ fn may_retry(world: &World) -> bool {
             stop,
             run: Some(run),
             ..
-        } => stop.code.may_retry() && !run.has_undone(),
+        } => stop.code.may_retry() && !run.has_compensated(),
         _ => false,
     }
 }
@@ -554,12 +556,12 @@ pub fn settle(mut world: World) -> World {
 /// Checks that an idle execution has finished or is still waiting for something.
 pub fn assert_not_stuck(world: &World) {
     let known = world.known();
-    let waits = world.waits().len() + waits::of_planner(&world.state).len();
+    let waits = world.waits().len() + waits::planner_timers(&world.state).len();
     let in_flight = known.run().is_some_and(domain::execution::Run::in_flight);
     let is_paused = known.run().is_some_and(|run| run.paused);
-    let is_held = waits::held(&world.state, at(world.now)).is_some();
+    let is_held = waits::hold_recheck_at(&world.state, at(world.now)).is_some();
     assert!(
-        known.is_ended() || waits > 0 || in_flight || is_paused || is_held,
+        known.is_finished() || waits > 0 || in_flight || is_paused || is_held,
         "the execution is stuck: {:#?}",
         known.stage
     );
@@ -570,7 +572,7 @@ pub fn finish(mut world: World) -> World {
     for _ in 0..40 {
         world = settle(world);
         assert_not_stuck(&world);
-        if world.known().is_ended() {
+        if world.known().is_finished() {
             return world;
         }
         world = happen(world, &Happening::Resume);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use contracts::{
     canonical::Digest,
     event::{Event, EventName},
-    events::{RULES, executor, host, intake, notifier, planner, verifier},
+    events::{RULES_VERSION, executor, host, intake, notifier, planner, verifier},
     hold::{HeldSteps, Hold, HoldScope},
     ids::{BlockId, DraftId, InstallationId, PlanId, RunId, StepId},
     plan::{Mode, Start, Status},
@@ -25,10 +25,10 @@ fn honest() -> World {
 
 /// Returns an event of this type that matches the state as closely as possible.
 pub fn sample(name: EventName, world: &World) -> Event {
-    let known = world.state.known();
+    let known = world.state.valid_state();
     let execution_id = execution_id();
     let run_id = known
-        .and_then(domain::execution::Known::run_id)
+        .and_then(domain::execution::ExecutionState::run_id)
         .unwrap_or(RunId {
             execution: execution_id,
             number: 1,
@@ -45,7 +45,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
     let time = at(world.now);
     let facts_digest = Digest::of(b"facts");
     let inputs_digest = digest(&json!({}));
-    let rules = RULES;
+    let rules = RULES_VERSION;
     let by = who("ann");
     let honest = honest();
     let plan = honest.known().compiled().unwrap();
@@ -320,7 +320,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         EventName::DraftRequested => planner::DraftRequested {
             execution_id,
             attempt: match known.map(|known| &known.stage) {
-                Some(domain::execution::Stage::DraftRefused { attempt, .. }) => attempt + 1,
+                Some(domain::execution::Stage::DraftRejected { attempt, .. }) => attempt + 1,
                 _ => 1,
             },
             requested_at: time,
@@ -334,7 +334,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             plan_id: None,
             rejected_at: time,
             reasons: None,
-            cause: match known.map(domain::execution::Known::status) {
+            cause: match known.map(domain::execution::ExecutionState::status) {
                 Some(Status::AwaitingDraft) => planner::RejectionCause::DraftTimeout,
                 Some(Status::Verified) => planner::RejectionCause::Policy,
                 _ => planner::RejectionCause::Compile,
@@ -581,7 +581,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             execution_id,
             run_id,
             completed_at: time,
-            outcome: match known.map(domain::execution::Known::status) {
+            outcome: match known.map(domain::execution::ExecutionState::status) {
                 Some(Status::Verified) => Some(executor::CompletionOutcome::Observed),
                 _ => None,
             },
@@ -608,7 +608,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             reserved: contracts::limit::Tally::default(),
             imported: [].into(),
             updated_at: time,
-            rules: RULES,
+            rules: RULES_VERSION,
         }
         .into(),
         EventName::IncidentRaised => host::IncidentRaised {

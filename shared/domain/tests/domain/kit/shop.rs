@@ -7,7 +7,7 @@ use contracts::{
     canonical::Digest,
     event::{Event, Service},
     events::{
-        RULES,
+        RULES_VERSION,
         intake::{
             HoldLifted, HoldPlaced, PolicyActivationRequested, SkillDisabled, SkillInstallRequested,
         },
@@ -16,7 +16,7 @@ use contracts::{
     hold::HoldScope,
     ids::{InstallationId, SkillKey, WorkspaceId},
     manifest::{SkillManifest, VerificationReport},
-    record::{Cause, Head, Recorded, seal},
+    record::{Cause, Head, RecordedEvent, seal},
     subject::AggregateId,
 };
 use domain::catalogue::Catalogue;
@@ -75,7 +75,7 @@ impl Shop {
             manifest,
             by: who("ann"),
             requested_at: at(0),
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         let installed = SkillInstalled {
             installation_id,
@@ -94,7 +94,7 @@ impl Shop {
                 issues: Vec::new(),
             },
             catalogue: self.sequence + 1,
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         self.append(&aggregate, requested.into(), Service::Intake);
         self.append(&aggregate, installed.into(), Service::Verifier);
@@ -108,7 +108,7 @@ impl Shop {
             by: who("ann"),
             reason: None,
             disabled_at: at(0),
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         let aggregate = AggregateId::skill(workspace(), &skill);
         self.append(&aggregate, disabled.into(), Service::Intake);
@@ -122,7 +122,7 @@ impl Shop {
             by: who("ann"),
             reason: Some("a bad day".to_owned()),
             placed_at: at(0),
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         let aggregate = AggregateId::hold(workspace(), &scope);
         self.append(&aggregate, placed.into(), Service::Intake);
@@ -136,7 +136,7 @@ impl Shop {
             reason: None,
             per_second: None,
             lifted_at: at(0),
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         let aggregate = AggregateId::hold(workspace(), &scope);
         self.append(&aggregate, lifted.into(), Service::Intake);
@@ -152,20 +152,25 @@ impl Shop {
             bundle,
             by: who("ann"),
             requested_at: at(0),
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         let activated = PolicyActivated {
             hash,
             findings: Vec::new(),
             engine_version: "test".to_owned(),
             activated_at: at(0),
-            rules: RULES,
+            rules: RULES_VERSION,
         };
         self.append(&aggregate, requested.into(), Service::Intake);
         self.append(&aggregate, activated.into(), Service::Verifier);
     }
 
-    pub fn append(&mut self, aggregate: &AggregateId, event: Event, writer: Service) -> Recorded {
+    pub fn append(
+        &mut self,
+        aggregate: &AggregateId,
+        event: Event,
+        writer: Service,
+    ) -> RecordedEvent {
         let head = self.heads.get(aggregate);
         let (_, recorded) = seal(aggregate, head, event, writer, &Cause::default(), at(0)).unwrap();
         self.heads.insert(aggregate.clone(), recorded.head());

@@ -8,28 +8,28 @@ use futures::future::try_join_all;
 
 use super::{
     super::{
-        call::{CallError, READ_PATIENCE, patiently},
+        call::{CallError, READ_TIMEOUT, with_retries},
         publish::{CONFLICTS, publish},
     },
-    Archiver, Sealed, asking, lock,
+    Archiver, SealedWindow, lock, maintenance_error,
 };
 use crate::{
     Unavailable,
     archive::{
         ArchiveError, Window,
-        part::{self, Group, Link, Part, events_of},
+        part::{self, ChainHead, Group, Part, decode_events},
         seal::{Seal, Span, digest},
     },
     layout::ARCHIVE,
-    stored::Kept,
+    stored::StoredMessage,
 };
 
 /// The number of aggregates whose parts are written concurrently. A window has about 500 aggregates, and sequential
 /// writes would spend most of their time waiting for the broker.
-const AT_ONCE: usize = 32;
+const CONCURRENT_AGGREGATES: usize = 32;
 
 /// A window that is being sealed.
-pub struct Sealing<'a> {
+pub struct WindowSealer<'a> {
     archiver: &'a Archiver,
     stream: StreamId,
     window: Window,
@@ -38,13 +38,17 @@ pub struct Sealing<'a> {
     groups: std::vec::IntoIter<Group>,
     written: Vec<(Span, Digest)>,
     hashes: Vec<Digest>,
-    aside: Vec<String>,
+    detached: Vec<String>,
 }
 
 impl Archiver {
     /// Reads a window into memory for sealing. The preceding window must already be sealed.
-    pub async fn open(&self, stream: StreamId, index: u64) -> Result<Sealing<'_>, ArchiveError> {
-        let standing = self.standing(stream).await?;
+    pub async fn open(
+        &self,
+        stream: StreamId,
+        index: u64,
+    ) -> Result<WindowSealer<'_>, ArchiveError> {
+        let standing = self.progress(stream).await?;
         let window = self.journal.window.window(index);
         if index > standing.sealed || window.last > standing.last {
             return Err(ArchiveError::OutOfOrder {
@@ -55,7 +59,7 @@ impl Archiver {
         }
         let epoch = self.journal.link.epoch();
         let events = self.live_events(stream, window).await?;
-        Ok(Sealing {
+        Ok(WindowSealer {
             archiver: self,
             stream,
             window,
@@ -63,7 +67,7 @@ impl Archiver {
             hashes: events.iter().map(|it| it.raw.stored_hash()).collect(),
             groups: Group::all(stream, events).into_iter(),
             written: Vec::new(),
-            aside: Vec::new(),
+            detached: Vec::new(),
         })
     }
 
@@ -72,35 +76,41 @@ impl Archiver {
         &self,
         stream: StreamId,
         window: Window,
-    ) -> Result<Vec<Kept>, ArchiveError> {
-        let read = self.live(stream, window.first, window.last).await?;
+    ) -> Result<Vec<StoredMessage>, ArchiveError> {
+        let read = self
+            .read_live_range(stream, window.first, window.last)
+            .await?;
         for (kept, sequence) in read.iter().zip(window.first..) {
             if kept.sequence != sequence {
-                return Err(self.purged_unread(stream, window, sequence).await?);
+                return Err(self.diagnose_missing(stream, window, sequence).await?);
             }
         }
         Ok(read)
     }
 
     /// Determines why a window cannot be read from this sequence.
-    async fn purged_unread(
+    async fn diagnose_missing(
         &self,
         stream: StreamId,
         window: Window,
         sequence: u64,
     ) -> Result<ArchiveError, ArchiveError> {
         let Window { index, .. } = window;
-        let is_sealed = self.standing(stream).await?.sealed > index;
+        let is_sealed = self.progress(stream).await?.sealed > index;
         Ok(if is_sealed {
-            ArchiveError::Overtaken { stream, index }
+            ArchiveError::ConcurrentlyArchived { stream, index }
         } else {
             ArchiveError::Missing { stream, sequence }
         })
     }
 
     /// Returns the last event archived before a window, for the aggregate that `filter` selects.
-    async fn head_before(&self, filter: &str, window: Window) -> Result<Option<Link>, CallError> {
-        let subjects = self.journal.subjects_of(ARCHIVE, filter).await?;
+    async fn head_before(
+        &self,
+        filter: &str,
+        window: Window,
+    ) -> Result<Option<ChainHead>, CallError> {
+        let subjects = self.journal.list_subjects(ARCHIVE, filter).await?;
         let version = |subject: &String| subject.rsplit('.').next()?.parse::<u64>().ok();
         let mut subjects: Vec<_> = subjects
             .into_iter()
@@ -108,16 +118,14 @@ impl Archiver {
             .collect();
         subjects.sort_by_key(version);
         for subject in subjects.iter().rev() {
-            let part = patiently(READ_PATIENCE, || {
-                self.journal.last_message(ARCHIVE, subject)
-            });
+            let part = with_retries(READ_TIMEOUT, || self.journal.last_message(ARCHIVE, subject));
             let Some((_, raw)) = part.await? else {
                 continue;
             };
             let events = read_part(subject, &raw.payload)?;
             // Events inside the window were written by an earlier attempt to seal it.
             if let Some(last) = events.last().filter(|last| last.sequence < window.first) {
-                return Ok(Link::of(&last.raw));
+                return Ok(ChainHead::of(&last.raw));
             }
         }
         Ok(None)
@@ -129,11 +137,11 @@ impl Archiver {
         subject: &str,
         bytes: &Bytes,
         is_same: fn(&[u8], &[u8]) -> bool,
-    ) -> Result<Stored, CallError> {
-        patiently(self.journal.append_deadline, || async {
+    ) -> Result<StoreOutcome, CallError> {
+        with_retries(self.journal.append_deadline, || async {
             let guard = [("Nats-Expected-Last-Subject-Sequence", "0")];
             let error = match publish(&self.journal.link, subject, &guard, bytes.clone()).await {
-                Ok(at) => return Ok(Stored::Same(at, bytes.clone())),
+                Ok(at) => return Ok(StoreOutcome::Same(at, bytes.clone())),
                 Err(error) => error,
             };
             if !error.api_code().is_some_and(|it| CONFLICTS.contains(&it)) {
@@ -141,9 +149,9 @@ impl Archiver {
             }
             match self.journal.last_message(ARCHIVE, subject).await? {
                 Some((at, raw)) if is_same(&raw.payload, bytes) => {
-                    Ok(Stored::Same(at, raw.payload))
+                    Ok(StoreOutcome::Same(at, raw.payload))
                 }
-                Some(_) => Ok(Stored::Other),
+                Some(_) => Ok(StoreOutcome::Conflict),
                 // A competing write is in flight, or the disk is full.
                 None => Err(CallError::Timeout),
             }
@@ -152,24 +160,24 @@ impl Archiver {
     }
 }
 
-enum Stored {
+enum StoreOutcome {
     /// The sequence in the archive and the bytes stored there.
     Same(u64, Bytes),
-    Other,
+    Conflict,
 }
 
 /// The parts written for a group.
-struct Parted {
+struct GroupParts {
     /// The written parts and their digests.
     written: Vec<(Span, Digest)>,
-    aside: Vec<String>,
+    detached: Vec<String>,
 }
 
-impl Sealing<'_> {
+impl WindowSealer<'_> {
     /// Writes the parts of the next batch of aggregates and calls `told` for each part. Returns `false` if none
     /// remained.
     pub async fn write_next(&mut self, told: impl Fn() + Sync) -> Result<bool, ArchiveError> {
-        let groups: Vec<Group> = self.groups.by_ref().take(AT_ONCE).collect();
+        let groups: Vec<Group> = self.groups.by_ref().take(CONCURRENT_AGGREGATES).collect();
         if groups.is_empty() {
             return Ok(false);
         }
@@ -177,9 +185,13 @@ impl Sealing<'_> {
             .into_iter()
             .map(|group| self.write_group(group, &told));
         let parted = try_join_all(writing).await?;
-        for Parted { written, aside } in parted {
+        for GroupParts {
+            written,
+            detached: aside,
+        } in parted
+        {
             self.written.extend(written);
-            self.aside.extend(aside);
+            self.detached.extend(aside);
         }
         Ok(true)
     }
@@ -189,8 +201,8 @@ impl Sealing<'_> {
         &self,
         group: Group,
         told: &(impl Fn() + Sync),
-    ) -> Result<Parted, ArchiveError> {
-        let continues = group.continues();
+    ) -> Result<GroupParts, ArchiveError> {
+        let continues = group.predecessor_filter();
         let head = match &continues {
             Some(filter) => self.head_before(filter).await?,
             None => None,
@@ -202,55 +214,58 @@ impl Sealing<'_> {
         while let Some(part) = parts.get(next) {
             let stored = self
                 .archiver
-                .store(&part.subject, &part.bytes, part::is_same);
-            match stored.await.map_err(|error| writing(part, error))? {
-                Stored::Same(at, bytes) => {
+                .store(&part.subject, &part.bytes, part::has_same_events);
+            match stored.await.map_err(|error| write_error(part, error))? {
+                StoreOutcome::Same(at, bytes) => {
                     told();
                     let span = Span {
                         first: part.first,
                         last: part.last,
-                        at,
+                        archive_sequence: at,
                     };
                     written.push((span, Digest::of(&bytes)));
                     next += 1;
                 }
-                Stored::Other if is_unasked => {
+                StoreOutcome::Conflict if is_unasked => {
                     // Version 1 may already be archived, with this event written after the original was purged.
                     let head = self.history_before(&group).await?;
                     let Some(head) = head else {
-                        return Err(forked(part));
+                        return Err(fork_error(part));
                     };
                     (parts, aside) = group.parts(Some(head));
                     next = 0;
                 }
-                Stored::Other => return Err(forked(part)),
+                StoreOutcome::Conflict => return Err(fork_error(part)),
             }
             is_unasked = false;
         }
-        Ok(Parted { written, aside })
+        Ok(GroupParts {
+            written,
+            detached: aside,
+        })
     }
 
     /// Returns the last event archived before the window, for a group whose history was assumed to start in it.
-    async fn history_before(&self, group: &Group) -> Result<Option<Link>, ArchiveError> {
+    async fn history_before(&self, group: &Group) -> Result<Option<ChainHead>, ArchiveError> {
         let Some(filter) = group.history_filter() else {
             return Ok(None);
         };
         match self.head_before(&filter).await {
             Ok(head) => Ok(head),
-            Err(ArchiveError::Unavailable(error)) if !error.is_refused() => Err(error.into()),
+            Err(ArchiveError::Unavailable(error)) if !error.is_permanent() => Err(error.into()),
             // The stored message is not part of a history.
             Err(_) => Ok(None),
         }
     }
 
-    async fn head_before(&self, filter: &str) -> Result<Option<Link>, ArchiveError> {
+    async fn head_before(&self, filter: &str) -> Result<Option<ChainHead>, ArchiveError> {
         let head = self.archiver.head_before(filter, self.window).await;
-        head.map_err(|error| asking(self.stream, error))
+        head.map_err(|error| maintenance_error(self.stream, error))
     }
 
     /// Returns the subjects of events that do not continue the archived history of their aggregates.
-    pub fn aside(&self) -> &[String] {
-        &self.aside
+    pub fn detached(&self) -> &[String] {
+        &self.detached
     }
 
     /// Writes the remaining parts and then the seal.
@@ -269,36 +284,39 @@ impl Sealing<'_> {
         let stored = self.archiver.store(&subject, &bytes, same).await;
         let stored = stored.map_err(|error| {
             let refused = !error.is_transient();
-            Unavailable::new(format!("write `{subject}`"), error).refused(refused)
+            Unavailable::new(format!("write `{subject}`"), error).permanent(refused)
         })?;
         match stored {
-            Stored::Same(..) => {
+            StoreOutcome::Same(..) => {
                 let parts = self.written.iter();
-                let sealed = Sealed {
+                let sealed = SealedWindow {
                     epoch: self.epoch,
                     digest: seal.digest,
-                    parts: parts.map(|(span, digest)| (span.at, *digest)).collect(),
+                    parts: parts
+                        .map(|(span, digest)| (span.archive_sequence, *digest))
+                        .collect(),
                 };
                 lock(&self.archiver.sealed).insert((stream, window.index), Arc::new(sealed));
                 Ok(())
             }
-            Stored::Other => Err(ArchiveError::Forked { subject }),
+            StoreOutcome::Conflict => Err(ArchiveError::Forked { subject }),
         }
     }
 }
 
-fn forked(part: &Part) -> ArchiveError {
+fn fork_error(part: &Part) -> ArchiveError {
     ArchiveError::Forked {
         subject: part.subject.clone(),
     }
 }
 
-fn read_part(subject: &str, payload: &[u8]) -> Result<Vec<Kept>, CallError> {
-    events_of(payload).map_err(|error| CallError::Answer(format!("`{subject}`: {error}")))
+fn read_part(subject: &str, payload: &[u8]) -> Result<Vec<StoredMessage>, CallError> {
+    decode_events(payload)
+        .map_err(|error| CallError::UnexpectedResponse(format!("`{subject}`: {error}")))
 }
 
-fn writing(part: &Part, error: CallError) -> ArchiveError {
+fn write_error(part: &Part, error: CallError) -> ArchiveError {
     let refused = !error.is_transient();
     let doing = format!("write `{}`", part.subject);
-    Unavailable::new(doing, error).refused(refused).into()
+    Unavailable::new(doing, error).permanent(refused).into()
 }

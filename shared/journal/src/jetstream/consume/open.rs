@@ -14,42 +14,42 @@ use super::super::{call::nanoseconds, link::Link};
 use crate::{Unavailable, delivery::Acknowledge};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Holds {
+pub(super) enum SourceKind {
     Events(StreamId),
     Timers,
-    Letters,
+    Inbox,
 }
 
 /// This process's outstanding messages, each with the reply subject of its latest delivery.
 #[derive(Clone, Default)]
-pub(super) struct Open(Arc<Mutex<HashMap<Key, String>>>);
+pub(super) struct OutstandingMessages(Arc<Mutex<HashMap<Key, String>>>);
 
-pub(super) type Key = (Holds, u64);
+pub(super) type Key = (SourceKind, u64);
 
-impl Open {
+impl OutstandingMessages {
     pub fn lock(&self) -> MutexGuard<'_, HashMap<Key, String>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-pub(super) struct OpenMessage {
+pub(super) struct OutstandingMessage {
     pub link: Link,
-    pub open: Open,
+    pub outstanding: OutstandingMessages,
     pub key: Key,
     pub reply: String,
 }
 
-impl OpenMessage {
+impl OutstandingMessage {
     /// Sends an acknowledgment only while connected. A buffered one could later be applied to a newer delivery,
     /// whereas sending nothing is always safe.
-    async fn answer(&self, text: String) -> Result<(), Unavailable> {
+    async fn send_ack(&self, text: String) -> Result<(), Unavailable> {
         let sent = self.link.send(self.reply.clone(), None, text.into()).await;
         sent.map_err(|error| Unavailable::new("acknowledge a delivery", error))
     }
 
     /// Marks the message as handled. Returns `false` if it already was, or if it has since been redelivered.
     fn close(&self) -> bool {
-        let mut open = self.open.lock();
+        let mut open = self.outstanding.lock();
         let is_open = open.get(&self.key) == Some(&self.reply);
         if is_open {
             open.remove(&self.key);
@@ -59,16 +59,16 @@ impl OpenMessage {
 }
 
 #[async_trait]
-impl Acknowledge for OpenMessage {
+impl Acknowledge for OutstandingMessage {
     async fn ack(&self) -> Result<(), Unavailable> {
         if !self.close() {
             return Ok(());
         }
-        self.answer("+ACK".to_owned()).await
+        self.send_ack("+ACK".to_owned()).await
     }
 
     async fn in_progress(&self) -> Result<(), Unavailable> {
-        self.answer("+WPI".to_owned()).await
+        self.send_ack("+WPI".to_owned()).await
     }
 
     fn release(&self) {
@@ -79,16 +79,16 @@ impl Acknowledge for OpenMessage {
         if !self.close() {
             return Ok(());
         }
-        self.answer(give_back(delay)).await
+        self.send_ack(format_nak(delay)).await
     }
 }
 
-fn give_back(delay: Duration) -> String {
+fn format_nak(delay: Duration) -> String {
     format!("-NAK {}", json!({ "delay": nanoseconds(delay) }))
 }
 
 /// Returns all outstanding messages to the broker.
-pub(super) async fn return_all(link: &Link, open: &Open) -> Result<(), Unavailable> {
+pub(super) async fn return_all(link: &Link, open: &OutstandingMessages) -> Result<(), Unavailable> {
     let replies: Vec<_> = open.lock().drain().collect();
     for (_, reply) in replies {
         let given_back = link.send(reply, None, "-NAK".into()).await;

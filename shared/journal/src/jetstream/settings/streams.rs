@@ -9,12 +9,12 @@ use contracts::{
 };
 use serde_json::{Map, Value, json};
 
-use super::super::connect::{ConnectError, Difference};
+use super::super::connect::{ConnectError, SettingMismatch};
 use crate::{
     archive::{PARTS_ROOT, SEALS_ROOT},
     inbox::inbox_filter,
-    layout::{ARCHIVE, OBJECTS, REFUSED, SPENT, StreamCount, TIMERS, inbox},
-    spent::SPENT_ROOT,
+    layout::{ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, inbox},
+    spent::LEGACY_BUDGETS_ROOT,
 };
 
 /// The metadata key for the stream count. It enables a clear error if a service starts with a different count.
@@ -22,26 +22,26 @@ const STREAM_COUNT: &str = "control-plane.streams";
 
 const SUBJECTS: &str = "subjects";
 const MAX_PER_SUBJECT: &str = "max_msgs_per_subject";
-const REFUSE_MORE_PER_SUBJECT: &str = "discard_new_per_subject";
+const DISCARD_NEW_PER_SUBJECT: &str = "discard_new_per_subject";
 
 /// The metadata key that marks log streams whose events are republished. Only [`super::install`] writes it,
 /// together with the setting. If the two disagree, the setting was changed externally.
 const REPUBLISHED: &str = "control-plane.republish";
 
-pub(super) struct Stream {
+pub(super) struct StreamDefinition {
     pub name: String,
     pub settings: Map<String, Value>,
     /// Legacy values that an older log may have for some settings. Services accept them, and [`super::install`]
     /// updates them.
-    older: Map<String, Value>,
+    legacy_settings: Map<String, Value>,
     /// The subjects of a log created before budgets were stored in it. Readers accept them, and [`super::install`]
     /// adds the missing ones.
-    older_subjects: Option<Value>,
+    legacy_subjects: Option<Value>,
     /// Whether the stream contains events.
-    pub is_of_log: bool,
+    pub has_events: bool,
 }
 
-pub(super) fn all_streams(count: StreamCount) -> Vec<Stream> {
+pub(super) fn all_streams(count: StreamCount) -> Vec<StreamDefinition> {
     // The catalog comes first, because every log has it and its metadata specifies the number of other streams.
     let mut ids = count.streams();
     ids.rotate_right(1);
@@ -51,13 +51,13 @@ pub(super) fn all_streams(count: StreamCount) -> Vec<Stream> {
             archive_stream(count),
             timer_stream(count),
             object_stream(count),
-            refused_stream(count),
-            spent_stream(count),
+            rejected_stream(count),
+            legacy_budget_stream(count),
         ])
         .collect()
 }
 
-impl Stream {
+impl StreamDefinition {
     /// Creates a stream definition with the common settings, including those that must be disabled.
     fn named(name: String, count: StreamCount, subjects: &[String]) -> Self {
         let settings = json!({
@@ -66,7 +66,7 @@ impl Stream {
             "storage": "file",
             "retention": "limits",
             "discard": "new",
-            REFUSE_MORE_PER_SUBJECT: false,
+            DISCARD_NEW_PER_SUBJECT: false,
             MAX_PER_SUBJECT: 1,
             "max_msgs": -1,
             "max_bytes": -1,
@@ -98,9 +98,9 @@ impl Stream {
         Self {
             name,
             settings,
-            older: Map::new(),
-            older_subjects: None,
-            is_of_log: false,
+            legacy_settings: Map::new(),
+            legacy_subjects: None,
+            has_events: false,
         }
     }
 
@@ -109,23 +109,23 @@ impl Stream {
     }
 
     /// Declares the legacy value that an older log may have for a setting.
-    fn was(&mut self, setting: &str, value: Value) {
-        self.older.insert(setting.to_owned(), value);
+    fn set_legacy(&mut self, setting: &str, value: Value) {
+        self.legacy_settings.insert(setting.to_owned(), value);
     }
 
-    pub fn describe(&mut self, name: &str, value: Value) {
+    pub fn set_metadata(&mut self, name: &str, value: Value) {
         if let Some(Value::Object(metadata)) = self.settings.get_mut("metadata") {
             metadata.insert(name.to_owned(), value);
         }
     }
 
     /// Returns a stream's existing settings with legacy values replaced by the current ones.
-    pub fn renewed(&self, found: &Map<String, Value>) -> Map<String, Value> {
+    pub fn upgraded_settings(&self, found: &Map<String, Value>) -> Map<String, Value> {
         let mut settings = found.clone();
         let subjects = self.lacks_budgets(found).then(|| SUBJECTS.to_owned());
-        for name in self.older.keys().chain(&subjects) {
+        for name in self.legacy_settings.keys().chain(&subjects) {
             if let Some(wanted) = self.settings.get(name)
-                && !same(wanted, found.get(name))
+                && !is_same_setting(wanted, found.get(name))
             {
                 settings.insert(name.clone(), wanted.clone());
             }
@@ -134,15 +134,15 @@ impl Stream {
     }
 
     pub fn lacks_budgets(&self, found: &Map<String, Value>) -> bool {
-        let older = self.older_subjects.as_ref();
-        older.is_some_and(|older| same(older, found.get(SUBJECTS)))
+        let older = self.legacy_subjects.as_ref();
+        older.is_some_and(|older| is_same_setting(older, found.get(SUBJECTS)))
     }
 
     pub fn differences(
         &self,
         found: &Map<String, Value>,
         count: StreamCount,
-    ) -> Result<Vec<Difference>, ConnectError> {
+    ) -> Result<Vec<SettingMismatch>, ConnectError> {
         let of_log = found
             .get("metadata")
             .and_then(|metadata| metadata.get(STREAM_COUNT));
@@ -159,10 +159,10 @@ impl Stream {
         let settings = settings
             .filter(|(name, _)| *name != "metadata" && !(lacks_budgets && *name == SUBJECTS));
         // Accept the legacy values only as a complete set, because mixing old and new values may lose events.
-        let is_as = |(name, older): (&String, &Value)| same(older, found.get(name));
-        let is_older = !self.older.is_empty() && self.older.iter().all(is_as);
+        let is_as = |(name, older): (&String, &Value)| is_same_setting(older, found.get(name));
+        let is_older = !self.legacy_settings.is_empty() && self.legacy_settings.iter().all(is_as);
         // Republishing is chosen at install time and recorded in the metadata.
-        let republish = republish(self.is_of_log && is_republished(found));
+        let republish = republish_setting(self.has_events && is_republished(found));
         Ok(settings
             .filter_map(|(name, wanted)| {
                 let wanted = if name == "republish" {
@@ -171,11 +171,12 @@ impl Stream {
                     wanted
                 };
                 let found = found.get(name);
-                let is_known = same(wanted, found) || is_older && self.older.contains_key(name);
-                (!is_known).then(|| Difference {
+                let is_known = is_same_setting(wanted, found)
+                    || is_older && self.legacy_settings.contains_key(name);
+                (!is_known).then(|| SettingMismatch {
                     stream: self.name.clone(),
                     setting: name.clone(),
-                    wanted: wanted.to_string(),
+                    expected: wanted.to_string(),
                     found: found.map_or_else(|| "(not set)".to_owned(), Value::to_string),
                 })
             })
@@ -189,7 +190,7 @@ pub(super) fn is_republished(found: &Map<String, Value>) -> bool {
     metadata.and_then(|metadata| metadata.get(REPUBLISHED)) == Some(&json!("on"))
 }
 
-fn republish(on: bool) -> Value {
+fn republish_setting(on: bool) -> Value {
     if on {
         json!({ "src": format!("{ROOT}.>"), "dest": format!("{REPUBLISHED_ROOT}.>") })
     } else {
@@ -198,8 +199,8 @@ fn republish(on: bool) -> Value {
 }
 
 /// Enables or disables republishing in both the settings and the metadata.
-pub(super) fn republishing(mut settings: Map<String, Value>, on: bool) -> Map<String, Value> {
-    settings.insert("republish".to_owned(), republish(on));
+pub(super) fn with_republish(mut settings: Map<String, Value>, on: bool) -> Map<String, Value> {
+    settings.insert("republish".to_owned(), republish_setting(on));
     if let Some(Value::Object(metadata)) = settings.get_mut("metadata") {
         if on {
             metadata.insert(REPUBLISHED.to_owned(), json!("on"));
@@ -211,7 +212,7 @@ pub(super) fn republishing(mut settings: Map<String, Value>, on: bool) -> Map<St
 }
 
 /// Compares two setting values. The broker omits settings that are disabled.
-fn same(wanted: &Value, found: Option<&Value>) -> bool {
+fn is_same_setting(wanted: &Value, found: Option<&Value>) -> bool {
     let off = Value::Null;
     let found = found.unwrap_or(&off);
     match (wanted, found) {
@@ -221,7 +222,7 @@ fn same(wanted: &Value, found: Option<&Value>) -> bool {
             let names: BTreeSet<&String> = wanted.keys().chain(found.keys()).collect();
             names
                 .iter()
-                .all(|name| same(wanted.get(*name).unwrap_or(&off), found.get(*name)))
+                .all(|name| is_same_setting(wanted.get(*name).unwrap_or(&off), found.get(*name)))
         }
         (Value::Array(wanted), Value::Array(found)) => {
             wanted.len() == found.len() && wanted.iter().all(|item| found.contains(item))
@@ -230,11 +231,11 @@ fn same(wanted: &Value, found: Option<&Value>) -> bool {
     }
 }
 
-fn log_stream(count: StreamCount, id: StreamId) -> Stream {
-    let mut stream = Stream::named(id.name(), count, &count.subjects(id));
-    stream.is_of_log = true;
+fn log_stream(count: StreamCount, id: StreamId) -> StreamDefinition {
+    let mut stream = StreamDefinition::named(id.name(), count, &count.subjects(id));
+    stream.has_events = true;
     match id {
-        StreamId::Catalogue => stream.set(REFUSE_MORE_PER_SUBJECT, json!(true)),
+        StreamId::Catalogue => stream.set(DISCARD_NEW_PER_SUBJECT, json!(true)),
         // A limit of one message per subject would slow down every purge. For each filtered consumer, the broker
         // would scan all live subjects to count pending messages, which takes eight times as long and blocks
         // appends. Optimistic concurrency checks do not need this limit. If the broker cannot read its data, the
@@ -242,10 +243,10 @@ fn log_stream(count: StreamCount, id: StreamId) -> Stream {
         StreamId::Log(_) => {
             let mut older = count.subjects(id);
             older.retain(|it| it.split('.').nth(2) != Some(AggregateKind::Budget.as_str()));
-            stream.older_subjects = Some(json!(older));
+            stream.legacy_subjects = Some(json!(older));
             stream.set(MAX_PER_SUBJECT, json!(-1));
-            stream.was(MAX_PER_SUBJECT, json!(1));
-            stream.was(REFUSE_MORE_PER_SUBJECT, json!(true));
+            stream.set_legacy(MAX_PER_SUBJECT, json!(1));
+            stream.set_legacy(DISCARD_NEW_PER_SUBJECT, json!(true));
         }
     }
     stream.set("allow_atomic", json!(true));
@@ -254,13 +255,13 @@ fn log_stream(count: StreamCount, id: StreamId) -> Stream {
 }
 
 /// Defines the archive stream. Each part and seal is written once and never deleted.
-fn archive_stream(count: StreamCount) -> Stream {
+fn archive_stream(count: StreamCount) -> StreamDefinition {
     let subjects = [PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>"));
-    let mut stream = Stream::named(ARCHIVE.to_owned(), count, &subjects);
+    let mut stream = StreamDefinition::named(ARCHIVE.to_owned(), count, &subjects);
     // After `kill -9` the broker rereads the whole stream. With compression this takes nine times as long: a
     // minute for ten million events.
-    stream.was("compression", json!("s2"));
-    stream.set(REFUSE_MORE_PER_SUBJECT, json!(true));
+    stream.set_legacy("compression", json!("s2"));
+    stream.set(DISCARD_NEW_PER_SUBJECT, json!(true));
     stream.set("deny_delete", json!(true));
     stream
 }
@@ -268,8 +269,8 @@ fn archive_stream(count: StreamCount) -> Stream {
 /// Defines the timer stream. Behavior measured on 2.15.1: in a work queue, a fired timer is deleted once it is
 /// acknowledged, and a schedule persists without a consumer. A new schedule on a subject replaces the old one. An
 /// overdue schedule fires within 300 ms, including after a restart.
-fn timer_stream(count: StreamCount) -> Stream {
-    let mut stream = Stream::named(TIMERS.to_owned(), count, &["cp.timer.>".to_owned()]);
+fn timer_stream(count: StreamCount) -> StreamDefinition {
+    let mut stream = StreamDefinition::named(TIMERS.to_owned(), count, &["cp.timer.>".to_owned()]);
     stream.set("retention", json!("workqueue"));
     stream.set("discard", json!("old"));
     stream.set("allow_msg_schedules", json!(true));
@@ -277,9 +278,10 @@ fn timer_stream(count: StreamCount) -> Stream {
     stream
 }
 
-fn object_stream(count: StreamCount) -> Stream {
-    let mut stream = Stream::named(OBJECTS.to_owned(), count, &["cp.object.>".to_owned()]);
-    stream.set(REFUSE_MORE_PER_SUBJECT, json!(true));
+fn object_stream(count: StreamCount) -> StreamDefinition {
+    let mut stream =
+        StreamDefinition::named(OBJECTS.to_owned(), count, &["cp.object.>".to_owned()]);
+    stream.set(DISCARD_NEW_PER_SUBJECT, json!(true));
     stream.set("deny_delete", json!(true));
     stream
 }
@@ -287,7 +289,7 @@ fn object_stream(count: StreamCount) -> Stream {
 /// The maximum number of messages per principal in a workspace's inbox, and the maximum message size in bytes. One
 /// principal can therefore use at most a quarter of the inbox, and far less than the limit of unacknowledged
 /// messages, so it cannot block the others by flooding the inbox.
-const INBOX_OF_ONE_MAX: u32 = 1_000;
+const INBOX_PER_PRINCIPAL_MAX: u32 = 1_000;
 const INBOX_MESSAGE_BYTES_MAX: u32 = 128 * 1024;
 
 /// The maximum number of messages in an inbox across all principals. They total at most 512 MiB, so one workspace
@@ -296,24 +298,24 @@ const INBOX_MESSAGE_BYTES_MAX: u32 = 128 * 1024;
 const INBOX_MESSAGES_MAX: u32 = 4_096;
 
 /// The byte limit of legacy inboxes.
-const OLDER_INBOX_BYTES_MAX: u64 = 256 * 1024 * 1024;
+const LEGACY_INBOX_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// The limits for rejected messages. The oldest are deleted first. The stream needs a byte limit because message
 /// sizes vary a thousandfold. The broker reserves this space once for all workspaces.
-const REFUSED_MESSAGES_MAX: u32 = 100_000;
-const REFUSED_BYTES_MAX: u64 = 64 * 1024 * 1024;
+const REJECTED_MESSAGES_MAX: u32 = 100_000;
+const REJECTED_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// INVARIANT: every publisher to this stream has its own account. The broker sends its acknowledgment to any reply
 /// subject that the publisher specifies, with privileges that the publisher lacks. Within the services' account,
 /// that subject could be under `controlPlane.`, and the acknowledgment would be stored as an event.
-pub(super) fn inbox_stream(count: StreamCount, workspace: &WorkspaceId) -> Stream {
-    let mut stream = Stream::named(inbox(workspace), count, &[inbox_filter(workspace)]);
+pub(super) fn inbox_stream(count: StreamCount, workspace: &WorkspaceId) -> StreamDefinition {
+    let mut stream = StreamDefinition::named(inbox(workspace), count, &[inbox_filter(workspace)]);
     stream.set("retention", json!("workqueue"));
-    stream.set(REFUSE_MORE_PER_SUBJECT, json!(true));
-    stream.set(MAX_PER_SUBJECT, json!(INBOX_OF_ONE_MAX));
+    stream.set(DISCARD_NEW_PER_SUBJECT, json!(true));
+    stream.set(MAX_PER_SUBJECT, json!(INBOX_PER_PRINCIPAL_MAX));
     stream.set("max_msgs", json!(INBOX_MESSAGES_MAX));
-    stream.was("max_msgs", json!(-1));
-    stream.was("max_bytes", json!(OLDER_INBOX_BYTES_MAX));
+    stream.set_legacy("max_msgs", json!(-1));
+    stream.set_legacy("max_bytes", json!(LEGACY_INBOX_BYTES_MAX));
     stream.set("max_msg_size", json!(INBOX_MESSAGE_BYTES_MAX));
     stream.set("allow_direct", json!(false));
     // The shortest window that the broker allows. Broker deduplication would drop a message whose ID was already
@@ -323,17 +325,22 @@ pub(super) fn inbox_stream(count: StreamCount, workspace: &WorkspaceId) -> Strea
 }
 
 /// Defines the stream in which earlier releases stored budget totals. Each total is deleted when its window ends.
-fn spent_stream(count: StreamCount) -> Stream {
-    let mut stream = Stream::named(SPENT.to_owned(), count, &[format!("{SPENT_ROOT}.>")]);
+fn legacy_budget_stream(count: StreamCount) -> StreamDefinition {
+    let mut stream = StreamDefinition::named(
+        LEGACY_BUDGETS.to_owned(),
+        count,
+        &[format!("{LEGACY_BUDGETS_ROOT}.>")],
+    );
     stream.set("allow_msg_ttl", json!(true));
     stream
 }
 
-fn refused_stream(count: StreamCount) -> Stream {
-    let mut stream = Stream::named(REFUSED.to_owned(), count, &["cp.refused.>".to_owned()]);
+fn rejected_stream(count: StreamCount) -> StreamDefinition {
+    let mut stream =
+        StreamDefinition::named(REJECTED.to_owned(), count, &["cp.refused.>".to_owned()]);
     stream.set("discard", json!("old"));
-    stream.set("max_msgs", json!(REFUSED_MESSAGES_MAX));
-    stream.set("max_bytes", json!(REFUSED_BYTES_MAX));
+    stream.set("max_msgs", json!(REJECTED_MESSAGES_MAX));
+    stream.set("max_bytes", json!(REJECTED_BYTES_MAX));
     stream.set("allow_direct", json!(false));
     stream
 }

@@ -7,30 +7,32 @@ use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-use super::{ANSWERED_WITHIN, Consumer, Keeper, Snapshot, SnapshotError, State, failed};
-use crate::jetstream::call::{CallError, parse_answer};
+use super::{
+    Consumer, RESPONSE_TIMEOUT, Snapshot, SnapshotClient, SnapshotError, State, broker_error,
+};
+use crate::jetstream::call::{CallError, parse_response};
 
 /// The timeout for a restored stream to become ready. A cluster must first replicate it to all servers.
-const READY_WITHIN: Duration = Duration::from_mins(10);
+const STREAM_READY_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The timeout for consumers to become ready. A cluster must first elect their leaders.
-const PATIENCE: Duration = Duration::from_secs(20);
+const CONSUMER_READY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The size of each chunk sent to the broker.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 
 impl Snapshot {
     /// Returns `true` if messages were purged during the export. The restored stream may then have gaps until
-    /// [`Keeper::purge`] removes the archived messages.
+    /// [`SnapshotClient::purge`] removes the archived messages.
     pub fn may_have_gaps(&self) -> bool {
         let first = self.state.get("first_seq").and_then(Value::as_u64);
         first.is_some_and(|first| first < self.live_from)
     }
 }
 
-impl Keeper {
+impl SnapshotClient {
     /// Creates a stream from a snapshot. The stream must not exist.
-    pub async fn put(
+    pub async fn restore(
         &self,
         snapshot: &Snapshot,
         from: &mut (dyn AsyncRead + Send + Unpin),
@@ -49,27 +51,27 @@ impl Keeper {
             state,
             ..
         } = snapshot;
-        let failed = |error: CallError| failed(&format!("restore `{stream}`"), error);
+        let failed = |error: CallError| broker_error(&format!("restore `{stream}`"), error);
         let subject = format!("$JS.API.STREAM.RESTORE.{stream}");
         let request = json!({ "config": config, "state": state });
         let request = request.to_string().into();
-        let begun = self.link.call_within(ANSWERED_WITHIN, &subject, request);
-        let begun = parse_answer(&begun.await.map_err(failed)?.payload);
+        let begun = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
+        let begun = parse_response(&begun.await.map_err(failed)?.payload);
         let Begun { deliver_subject } = begun.map_err(failed)?;
-        let mut piece = vec![0; PIECE_BYTES];
+        let mut piece = vec![0; CHUNK_BYTES];
         loop {
             let length = from.read(&mut piece).await?;
             let bytes = piece.get(..length).unwrap_or_default();
             let patience = if length == 0 {
-                READY_WITHIN
+                STREAM_READY_TIMEOUT
             } else {
-                ANSWERED_WITHIN
+                RESPONSE_TIMEOUT
             };
             let bytes = Bytes::copy_from_slice(bytes);
             let answer = self.link.call_within(patience, &deliver_subject, bytes);
             let answer = answer.await.map_err(failed)?.payload;
             if length == 0 {
-                let Made { state: made } = parse_answer(&answer).map_err(failed)?;
+                let Made { state: made } = parse_response(&answer).map_err(failed)?;
                 let last = state.get("last_seq").and_then(Value::as_u64);
                 return match last {
                     Some(last) if last == made.last_seq => Ok(()),
@@ -78,12 +80,12 @@ impl Keeper {
                             "the restored stream ends at sequence {}, expected {last:?}",
                             made.last_seq
                         );
-                        Err(failed(CallError::Answer(why)))
+                        Err(failed(CallError::UnexpectedResponse(why)))
                     }
                 };
             }
             if !answer.is_empty() {
-                parse_answer::<IgnoredAny>(&answer).map_err(failed)?;
+                parse_response::<IgnoredAny>(&answer).map_err(failed)?;
             }
         }
     }
@@ -92,12 +94,12 @@ impl Keeper {
     pub async fn purge(&self, snapshot: &Snapshot) -> Result<(), SnapshotError> {
         let operation = format!("STREAM.PURGE.{}", snapshot.stream);
         let request = json!({ "seq": snapshot.live_from });
-        let _: IgnoredAny = self.ask(&operation, &request).await?;
+        let _: IgnoredAny = self.call_api(&operation, &request).await?;
         Ok(())
     }
 
     /// Recreates the durable consumers of a stream, each resuming after its last acknowledged sequence.
-    pub async fn put_consumers(&self, snapshot: &Snapshot) -> Result<(), SnapshotError> {
+    pub async fn restore_consumers(&self, snapshot: &Snapshot) -> Result<(), SnapshotError> {
         let stream = &snapshot.stream;
         for Consumer {
             name,
@@ -116,11 +118,13 @@ impl Keeper {
                 (create, json!({ "stream_name": stream, "config": config })),
                 (reset, json!({ "seq": acknowledged + 1 })),
             ] {
-                let asked = self
-                    .link
-                    .api_patiently::<IgnoredAny>(&operation, &request, PATIENCE);
+                let asked = self.link.api_with_retries::<IgnoredAny>(
+                    &operation,
+                    &request,
+                    CONSUMER_READY_TIMEOUT,
+                );
                 let asked = asked.await;
-                asked.map_err(|error| failed(&format!("handle `{operation}`"), error))?;
+                asked.map_err(|error| broker_error(&format!("handle `{operation}`"), error))?;
             }
         }
         Ok(())

@@ -2,30 +2,33 @@
 
 use contracts::position::StreamId;
 
-use super::{State, Stored};
+use super::{State, StreamMessage};
 
 impl State {
     /// Returns the live and archived messages whose subjects start with `prefix`, in sequence order.
-    pub fn beginning_with(&self, prefix: &str) -> Vec<(u64, &Stored)> {
+    pub fn messages_with_prefix(&self, prefix: &str) -> Vec<(u64, &StreamMessage)> {
         let archived = self.archived.range((prefix.to_owned(), 0)..);
         let archived = archived.take_while(|((subject, _), _)| subject.starts_with(prefix));
         let archived = archived.map(|((_, sequence), stream)| (*stream, *sequence));
-        let mut found = self.stored(archived);
-        found.extend(self.live_beginning_with(prefix));
+        let mut found = self.messages_at(archived);
+        found.extend(self.live_with_prefix(prefix));
         found.sort_by_key(|(sequence, _)| *sequence);
         found
     }
 
-    /// Like [`Self::beginning_with`], but returns only live messages, which are all that concurrency checks see.
-    pub fn live_beginning_with(&self, prefix: &str) -> Vec<(u64, &Stored)> {
+    /// Like [`Self::messages_with_prefix`], but returns only live messages, which are all that concurrency checks see.
+    pub fn live_with_prefix(&self, prefix: &str) -> Vec<(u64, &StreamMessage)> {
         let live = self.subjects.range(prefix.to_owned()..);
         let live = live.take_while(|(subject, _)| subject.starts_with(prefix));
-        let mut found = self.stored(live.map(|(_, at)| *at));
+        let mut found = self.messages_at(live.map(|(_, at)| *at));
         found.sort_by_key(|(sequence, _)| *sequence);
         found
     }
 
-    fn stored(&self, places: impl Iterator<Item = (StreamId, u64)>) -> Vec<(u64, &Stored)> {
+    fn messages_at(
+        &self,
+        places: impl Iterator<Item = (StreamId, u64)>,
+    ) -> Vec<(u64, &StreamMessage)> {
         places
             .filter_map(|(stream, sequence)| self.after(stream, sequence - 1).next())
             .collect()
@@ -37,7 +40,7 @@ impl State {
         let floors = self.consumers.values().filter_map(|consumer| {
             let held = consumer.unacknowledged.keys();
             let mut held = held.filter(|(of, _)| *of == Some(stream));
-            let reached = consumer.reached.get(&stream).copied().unwrap_or(0);
+            let reached = consumer.cursors.get(&stream).copied().unwrap_or(0);
             let wanted = self.after(stream, reached);
             let waiting = wanted.filter(|(_, stored)| consumer.wants(&stored.raw));
             let waiting = waiting.map(|(sequence, _)| sequence).next();

@@ -25,13 +25,13 @@ const CONFIRM_WITHIN_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 const DEVELOPMENT: &str = "development";
 
 /// Describes what this request still needs before it may lower an action. Returns `None` if it is allowed to.
-pub(super) fn missing(
+pub(super) fn unmet_requirement(
     workspace: &WorkspaceId,
     state: &Skill,
     request: &Request<'_>,
     catalogue: &Catalogue,
 ) -> Option<String> {
-    let mut unanswered = state.unanswered();
+    let mut unanswered = state.pending_requests();
     let current = unanswered.find(|asked| asked.manifest == *request.manifest);
     let Some(current) = current.filter(|asked| asked.lowering_reason.is_some()) else {
         let remedy = "if this is intended, confirm it with `skill install --lower <reason>`";
@@ -48,21 +48,21 @@ pub(super) fn missing(
     let is_development = request.manifest.publisher.provenance == DEVELOPMENT
         && provenances.all(|provenance| provenance == DEVELOPMENT);
     let mut earlier = state.installations.values();
-    if is_development || earlier.any(|it| it.answer.is_some() && seconds(current, &it.request)) {
+    if is_development || earlier.any(|it| it.outcome.is_some() && confirms(current, &it.request)) {
         return None;
     }
     Some(format!(
         "the request by `{}` has been recorded; a second administrator must confirm it within seven days by \
          running `skill install --lower <reason>` with the same signed manifest",
-        current.by.person()
+        current.by.acting_principal()
     ))
 }
 
 /// Returns whether `current` confirms the `earlier` request by a different person.
-fn seconds(current: &SkillInstallRequested, earlier: &SkillInstallRequested) -> bool {
+fn confirms(current: &SkillInstallRequested, earlier: &SkillInstallRequested) -> bool {
     earlier.lowering_reason.is_some()
         && earlier.by.kind != ActorType::Agent
-        && !earlier.by.shares_a_person_with(&current.by)
+        && !earlier.by.shares_principal_with(&current.by)
         && current.requested_at.since_ms(earlier.requested_at) <= CONFIRM_WITHIN_MS
         && earlier.manifest == current.manifest
 }
@@ -76,7 +76,10 @@ pub(super) fn accepted_since<'a>(
 ) -> impl Iterator<Item = ActionDefinition> + 'a {
     // Reinstalling a version needs no confirmation, so only its first installation counts.
     let mut seen = BTreeSet::new();
-    let installed = state.in_order().into_iter().filter(|it| is_installed(it));
+    let installed = state
+        .installations_in_order()
+        .into_iter()
+        .filter(|it| is_installed(it));
     installed
         .filter(move |it| seen.insert(it.request.version.as_str()))
         .skip_while(move |it| it.request.version.as_str() != version)
@@ -92,5 +95,5 @@ pub(super) fn accepted_since<'a>(
 }
 
 fn is_installed(installation: &Installation) -> bool {
-    matches!(installation.answer, Some(InstallOutcome::Installed(_)))
+    matches!(installation.outcome, Some(InstallOutcome::Installed(_)))
 }

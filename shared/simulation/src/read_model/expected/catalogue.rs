@@ -9,17 +9,17 @@ use contracts::{
         verifier::{SkillInstalled, SkillRejected},
     },
     ids::WorkspaceId,
-    record::Recorded,
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use domain::catalogue::Catalogue;
 
 use crate::read_model::{
     difference::Difference,
-    rows::{Expected, Rows, integer, optional, text},
+    rows::{ExpectedCell, Rows, integer, optional, text},
 };
 
-pub fn builtins(skills: &mut Rows) {
+pub fn add_builtin_rows(skills: &mut Rows) {
     let global = WorkspaceId::global();
     let catalogue = Catalogue::empty();
     for skill in catalogue.skills(&global) {
@@ -34,7 +34,7 @@ pub fn builtins(skills: &mut Rows) {
                 text(&pin.digest),
                 super::Cell::Null,
             ]
-            .map(Expected::from)
+            .map(ExpectedCell::from)
             .into(),
         );
     }
@@ -43,7 +43,7 @@ pub fn builtins(skills: &mut Rows) {
 /// A request to install a skill, and its outcome.
 struct Request<'a> {
     event: &'a SkillInstallRequested,
-    answer: Option<InstallOutcome<'a>>,
+    outcome: Option<InstallOutcome<'a>>,
     disabled: bool,
 }
 
@@ -54,8 +54,8 @@ enum InstallOutcome<'a> {
 }
 
 impl Request<'_> {
-    fn is_standing(&self) -> bool {
-        matches!(self.answer, Some(InstallOutcome::Installed(_)))
+    fn is_installed(&self) -> bool {
+        matches!(self.outcome, Some(InstallOutcome::Installed(_)))
     }
 }
 
@@ -65,7 +65,7 @@ impl Request<'_> {
     clippy::wildcard_enum_match_arm,
     reason = "a skill's subjects contain only these events"
 )]
-pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
+pub fn add_skill_rows(id: &AggregateId, events: &[&RecordedEvent], skills: &mut Rows) {
     let mut asked: Vec<Request<'_>> = Vec::new();
     // The most recently installed request, by version.
     let mut standing: BTreeMap<&str, usize> = BTreeMap::new();
@@ -73,7 +73,7 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
         match &recorded.event {
             Event::SkillInstallRequested(event) => asked.push(Request {
                 event,
-                answer: None,
+                outcome: None,
                 disabled: false,
             }),
             Event::SkillInstalled(event) => {
@@ -82,7 +82,7 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
                     .enumerate()
                     .find(|(_, it)| it.event.installation_id == event.installation_id);
                 if let Some((index, request)) = of {
-                    request.answer = Some(InstallOutcome::Installed(event));
+                    request.outcome = Some(InstallOutcome::Installed(event));
                     standing.insert(event.version.as_str(), index);
                 }
             }
@@ -91,7 +91,7 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
                     .iter_mut()
                     .find(|it| it.event.installation_id == event.installation_id);
                 if let Some(request) = of {
-                    request.answer = Some(InstallOutcome::Rejected(event));
+                    request.outcome = Some(InstallOutcome::Rejected(event));
                 }
             }
             Event::SkillDisabled(event) => {
@@ -101,7 +101,7 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
                 });
                 for request in named {
                     // Disabling a skill does not affect a request that was already rejected.
-                    request.disabled |= request.answer.is_none() || request.is_standing();
+                    request.disabled |= request.outcome.is_none() || request.is_installed();
                 }
             }
             _ => {}
@@ -118,7 +118,7 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
     }
     for (version, request) in told {
         let manifest = &request.event.manifest;
-        let (status, digest, at) = match request.answer {
+        let (status, digest, at) = match request.outcome {
             None => ("requested", None, None),
             Some(InstallOutcome::Rejected(it)) => ("rejected", it.manifest_digest, None),
             Some(InstallOutcome::Installed(it)) if request.disabled => {
@@ -142,7 +142,7 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
                 optional(digest.as_ref(), text),
                 optional(at, |at| integer(at.as_millis())),
             ]
-            .map(Expected::from)
+            .map(ExpectedCell::from)
             .into(),
         );
     }
@@ -153,9 +153,9 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
     clippy::wildcard_enum_match_arm,
     reason = "a policy's subjects contain only these events"
 )]
-pub fn policy(
+pub fn add_policy_rows(
     id: &AggregateId,
-    events: &[&Recorded],
+    events: &[&RecordedEvent],
     policies: &mut Rows,
 ) -> Result<(), Difference> {
     for (index, recorded) in events.iter().enumerate() {
@@ -190,8 +190,8 @@ pub fn policy(
             vec![
                 text(&request.hash).into(),
                 text(status).into(),
-                Expected::Says(serde_json::to_value(&request.bundle)?),
-                Expected::Says(findings),
+                ExpectedCell::Says(serde_json::to_value(&request.bundle)?),
+                ExpectedCell::Says(findings),
                 integer(request.requested_at.as_millis()).into(),
                 text(&request.by.id).into(),
                 optional(answered, |at| integer(at.as_millis())).into(),

@@ -18,10 +18,10 @@ pub struct Args {
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
     /// Send the contents of a file as a header; may be repeated
-    #[arg(long, value_name = "NAME=FILE", value_parser = assignment)]
+    #[arg(long, value_name = "NAME=FILE", value_parser = parse_assignment)]
     secret_header: Vec<(String, String)>,
     /// Send the contents of a file as a query parameter; may be repeated
-    #[arg(long, value_name = "NAME=FILE", value_parser = assignment)]
+    #[arg(long, value_name = "NAME=FILE", value_parser = parse_assignment)]
     secret_query: Vec<(String, String)>,
     /// Obtain access tokens with this OAuth client
     #[arg(long, value_name = "ID")]
@@ -73,13 +73,13 @@ impl Args {
                 certificate_file: file(&self.client_cert_file),
                 key_file: file(&self.client_key_file),
             },
-            private: self.private,
+            allow_private: self.private,
         }
     }
 }
 
 /// Parses `NAME=VALUE`.
-pub fn assignment(text: &str) -> Result<(String, String), String> {
+pub fn parse_assignment(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
         Some(_) | None => Err("expected a name, `=` and a value".to_owned()),

@@ -8,7 +8,7 @@ use std::{
 use anyhow::Context as _;
 use bridge::{
     file::BridgeFile,
-    proposal::{Previous, Revision},
+    proposal::{PreviousImport, Revision},
 };
 use client::failure::Failure;
 use contracts::{ids::SkillKey, manifest::SkillManifest};
@@ -37,11 +37,11 @@ impl Files<'_> {
 
     /// Reads the files of the previous import. An invalid file stops the import, because
     /// overwriting it would lose its edits.
-    pub fn read(&self) -> Result<Previous, Failure> {
-        let mut previous = Previous {
+    pub fn read(&self) -> Result<PreviousImport, Failure> {
+        let mut previous = PreviousImport {
             bridge: read(&self.bridge(), &BridgeFile::schema())?,
             proposed: read(&self.proposed(), &json!({}))?,
-            ..Previous::default()
+            ..PreviousImport::default()
         };
         let entries = fs::read_dir(self.directory.join(".")).into_iter().flatten();
         let numbers = entries.flatten().filter_map(|entry| {
@@ -57,7 +57,7 @@ impl Files<'_> {
     }
 
     /// Writes the files. The previous content of a changed file is kept as `<file>.bak`.
-    pub fn write(&self, revision: &Revision, previous: &Previous) -> Result<(), Failure> {
+    pub fn write(&self, revision: &Revision, previous: &PreviousImport) -> Result<(), Failure> {
         fs::create_dir_all(self.directory)
             .with_context(|| format!("cannot create `{}`", self.directory.display()))?;
         let mut written = Vec::new();
@@ -82,7 +82,7 @@ fn read<T: DeserializeOwned>(file: &Path, schema: &Value) -> Result<Option<T>, F
     if fs::metadata(file).is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
         return Ok(None);
     }
-    InputText::file(file)?.document(schema).map(Some)
+    InputText::read_file(file)?.document(schema).map(Some)
 }
 
 fn replace(file: &Path, content: &impl Serialize) -> Result<(), Failure> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use bridge::proposal::{Note, Previous, Revision};
+use bridge::proposal::{Note, PreviousImport, Revision};
 use client::failure::Failure;
 use contracts::{
     ids::{SkillKey, SkillVersion},
@@ -13,11 +13,14 @@ use contracts::{
 };
 use ops::keys;
 use skills::signature::Validity;
-use terminal::session::Global;
+use terminal::session::GlobalArgs;
 
 use crate::commands::skill::{all_versions, install_and_warn, signing};
 
-pub async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Result<(), Failure> {
+pub async fn sign_and_install(
+    global: &GlobalArgs,
+    manifests: &[SkillManifest],
+) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let versions = all_versions(&session.api).await?.into_iter();
     let disabled = versions.filter(|it| it.status == SkillStatus::Disabled);
@@ -35,19 +38,19 @@ pub async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> R
     }
     for manifest in manifests {
         let key = signing::publisher_key(global, &manifest.publisher.id)?;
-        let signed = keys::signed(manifest, &key, Validity::default())?;
+        let signed = keys::sign_manifest(manifest, &key, Validity::default())?;
         let digest = signed.artifact.digest.clone();
         let installed = install_and_warn(&session, signed, digest, None).await;
-        if matches!(&installed, Err(Failure::Refused(it)) if it.code == Code::SkillVersionConflict.as_str())
+        if matches!(&installed, Err(Failure::Rejected(it)) if it.code == Code::SkillVersionConflict.as_str())
         {
-            global.screen().aside().note(
+            global.screen().with_notes_to_stderr().note(
                 "hint",
                 "to install your edits, pass a higher `--skill-version`",
             );
         }
-        if matches!(&installed, Err(Failure::Refused(it)) if it.explained().contains("--lower")) {
+        if matches!(&installed, Err(Failure::Rejected(it)) if it.describe().contains("--lower")) {
             let hint = "import without `--install`, then run `skill sign` and `skill install --lower <reason>`";
-            global.screen().aside().note("hint", hint);
+            global.screen().with_notes_to_stderr().note("hint", hint);
         }
         installed?;
     }
@@ -57,9 +60,9 @@ pub async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> R
 /// Reports the parts and versions that the new bridge file does not serve. If `disables` is set, also disables
 /// them, so that their pending calls fail instead of waiting for a worker.
 pub async fn retire(
-    global: &Global,
+    global: &GlobalArgs,
     revision: &Revision,
-    previous: &Previous,
+    previous: &PreviousImport,
     disables: bool,
 ) -> Result<Vec<Note>, Failure> {
     let mut obsolete = Vec::new();
@@ -100,7 +103,7 @@ pub async fn retire(
 
 /// Returns `false` if the skill or version was never installed.
 async fn disable(
-    global: &Global,
+    global: &GlobalArgs,
     key: &SkillKey,
     version: Option<SkillVersion>,
     reason: &str,
@@ -113,11 +116,11 @@ async fn disable(
         reason: Some(reason.to_owned()),
     };
     match api
-        .ask::<DisableOutput>(OperationName::SkillDisable, &input)
+        .call::<DisableOutput>(OperationName::SkillDisable, &input)
         .await
     {
         Ok(_) => Ok(true),
-        Err(Failure::Refused(refusal)) if refusal.status == 404 => Ok(false),
+        Err(Failure::Rejected(refusal)) if refusal.status == 404 => Ok(false),
         Err(failure) => Err(failure),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bridge::{
     file::Tools,
-    proposal::{Change, Found, Note, Revision, may_handle_secrets},
+    proposal::{Change, DiscoveredActions, Note, Revision, may_handle_secrets},
 };
 use contracts::{
     ids::ActionName,
@@ -12,21 +12,21 @@ use contracts::{
 };
 use serde_json::{Value, json};
 use terminal::{
-    screen::{Screen, plain, quoted},
-    session::Global,
+    screen::{Screen, sanitize_text, shell_quote},
+    session::GlobalArgs,
 };
 
 use super::files::Files;
-use crate::output::execution::effect;
+use crate::output::execution::effect_label;
 
 /// Limits on text output. JSON output is not truncated.
 const CHANGES_MAX: usize = 100;
 const VALUE_CHARS_MAX: usize = 100;
 const DESCRIPTION_CHARS_MAX: usize = 60;
-const NAMED_MAX: usize = 3;
+const NAMES_MAX: usize = 3;
 
 pub struct Report<'a> {
-    pub found: &'a Found,
+    pub found: &'a DiscoveredActions,
     pub revision: &'a Revision,
     pub files: &'a Files<'a>,
     pub notes: Vec<Note>,
@@ -34,12 +34,12 @@ pub struct Report<'a> {
 }
 
 /// An action with the key of its skill.
-type Listed<'a> = (&'a str, ActionName, ActionDefinition);
+type ActionEntry<'a> = (&'a str, ActionName, ActionDefinition);
 
 impl Report<'_> {
-    pub fn print(mut self, global: &Global) {
+    pub fn print(mut self, global: &GlobalArgs) {
         let manifests = &self.revision.manifests;
-        let mut actions: Vec<Listed> = Vec::new();
+        let mut actions: Vec<ActionEntry> = Vec::new();
         let mut skills = Vec::new();
         for manifest in manifests {
             let key = manifest.skill.key.as_str();
@@ -49,7 +49,8 @@ impl Report<'_> {
             actions.extend(own.into_iter().map(|(name, action)| (key, name, action)));
         }
         for (_, name, action) in &actions {
-            let notes = cautions(name, action).map(|message| Note::about(name, message));
+            let notes =
+                review_warnings(name, action).map(|message| Note::for_action(name, message));
             self.notes.extend(notes);
         }
         let first = manifests.first().map(|manifest| &manifest.skill);
@@ -59,28 +60,31 @@ impl Report<'_> {
             "manifest": first.map(|skill| self.files.manifest(&skill.key)),
             "skills": skills,
             "actions": actions.len(),
-            "leftOut": self.found.left_out,
+            "leftOut": self.found.skipped,
             "notes": self.notes,
             "changes": self.revision.changes,
-            "keptEdits": self.revision.kept,
+            "keptEdits": self.revision.preserved_edits,
             "bridge": self.files.bridge(),
             "installed": self.installed,
         });
         let screen = global.screen();
-        screen.answer(&report, || {
+        screen.print_result(&report, || {
             let mut lines = vec![table(screen, &actions, manifests.len() > 1)];
-            for skipped in &self.found.left_out {
-                let text = plain(&format!("{}: {}", skipped.name, skipped.reason));
+            for skipped in &self.found.skipped {
+                let text = sanitize_text(&format!("{}: {}", skipped.name, skipped.reason));
                 lines.push(format!("{} {text}", screen.alert("skipped")));
             }
-            lines.extend(notes(&self.notes));
+            lines.extend(render_notes(&self.notes));
             lines.extend(diff(
                 "Changes since the last import:",
                 &self.revision.changes,
             ));
-            lines.extend(diff("Edits kept (proposed -> yours):", &self.revision.kept));
+            lines.extend(diff(
+                "Edits kept (proposed -> yours):",
+                &self.revision.preserved_edits,
+            ));
             lines.push(String::new());
-            lines.extend(self.next_steps(&global.typed()));
+            lines.extend(self.next_steps(&global.command_prefix()));
             lines.join("\n")
         });
     }
@@ -90,7 +94,9 @@ impl Report<'_> {
         let files = manifests
             .clone()
             .map(|it| self.files.manifest(&it.skill.key));
-        let files: Vec<String> = files.map(|file| quoted(&file.to_string_lossy())).collect();
+        let files: Vec<String> = files
+            .map(|file| shell_quote(&file.to_string_lossy()))
+            .collect();
         let mut lines = Vec::new();
         if self.installed {
             let skills = manifests.map(|manifest| &manifest.skill);
@@ -113,7 +119,7 @@ impl Report<'_> {
             Tools::Mcp(_) => "mcp",
             Tools::Http(_) => "http",
         };
-        let bridge = quoted(&self.files.bridge().to_string_lossy());
+        let bridge = shell_quote(&self.files.bridge().to_string_lossy());
         let heading = if self.revision.changes.is_empty() {
             "Start the bridge"
         } else {
@@ -125,7 +131,7 @@ impl Report<'_> {
 }
 
 /// Returns the assumptions about an action that a reviewer should confirm.
-fn cautions(name: &ActionName, action: &ActionDefinition) -> impl Iterator<Item = String> {
+fn review_warnings(name: &ActionName, action: &ActionDefinition) -> impl Iterator<Item = String> {
     let moves_money = action.effect == Effect::Money || action.labels.contains("money");
     let amount = action.amount.as_ref();
     let minor = amount.and_then(|it| it.minor.as_ref());
@@ -148,8 +154,8 @@ fn cautions(name: &ActionName, action: &ActionDefinition) -> impl Iterator<Item 
         .chain(secret)
 }
 
-fn table(screen: Screen, actions: &[Listed<'_>], is_split: bool) -> String {
-    let row = |(skill, name, action): &Listed| {
+fn table(screen: Screen, actions: &[ActionEntry<'_>], is_split: bool) -> String {
+    let row = |(skill, name, action): &ActionEntry| {
         let risk = match action.risk {
             DeclaredRisk::Low => "low",
             DeclaredRisk::Medium => "medium",
@@ -163,7 +169,7 @@ fn table(screen: Screen, actions: &[Listed<'_>], is_split: bool) -> String {
             } else {
                 name.to_string()
             },
-            effect(action.effect).to_owned(),
+            effect_label(action.effect).to_owned(),
             risk.to_owned(),
             first_line.chars().take(DESCRIPTION_CHARS_MAX).collect(),
         ]
@@ -173,14 +179,14 @@ fn table(screen: Screen, actions: &[Listed<'_>], is_split: bool) -> String {
 }
 
 /// Formats one line per distinct message, listing the actions that it applies to.
-fn notes(notes: &[Note]) -> Vec<String> {
+fn render_notes(notes: &[Note]) -> Vec<String> {
     let mut grouped: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for note in notes {
         let names = grouped.entry(&note.message).or_default();
         names.extend(note.action.as_ref().map(ActionName::as_str));
     }
     let line = |(message, names): (&str, Vec<&str>)| {
-        let subject = match names.split_at_checked(NAMED_MAX) {
+        let subject = match names.split_at_checked(NAMES_MAX) {
             Some((named, rest @ [_, ..])) => {
                 format!(
                     " {} and {} more (see `--json`)",
@@ -191,7 +197,7 @@ fn notes(notes: &[Note]) -> Vec<String> {
             _ if names.is_empty() => String::new(),
             _ => format!(" {}", names.join(", ")),
         };
-        plain(&format!("note{subject}: {message}"))
+        sanitize_text(&format!("note{subject}: {message}"))
     };
     grouped.into_iter().map(line).collect()
 }
@@ -206,7 +212,7 @@ fn diff(heading: &str, changes: &[Change]) -> Vec<String> {
         let path = path
             .trim_start_matches('/')
             .replacen("/definition/", "/", 1);
-        plain(&match (from.as_ref().map(short), to.as_ref().map(short)) {
+        sanitize_text(&match (from.as_ref().map(short), to.as_ref().map(short)) {
             (Some(from), Some(to)) => format!("  ~ {path}: {from} -> {to}"),
             (None, to) => format!("  + {path}: {}", to.unwrap_or_default()),
             (Some(from), None) => format!("  - {path}: {from}"),
