@@ -12,7 +12,7 @@
 //! * [`cluster`]: a three-server broker
 //! * [`compare`]: compares two reports
 
-mod bare;
+mod baseline;
 mod cluster;
 mod compare;
 mod conditions;
@@ -41,7 +41,7 @@ use contracts::{
 };
 use journal::{jetstream::JetStreamJournal, permissions::caller_name};
 use local::up::{
-    self, LocalControlPlane, child::Children, directory::Directory, ground::LocalSetup,
+    self, LocalControlPlane, child::Children, directory::Directory, setup::LocalSetup,
 };
 use ops::{
     install::DurabilityLevel,
@@ -253,7 +253,7 @@ impl BenchEnvironment {
         } else {
             let pattern = run.pattern(load.pattern().await?);
             let bare =
-                bare::start(&self.directory, conditions, &pattern, &mut self.baseline).await?;
+                baseline::start(&self.directory, conditions, &pattern, &mut self.baseline).await?;
             Some(bare)
         };
         if let Some(bare) = &mut bare {

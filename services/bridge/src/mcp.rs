@@ -7,10 +7,10 @@
 //! * [`numbers`]: preserves long numbers in messages
 //! * [`import`]: imports a server's tools as actions
 
+pub mod connection;
 mod endpoint;
 mod http_client;
 pub mod import;
-pub mod link;
 pub mod native;
 pub mod numbers;
 mod outcome;
@@ -27,8 +27,8 @@ use tokio::{
 use worker::{Call, Failure, Progress, Reply, Response, Unavailable};
 
 use self::{
+    connection::{McpConnection, OpenError},
     endpoint::Endpoint,
-    link::{McpConnection, OpenError},
 };
 use crate::{
     file::{BridgeFileError, McpAction, McpMethod, McpTools},

@@ -7,7 +7,7 @@
 
 mod access;
 mod classification;
-mod earlier;
+mod earlier_versions;
 mod merging;
 mod renaming;
 mod revision;

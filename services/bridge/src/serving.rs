@@ -17,7 +17,7 @@ const REPLY_MARGIN: Duration = Duration::from_millis(300);
 
 /// How long a call waits for a bridge that serves its version of the skill, which is the same as the wait for a
 /// missing worker. During an upgrade, old and new bridges share a subject, and the broker selects one at random.
-const VERSION_WAIT_MS: u64 = domain::execution::ending::WORKER_WAIT_MS;
+const VERSION_WAIT_MS: u64 = domain::execution::attempt_outcome::WORKER_WAIT_MS;
 
 /// The skills that a bridge serves, with all settings from its files resolved.
 pub struct Bridge {

@@ -1,7 +1,7 @@
 //! Argument parsers that several commands share.
 
 use client::failure::Failure;
-use contracts::{canonical::reading::Reader, plan::Status, time::Timestamp};
+use contracts::{canonical::parsing::Reader, plan::Status, time::Timestamp};
 use host::clock::{Ambient as _, System};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};

@@ -19,76 +19,76 @@ mod agent_listing;
 mod agent_plans;
 #[path = "controlplane_it/agent_versions.rs"]
 mod agent_versions;
-#[path = "controlplane_it/asking.rs"]
-mod asking;
-#[path = "controlplane_it/benching.rs"]
-mod benching;
-#[path = "controlplane_it/bounding.rs"]
-mod bounding;
+#[path = "controlplane_it/api_examples.rs"]
+mod api_examples;
+#[path = "controlplane_it/backups.rs"]
+mod backups;
+#[path = "controlplane_it/benchmark.rs"]
+mod benchmark;
+#[path = "controlplane_it/bounds.rs"]
+mod bounds;
 #[path = "controlplane_it/causes.rs"]
 mod causes;
-#[path = "controlplane_it/conforming.rs"]
-mod conforming;
+#[path = "controlplane_it/conformance.rs"]
+mod conformance;
 #[path = "controlplane_it/contexts.rs"]
 mod contexts;
-#[path = "controlplane_it/demonstrating.rs"]
-mod demonstrating;
-#[path = "controlplane_it/doors.rs"]
-mod doors;
-#[path = "controlplane_it/encrypting.rs"]
-mod encrypting;
+#[path = "controlplane_it/demo_runs.rs"]
+mod demo_runs;
+#[path = "controlplane_it/doctor_checks.rs"]
+mod doctor_checks;
+#[path = "controlplane_it/encryption.rs"]
+mod encryption;
 #[path = "controlplane_it/every_error.rs"]
 mod every_error;
 #[path = "controlplane_it/every_operation.rs"]
 mod every_operation;
-#[path = "controlplane_it/evidencing.rs"]
-mod evidencing;
-#[path = "controlplane_it/examining.rs"]
-mod examining;
-#[path = "controlplane_it/exemplifying.rs"]
-mod exemplifying;
+#[path = "controlplane_it/evidence_export.rs"]
+mod evidence_export;
 #[path = "controlplane_it/gateway.rs"]
 mod gateway;
-#[path = "controlplane_it/held_back.rs"]
-mod held_back;
-#[path = "controlplane_it/helping.rs"]
-mod helping;
+#[path = "controlplane_it/hold_commands.rs"]
+mod hold_commands;
 #[path = "controlplane_it/installing.rs"]
 mod installing;
-#[path = "controlplane_it/keeping.rs"]
-mod keeping;
-#[path = "controlplane_it/looking.rs"]
-mod looking;
-#[path = "controlplane_it/operating.rs"]
-mod operating;
+#[path = "controlplane_it/observability.rs"]
+mod observability;
+#[path = "controlplane_it/operations.rs"]
+mod operations;
 #[path = "controlplane_it/operator_mode.rs"]
 mod operator_mode;
-#[path = "controlplane_it/overhearing.rs"]
-mod overhearing;
+#[path = "controlplane_it/policy_commands.rs"]
+mod policy_commands;
+#[path = "controlplane_it/queries.rs"]
+mod queries;
 /// The reference contract, read by the same code as in the tests of `contracts`.
 #[path = "../../../shared/contracts/tests/contracts/reference/fixture.rs"]
 mod reference;
+#[path = "controlplane_it/reference_pages.rs"]
+mod reference_pages;
 #[path = "controlplane_it/released.rs"]
 mod released;
-#[path = "controlplane_it/ruling.rs"]
-mod ruling;
-#[path = "controlplane_it/serving.rs"]
-mod serving;
+#[path = "controlplane_it/republishing.rs"]
+mod republishing;
+#[path = "controlplane_it/service_commands.rs"]
+mod service_commands;
 #[path = "controlplane_it/sides.rs"]
 mod sides;
 #[path = "controlplane_it/skills.rs"]
 mod skills;
 #[path = "controlplane_it/stage.rs"]
 mod stage;
-#[path = "controlplane_it/staying_up.rs"]
-mod staying_up;
+#[path = "controlplane_it/submitting.rs"]
+mod submitting;
+#[path = "controlplane_it/supervision.rs"]
+mod supervision;
+#[path = "controlplane_it/transports.rs"]
+mod transports;
 #[path = "controlplane_it/two_workspaces.rs"]
 mod two_workspaces;
 #[path = "controlplane_it/users.rs"]
 mod users;
 #[path = "controlplane_it/values.rs"]
 mod values;
-#[path = "controlplane_it/watching.rs"]
-mod watching;
 #[path = "controlplane_it/world.rs"]
 mod world;

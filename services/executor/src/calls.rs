@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use contracts::ids::StepId;
-use domain::execution::ending::Outcome;
-use telemetry::trace::told::Parent;
+use domain::execution::attempt_outcome::Outcome;
+use telemetry::trace::event_span::Parent;
 use tokio::task::{Id, JoinSet};
 use tracing::Instrument as _;
 

@@ -1,12 +1,12 @@
 //! One attempt of a step: the call to its skill and the outcome.
 //!
-//! * [`asking`]: sends and resends the request to the worker
+//! * [`worker_request`]: sends and resends the request to the worker
 //! * [`chunks`]: one request and its reply, chunked if they are large
 //! * [`reply`]: interprets a worker's reply
 
-mod asking;
 mod chunks;
 mod reply;
+mod worker_request;
 
 use std::sync::Arc;
 
@@ -22,18 +22,18 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::ending::{CALL_LOST, FACTS_CHANGED, Failure, Outcome, WorkerSuccess},
+    execution::attempt_outcome::{CALL_LOST, FACTS_CHANGED, Failure, Outcome, WorkerSuccess},
 };
 use host::{clock::Ambient, failpoint};
 use journal::{Journal, request::RequestError};
 use serde_json::Value;
 use telemetry::{
-    metrics::{Metrics, driving::SkillCallOutcome},
+    metrics::{Metrics, executor::SkillCallOutcome},
     trace::{
         KeyValue, SpanContext, SpanKind,
+        event_span::{self, Parent},
         export::Tracer,
         span::{self, ParentSpan, Span},
-        told::{self, Parent},
     },
 };
 use tokio::time::Instant;
@@ -109,14 +109,14 @@ impl Call {
             Outcome::Failed(failure) => Some(failure.code.clone()),
         };
         let mut attributes = vec![
-            KeyValue::new(told::SKILL, told::format_pin(pin)),
-            KeyValue::new(told::EXECUTION, self.started.execution_id.to_string()),
-            KeyValue::new(told::WORKSPACE, self.workspace.to_string()),
-            KeyValue::new(told::STEP, self.started.step_id.to_string()),
-            KeyValue::new(told::ATTEMPT, i64::from(self.started.attempt)),
+            KeyValue::new(event_span::SKILL, event_span::format_pin(pin)),
+            KeyValue::new(event_span::EXECUTION, self.started.execution_id.to_string()),
+            KeyValue::new(event_span::WORKSPACE, self.workspace.to_string()),
+            KeyValue::new(event_span::STEP, self.started.step_id.to_string()),
+            KeyValue::new(event_span::ATTEMPT, i64::from(self.started.attempt)),
         ];
         if let Some(code) = &error {
-            attributes.push(KeyValue::new(told::CODE, code.clone()));
+            attributes.push(KeyValue::new(event_span::CODE, code.clone()));
         }
         tracer.record(Span {
             context,

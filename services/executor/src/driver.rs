@@ -6,12 +6,12 @@
 //!
 //! * [`decision_context`], [`storing`]: decide and store the execution's next events
 //! * [`sending`]: dispatches the effect of a stored start event
-//! * [`faults`]: handles wake-ups after a failure
+//! * [`failures`]: handles wake-ups after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
 //! * [`waiting`]: sets timers before the execution goes idle
 
-mod deciding;
-mod faults;
+mod decision_context;
+mod failures;
 mod rollback;
 mod sending;
 mod storing;
@@ -27,17 +27,17 @@ use std::{
 use contracts::{
     event::Event, ids::EventId, record::RecordedEvent, subject::AggregateId, time::Timestamp,
 };
-use domain::execution::{Execution, Step, ending, steps};
+use domain::execution::{Execution, Step, attempt_outcome, steps};
 use host::{
     aggregate::Aggregate as _,
     catalogue::ConfirmedCatalogue,
     failpoint,
     process::Host,
+    processing_error::{ProcessingError, RETRY_AFTER},
     tracked::Tracked,
-    trouble::{ProcessingError, RETRY_AFTER},
 };
 use journal::append::BATCH_EVENTS_MAX;
-use telemetry::{logging, metrics::decisions::Outcome, trace::told::Parent};
+use telemetry::{logging, metrics::decisions::Outcome, trace::event_span::Parent};
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout},
@@ -355,7 +355,8 @@ impl Driver<'_> {
         } = brought;
         let ahead = self.prepare_batch().await;
         let now = self.decision_timestamp();
-        match ending::finish_attempt(&self.execution.state, &step, attempt, &outcome, now) {
+        match attempt_outcome::finish_attempt(&self.execution.state, &step, attempt, &outcome, now)
+        {
             Ok(event) => {
                 let lead = self.held.cause();
                 if lead.is_none() {

@@ -15,7 +15,7 @@ use futures::FutureExt as _;
 use host::{
     engine,
     process::Host,
-    trouble::{self, ProcessingError},
+    processing_error::{self, ProcessingError},
     wake::Wake,
 };
 use journal::{
@@ -202,7 +202,7 @@ impl Fleet {
             return;
         }
         let Some(wake) = Wake::of(&delivery.message, delivery.epoch) else {
-            let trouble = trouble::classify_unreadable(&delivery.message);
+            let trouble = processing_error::classify_unreadable(&delivery.message);
             self.settle(delivery, Err(trouble));
             return;
         };
@@ -218,7 +218,7 @@ impl Fleet {
         };
         if may_wait && self.is_over_share(&wake) {
             let host = Arc::clone(&self.host);
-            tokio::spawn(async move { trouble::postpone(&host, &delivery).await });
+            tokio::spawn(async move { processing_error::postpone(&host, &delivery).await });
             return;
         }
         let woken = WakeDelivery {
@@ -238,7 +238,7 @@ impl Fleet {
         let span = logging::message_span(&delivery.message);
         let lifted = async move {
             let outcome = lifting::wake_all(&host, &delivery).await;
-            trouble::settle_delivery(&host, &delivery, outcome).await;
+            processing_error::settle_delivery(&host, &delivery, outcome).await;
         };
         tokio::spawn(lifted.instrument(span));
     }
@@ -247,7 +247,8 @@ impl Fleet {
     fn settle(&self, delivery: Delivery, outcome: Result<(), ProcessingError>) {
         let host = Arc::clone(&self.host);
         let span = logging::message_span(&delivery.message);
-        let settled = async move { trouble::settle_delivery(&host, &delivery, outcome).await };
+        let settled =
+            async move { processing_error::settle_delivery(&host, &delivery, outcome).await };
         tokio::spawn(settled.instrument(span));
     }
 

@@ -9,9 +9,8 @@ use std::{
 
 use contracts::ids::EventId;
 use host::wake::Wake;
-use journal::format_error_chain;
-use journal::{Unavailable, delivery::Handle};
-use telemetry::trace::told::Parent;
+use journal::{Unavailable, delivery::Handle, format_error_chain};
+use telemetry::trace::event_span::Parent;
 use tokio::time::Instant;
 
 /// The wake-up that the current decisions are based on.

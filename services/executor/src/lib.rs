@@ -2,7 +2,7 @@
 //! stored in the log before the effect begins.
 //!
 //! Decisions are made in `domain::execution`. This crate determines which process drives an execution, which one
-//! may dispatch an attempt, and when a wake-up is acknowledged: see "Driving an execution" in `services/README.md`.
+//! may dispatch an attempt, and when a wake-up is acknowledged: see "Driving an execution" in `shared/docs/internals/architecture.md`.
 //!
 //! * [`fleet`]: one driver per active execution, with a limit on their number
 //! * [`driver`]: drives one execution from a wake-up until it is idle

@@ -22,7 +22,7 @@ use domain::{
     hold::Holds,
 };
 use futures::future::join_all;
-use host::{aggregate, failpoint, process::Host, trouble::ProcessingError};
+use host::{aggregate, failpoint, process::Host, processing_error::ProcessingError};
 use journal::{
     delivery::{Delivery, Message},
     timer::Timer,

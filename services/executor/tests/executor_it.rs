@@ -12,12 +12,12 @@
 )]
 
 mod executor_it {
+    pub mod api_client;
     pub mod archived;
-    pub mod braking;
+    pub mod asyncapi_conformance;
+    pub mod backpressure;
     pub mod control;
     pub mod crashes;
-    pub mod described;
-    pub mod door;
     pub mod histories;
     pub mod holding;
     pub mod hostile;

@@ -18,9 +18,9 @@ use contracts::{
 };
 use edge::http::{
     self, HttpRejection,
-    door::Caller,
-    input,
-    seen::{self, ExecutionTrace},
+    admission::Caller,
+    api_documents, input,
+    instrumentation::{self, ExecutionTrace},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -30,8 +30,8 @@ use tracing::Instrument as _;
 
 use crate::{
     Intake,
-    answer::{created, execution_path, respond_ok},
     call::Call,
+    command_response::{created, execution_path, respond_ok},
     correct, event, execution, hold, incident, intent, many, message, notice, plan, policy, repeat,
     resolve, run, schedule, size, skill, step,
 };
@@ -53,7 +53,7 @@ pub(crate) fn routes(intake: Arc<Intake>) -> Router {
     resources
         .route(cloud_events::PATH, any(event::handle_events))
         .route("/v1/{operation}", any(handle_operation))
-        .merge(http::published::routes())
+        .merge(api_documents::routes())
         .with_state(intake)
         .fallback(http::fallback)
 }
@@ -108,8 +108,8 @@ async fn handle_request(
         operation,
         principal: &admitted.principal,
         headers: &parts.headers,
-        traceparent: seen::propagated_traceparent(&parts.extensions, &parts.headers),
-        tracestate: seen::tracestate(&parts.headers),
+        traceparent: instrumentation::propagated_traceparent(&parts.extensions, &parts.headers),
+        tracestate: instrumentation::tracestate(&parts.headers),
         has_own_span: true,
         received,
     };

@@ -18,7 +18,7 @@ use host::{
     aggregate::Aggregate,
     failpoint,
     health::UnreadyReason,
-    trouble::report_newer,
+    processing_error::report_newer,
     turn::TurnRequest,
     write::{self, WriteError, Writer},
 };
@@ -27,9 +27,9 @@ use journal::{
     append::AppendError,
     history::{LoadError, ReadConsistency},
 };
-use telemetry::{logging, metrics::decisions::Outcome, trace::told::Parent};
+use telemetry::{logging, metrics::decisions::Outcome, trace::event_span::Parent};
 
-use crate::{Intake, call::Call, history::History, queue::QueueSlot, refusal};
+use crate::{Intake, call::Call, error_response, history::History, queue::QueueSlot};
 
 /// The maximum number of decision rounds when other processes keep writing first. An execution's driver writes at
 /// most once between two turns, so reaching this limit indicates a failure, not ordinary contention.
@@ -37,6 +37,7 @@ const ROUNDS_MAX: usize = 50;
 
 /// The readiness topic for a broker that is reachable but not responding.
 const LOG: &str = "log";
+
 const NO_RESPONSE: UnreadyReason =
     UnreadyReason::new("no usable response from the broker: see the process log");
 
@@ -183,7 +184,7 @@ impl Intake {
         if history.events.is_empty() {
             // The log's concurrency check would also miss the events, and would let the aggregate be created
             // twice.
-            return Err(refusal::unreadable_error(aggregate));
+            return Err(error_response::unreadable_error(aggregate));
         }
         Ok(history)
     }
@@ -210,7 +211,7 @@ impl Intake {
         } else if let LoadError::Unavailable(_) = error {
             self.host.health.unready_temporarily(LOG, NO_RESPONSE);
         }
-        refusal::load_error(error)
+        error_response::load_error(error)
     }
 
     /// Makes a decision against a guess of the stored events and appends the resulting events.
@@ -317,7 +318,7 @@ impl Intake {
                     if let WriteError::Append(AppendError::Unavailable { .. }) = &error {
                         self.host.health.unready_temporarily(LOG, NO_RESPONSE);
                     }
-                    return Err(refusal::write_error(&error));
+                    return Err(error_response::write_error(&error));
                 }
             }
         }

@@ -19,7 +19,7 @@ use contracts::{
     registry::cloud_events::{BATCH, BATCH_MAX, OPERATION, STRUCTURED},
 };
 use domain::execution::intake::SubmissionEndpoint;
-use edge::http::{HttpRejection, body::JSON, door::Caller, input, seen};
+use edge::http::{HttpRejection, admission::Caller, body::JSON, input, instrumentation};
 use futures::{StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::Value;
@@ -32,9 +32,9 @@ use tracing::Instrument as _;
 
 use crate::{
     Intake,
-    answer::created,
     call::Call,
     cloud_event::{self, TRACEPARENT, TRACESTATE},
+    command_response::created,
     intent::{self, ScopedIdempotencyKey, Submitted},
 };
 
@@ -63,8 +63,8 @@ pub(crate) async fn handle_events(
     let (kind, sent) = admitted.read_json(headers, body, &kinds).await?;
     let (intake, principal) = (&intake, &admitted.principal);
     let asked = RequestTrace {
-        traceparent: seen::propagated_traceparent(&parts.extensions, headers),
-        tracestate: seen::tracestate(headers),
+        traceparent: instrumentation::propagated_traceparent(&parts.extensions, headers),
+        tracestate: instrumentation::tracestate(headers),
         has_own_span: kind != BATCH,
     };
     if kind == BATCH {

@@ -19,7 +19,7 @@ use domain::execution::{
 };
 
 use crate::{
-    call::Call, commit::Committed, history::History, outcome::Outcome, refusal::IntoProblem,
+    call::Call, commit::Committed, error_response::IntoProblem, history::History, outcome::Outcome,
 };
 
 pub(crate) async fn start(call: &Call<'_>, input: StartInput) -> Result<StartOutput, Problem> {

@@ -10,7 +10,7 @@ use contracts::{
 use domain::hold::{self, Holds};
 
 use crate::{
-    call::Call, execution::missing_event_error, plan::catalogue_error, refusal::IntoProblem,
+    call::Call, error_response::IntoProblem, execution::missing_event_error, plan::catalogue_error,
 };
 
 pub(crate) async fn place(call: &Call<'_>, input: PlaceInput) -> Result<PlaceOutput, Problem> {

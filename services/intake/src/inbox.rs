@@ -21,8 +21,8 @@ use contracts::{
     registry::cloud_events::{BATCH, STRUCTURED},
 };
 use edge::http::{
+    admission::{Caller, Preauthenticated},
     body,
-    door::{Caller, Preauthenticated},
 };
 use journal::{
     delivery::{ACK_WAIT, Delivery, Message, OutstandingCounter, Purpose},

@@ -7,7 +7,7 @@ use contracts::{
 };
 use domain::incident::{self, Incidents};
 
-use crate::{call::Call, execution::missing_event_error, refusal::IntoProblem};
+use crate::{call::Call, error_response::IntoProblem, execution::missing_event_error};
 
 pub(crate) async fn resolve(
     call: &Call<'_>,

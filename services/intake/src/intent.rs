@@ -21,7 +21,7 @@ use telemetry::{
     trace::{self, span},
 };
 
-use crate::{call::Call, history::History, refusal::IntoProblem, repeat};
+use crate::{call::Call, error_response::IntoProblem, history::History, repeat};
 
 /// The maximum length of an idempotency key: enough for two UUIDs and a name, but not for a request body.
 const KEY_CHARS_MAX: usize = 255;

@@ -8,7 +8,7 @@
 //! produces the result, intake appends the request and watches the aggregate until the outcome is stored.
 //!
 //! * [`api`]: converts HTTP requests to commands
-//! * [`call`], [`answer`]: the request context and the response of a command
+//! * [`call`], [`command_response`]: the request context and the response of a command
 //! * [`backlog`]: limits the number of executions waiting to start
 //! * `size`: which parts of a request may be large
 //! * [`commit`]: loads, decides and appends, retrying after a conflict
@@ -18,15 +18,16 @@
 //! * [`event`], [`cloud_event`]: intents sent as `CloudEvents`; [`inbox`]: those queued on the broker
 //! * [`intent`], [`plan`], [`execution`], [`run`], [`resolve`], [`correct`], [`message`], [`many`], [`step`],
 //!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`]: the commands
-//! * [`refusal`]: converts rejections and failures to responses
+//! * [`error_response`]: converts rejections and failures to responses
 
-mod answer;
 mod api;
 mod backlog;
 mod call;
 pub mod cloud_event;
+mod command_response;
 mod commit;
 mod correct;
+mod error_response;
 mod event;
 mod execution;
 mod history;
@@ -41,7 +42,6 @@ mod outcome;
 mod plan;
 mod policy;
 mod queue;
-mod refusal;
 mod repeat;
 mod resolve;
 mod run;
@@ -57,8 +57,8 @@ use contracts::{event::Service, registry::Kind};
 use edge::{
     config::Config,
     http::{
-        door::{Authenticator, Limits},
-        seen::instrument_routes,
+        admission::{Authenticator, Limits},
+        instrumentation::instrument_routes,
     },
     micro,
     serve::Work,

@@ -20,7 +20,7 @@ use domain::execution::{
 };
 use futures::{StreamExt as _, stream};
 
-use crate::{call::Call, execution::status, history::History, intent, refusal::IntoProblem};
+use crate::{call::Call, error_response::IntoProblem, execution::status, history::History, intent};
 
 /// The number of executions that one request writes to concurrently. A higher value would starve other writers.
 const CONCURRENCY_MAX: usize = 8;

@@ -19,9 +19,9 @@ use serde_json::Value;
 
 use crate::{
     call::Call,
+    error_response::{self, IntoProblem},
     history::History,
     outcome::Outcome,
-    refusal::{self, IntoProblem},
 };
 
 pub(crate) async fn compile(
@@ -191,7 +191,7 @@ fn not_active_error(active: Option<&str>) -> Problem {
 
 pub(crate) fn catalogue_error(error: &FollowError) -> Problem {
     match error {
-        FollowError::Unavailable(error) => refusal::unavailable(error),
+        FollowError::Unavailable(error) => error_response::unavailable(error),
         FollowError::Newer(_)
         | FollowError::Unreadable { .. }
         | FollowError::LogTruncated { .. } => {

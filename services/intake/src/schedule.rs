@@ -27,13 +27,13 @@ use contracts::{
 };
 use domain::schedule::{
     self, Schedule, run,
-    shown::summary,
     timing::{self, Timing, UTC},
+    view::summary,
 };
 use serde_json::{Map, Value};
 
 use crate::{
-    call::Call, execution::missing_event_error, plan::catalogue_error, refusal::IntoProblem,
+    call::Call, error_response::IntoProblem, execution::missing_event_error, plan::catalogue_error,
 };
 
 /// The maximum edit distance between two IDs that is treated as a typo.

@@ -3,7 +3,7 @@
 
 use compiler::{binding::json_size, input::one_finding, schema::join};
 use contracts::{
-    canonical::{decimal, reading::Reader},
+    canonical::{decimal, parsing::Reader},
     problem::{Code, Problem},
     registry::OperationName,
     size::INPUT_BYTES_MAX,

@@ -21,9 +21,9 @@ use edge::http::input::review;
 
 use crate::{
     call::Call,
+    error_response::{IntoProblem, finding},
     history::History,
     outcome::Outcome,
-    refusal::{IntoProblem, finding},
 };
 
 const REASON_CHARS_MAX: usize = 2000;

@@ -13,7 +13,7 @@ use contracts::{
     problem::Problem,
 };
 use domain::execution::{
-    ending::{CODE_CHARS_MAX, MESSAGE_CHARS_MAX},
+    attempt_outcome::{CODE_CHARS_MAX, MESSAGE_CHARS_MAX},
     intake::{self, Report, ReportedFailure},
 };
 use serde_json::Value;

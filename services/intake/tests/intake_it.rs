@@ -23,13 +23,11 @@ mod catalogue;
 #[path = "intake_it/changing_keys.rs"]
 mod changing_keys;
 /// Validates responses against the published schemas, as the tests of the `controlplane` CLI do.
-#[path = "../../controlplane/tests/controlplane_it/conforming.rs"]
+#[path = "../../controlplane/tests/controlplane_it/conformance.rs"]
 #[allow(dead_code, reason = "only the CLI tests validate events")]
 mod conforming;
 #[path = "intake_it/credentials.rs"]
 mod credentials;
-#[path = "intake_it/doors.rs"]
-mod doors;
 #[path = "intake_it/events.rs"]
 mod events;
 #[path = "intake_it/executions.rs"]
@@ -48,8 +46,6 @@ mod intents;
 mod issued;
 #[path = "intake_it/many.rs"]
 mod many;
-#[path = "intake_it/odd.rs"]
-mod odd;
 #[path = "intake_it/plans.rs"]
 mod plans;
 #[path = "intake_it/process.rs"]
@@ -59,13 +55,17 @@ mod providers;
 #[path = "../../../shared/contracts/tests/contracts/reference/fixture.rs"]
 #[allow(dead_code, reason = "these tests validate only responses")]
 mod reference;
-#[path = "intake_it/refused_tokens.rs"]
-mod refused_tokens;
+#[path = "intake_it/rejected_tokens.rs"]
+mod rejected_tokens;
 #[path = "intake_it/schedules.rs"]
 mod schedules;
 #[path = "intake_it/tls.rs"]
 mod tls;
 #[path = "intake_it/tokens.rs"]
 mod tokens;
+#[path = "intake_it/transports.rs"]
+mod transports;
+#[path = "intake_it/unusual_input.rs"]
+mod unusual_input;
 #[path = "intake_it/world.rs"]
 mod world;

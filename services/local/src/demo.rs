@@ -1,13 +1,13 @@
 //! `demo`: runs a control plane, a worker and six intents in real processes, and reports what happens.
 //!
-//! * [`carried`]: the files of `deploy/demo`, embedded in the binary
+//! * [`embedded`]: the files of `deploy/demo`, embedded in the binary
 //! * [`script`]: the scenario that those files describe
 //! * [`worker`]: runs the Python worker as a child process
-//! * [`story`]: runs and narrates one intent
+//! * [`runner`]: runs and narrates one intent
 
-pub mod carried;
+pub mod embedded;
+pub mod runner;
 pub mod script;
-pub mod story;
 pub mod worker;
 
 use std::{
@@ -40,8 +40,8 @@ use terminal::{
 };
 
 use self::{
+    runner::{DemoClients, IntentOutcome},
     script::Script,
-    story::{DemoClients, IntentOutcome},
 };
 use crate::up::{self, child::Children, directory::Directory};
 
@@ -97,7 +97,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         script
     } else {
         let files = directory.demo();
-        carried::extract(&files).with_context(|| format!("cannot write `{}`", files.display()))?;
+        embedded::extract(&files).with_context(|| format!("cannot write `{}`", files.display()))?;
         let mut script = Script::read(&files)?;
         if !args.all && !screen.is_json() {
             let first = script
@@ -218,7 +218,7 @@ impl<'a> DemoEnvironment<'a> {
             };
             self.screen
                 .line(&format!("\n{}", self.screen.bold(&heading)));
-            let told = story::run_intent(self.script, scene, &self.clients, self.screen).await?;
+            let told = runner::run_intent(self.script, scene, &self.clients, self.screen).await?;
             missed.extend(differences(scene, &told));
         }
         missed.extend(self.replay().await?);
@@ -246,8 +246,8 @@ impl<'a> DemoEnvironment<'a> {
     async fn submit_pending_intent(&self) -> Result<Option<ExecutionId>, Failure> {
         let waits = self.script.intents.iter().find(|scene| scene.is_approved());
         let Some(scene) = waits else { return Ok(None) };
-        let execution = story::submit(self.script, scene, &self.clients).await?;
-        let waits = story::wait_until_blocked(&self.clients, execution).await?;
+        let execution = runner::submit(self.script, scene, &self.clients).await?;
+        let waits = runner::wait_until_blocked(&self.clients, execution).await?;
         Ok(waits.then_some(execution))
     }
 }

@@ -3,11 +3,11 @@
 //!
 //! * [`args`]: the options
 //! * [`directory`]: the data directory, used by one process at a time
-//! * [`ground`]: the setup that is resolved before any process starts
+//! * [`setup`]: the setup that is resolved before any process starts
 //! * [`identities`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses stable across restarts
 //! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
-//! * [`child`]: process supervision; [`sign`]: readiness checks; [`services`]: starts the services
+//! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools
 //! * [`gateway`]: a single address for commands and queries
 //! * [`bootstrap`]: the initial policy and its trusted publishers
@@ -20,10 +20,10 @@ pub mod broker;
 pub mod child;
 pub mod directory;
 pub mod gateway;
-pub mod ground;
-pub mod people;
+pub mod identities;
+pub mod readiness;
 pub mod services;
-pub mod sign;
+pub mod setup;
 pub mod staging;
 
 use std::{
@@ -52,8 +52,8 @@ use ops::{
 use terminal::screen::Screen;
 
 use self::{
-    broker::Broker, child::Children, directory::Directory, ground::LocalSetup,
-    services::ServiceAddresses,
+    broker::Broker, child::Children, directory::Directory, services::ServiceAddresses,
+    setup::LocalSetup,
 };
 pub use terminal::listener::TlsArgs;
 

@@ -1,4 +1,4 @@
-//! `mcp`: lets agents call installed actions over the Model Context Protocol. Every call is an intent with a
+//! Lets agents call installed actions over the Model Context Protocol. Every call is an intent with a
 //! one-step plan, so policy evaluates it, approvers vote where required, and the log records it.
 //!
 //! * [`handler`]: handles MCP requests
@@ -8,7 +8,7 @@
 //! * [`plans`]: the built-in tools
 //! * [`resources`]: resources and prompts of attached servers
 //! * [`requests`]: cancelled requests and closed sessions
-//! * [`door`]: the HTTP endpoint, where each caller has its own token
+//! * [`http`]: the HTTP endpoint, where each caller has its own token; [`stdio`]: a single local client
 //!
 //! Results do not depend on in-memory state, so any replica can serve any request. By design, there is no tool for
 //! voting: an agent never approves.

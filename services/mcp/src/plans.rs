@@ -169,7 +169,7 @@ async fn submit(
     };
     let text = string(&arguments, "text")?.to_owned();
     let mut draft = match arguments.remove("plan") {
-        Some(Value::String(json)) => contracts::canonical::reading::Reader::LARGE_INPUT
+        Some(Value::String(json)) => contracts::canonical::parsing::Reader::LARGE_INPUT
             .value(json.as_bytes())
             .map_err(|error| invalid_params(format!("`plan` is not valid JSON: {error}")))?,
         Some(plan) => plan,

@@ -9,15 +9,15 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::notices::Notices;
-use host::{failpoint, process::Host, trouble::ProcessingError};
+use host::{failpoint, process::Host, processing_error::ProcessingError};
 use telemetry::metrics::notices::NoticeOutcome;
 use tokio::time::Instant;
 
 use crate::{
     health::backoff_delay,
-    letter::QueuedMessage,
     notice::{self, Notice},
     outbox::{Outbox, arm, destination_status, event_at_version, history},
+    queued_message::QueuedMessage,
     report,
     send::{SendError, send},
 };

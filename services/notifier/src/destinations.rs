@@ -13,7 +13,7 @@ use std::{
 };
 
 use auth::watched::Watched;
-use contracts::{canonical::reading::file, ids::DestinationName, notice::DestinationKind};
+use contracts::{canonical::parsing::file, ids::DestinationName, notice::DestinationKind};
 use outbound::{
     Options, Tls,
     secret::{self, SecretFile, Setting},

@@ -6,7 +6,7 @@
 //!
 //! * [`outbox`]: converts events to timers and responds to requests
 //! * [`delivery`]: sends and retries due messages
-//! * [`letter`]: the timer key of a message
+//! * [`queued_message`]: the timer key of a message
 //! * [`notice`]: message content
 //! * [`send`]: webhook, Slack and email transports
 //! * [`destinations`]: the operator's destinations file; [`health`]: destination health and backoff
@@ -15,9 +15,9 @@
 mod delivery;
 pub mod destinations;
 mod health;
-mod letter;
 pub mod notice;
 mod outbox;
+mod queued_message;
 mod report;
 mod send;
 
@@ -31,7 +31,7 @@ use edge::{
 use host::{engine, process::Host};
 use journal::delivery::{ConsumerSpec, Purpose};
 
-use self::{destinations::Destinations, notice::Console, outbox::Outbox};
+use crate::{destinations::Destinations, notice::Console, outbox::Outbox};
 
 /// Starts the notifier.
 #[expect(clippy::unused_async, reason = "all services share this signature")]

@@ -18,7 +18,7 @@ use contracts::{
 use domain::notices::Notices;
 use host::{
     aggregate::check_rules_version, engine::MessageHandler, failpoint, process::Host,
-    trouble::ProcessingError, wake::Wake,
+    processing_error::ProcessingError, wake::Wake,
 };
 use journal::{history::ReadConsistency, timer::Timer};
 use telemetry::metrics::notices::NoticeOutcome;
@@ -27,8 +27,8 @@ use tokio::time::Instant;
 use crate::{
     destinations::{Destinations, ValidatedDestination},
     health::Health,
-    letter::QueuedMessage,
     notice::{Console, Notice},
+    queued_message::QueuedMessage,
     report,
     send::{SendError, send},
 };

@@ -10,11 +10,11 @@ use contracts::{
 use domain::notices::{self, Notices};
 use host::{
     process::Host,
+    processing_error::ProcessingError,
     tracked::Tracked,
-    trouble::ProcessingError,
     write::{WriteError, Writer},
 };
-use telemetry::trace::told::Parent;
+use telemetry::trace::event_span::Parent;
 
 /// Stores a status report. `answers` is the version of the request that it responds to, if any.
 pub async fn store(

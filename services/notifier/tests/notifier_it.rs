@@ -7,6 +7,8 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "notifier_it/deliveries.rs"]
+mod deliveries;
 #[path = "notifier_it/failing.rs"]
 mod failing;
 #[path = "notifier_it/file.rs"]
@@ -19,8 +21,6 @@ mod receivers;
 mod refund;
 #[path = "notifier_it/reminding.rs"]
 mod reminding;
-#[path = "notifier_it/told.rs"]
-mod told;
 /// The control plane harness from the CLI tests.
 #[path = "../../controlplane/tests/controlplane_it/world.rs"]
 #[expect(dead_code, reason = "these tests use only part of the harness")]

@@ -12,7 +12,7 @@ use edge::{config::Config, serve::Work};
 use host::{
     engine::{self, MessageHandler},
     process::Host,
-    trouble::ProcessingError,
+    processing_error::ProcessingError,
     wake::Wake,
 };
 use journal::{

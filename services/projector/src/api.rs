@@ -22,7 +22,7 @@ use axum::{
 };
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
-    canonical::reading,
+    canonical::parsing,
     ids::ExecutionId,
     position::Positions,
     problem::{Code, Problem},
@@ -31,9 +31,10 @@ use contracts::{
 use domain::evidence::checkpoint::CheckpointSigner;
 use edge::http::{
     HttpRejection, PREFIX,
-    door::{Authenticator, Caller},
-    fallback, input, operation, published,
-    seen::{ExecutionTrace, instrument_routes},
+    admission::{Authenticator, Caller},
+    api_documents, fallback, input,
+    instrumentation::{ExecutionTrace, instrument_routes},
+    operation,
 };
 use host::process::Host;
 use journal::format_error_chain;
@@ -43,12 +44,15 @@ use telemetry::logging;
 use tracing::Instrument as _;
 
 use crate::{
-    answer::{RequestHead, respond_with_etag},
     database::read::{ReadError, Reader},
     feed::{self, Feeds},
-    query::{self, policy::engines::Engines},
-    reached::ReadPosition,
-    turns::{Limits, QueryLimiter},
+    limiter::{Limits, QueryLimiter},
+    query::{
+        self,
+        policy::{engines::Engines, simulation},
+    },
+    query_response::{RequestHead, respond_with_etag},
+    read_position::ReadPosition,
     workers::Workers,
 };
 
@@ -97,7 +101,7 @@ pub fn routes(api: Arc<Api>) -> Router {
     let routes = with_feeds
         .route("/v1/me", get(me).fallback(method_not_allowed))
         .route("/v1/{operation}", any(handle_named_query))
-        .merge(published::routes())
+        .merge(api_documents::routes())
         .fallback(fallback)
         .with_state(api);
     instrument_routes(routes, &host)
@@ -139,7 +143,7 @@ async fn handle_named_query(
         Method::GET => input::from_query(name.entry(), &uri)?,
         Method::POST if name == OperationName::SkillVerify => {
             admitted
-                .read_large_object(&caller.headers, body, reading::Reader::DOCUMENT)
+                .read_large_object(&caller.headers, body, parsing::Reader::DOCUMENT)
                 .await?
         }
         Method::POST => admitted.read_object(&caller.headers, body).await?,
@@ -309,7 +313,7 @@ async fn dispatch_query(
         OperationName::PolicyExplain => answered!(query::policy::explain),
         OperationName::PolicyGet => answered!(query::policy::bundles::get),
         OperationName::PolicyList => answered!(query::policy::bundles::list),
-        OperationName::PolicySimulate => answered!(query::policy::simulated::simulate),
+        OperationName::PolicySimulate => answered!(simulation::simulate),
         OperationName::NoticeList => answered!(query::notice::list),
         OperationName::HoldList => answered!(query::hold::list),
         OperationName::ScheduleList => answered!(query::schedule::list),

@@ -25,7 +25,7 @@ use contracts::{
 use edge::http::{HttpRejection, fallback};
 use rust_embed::{Embed, EmbeddedFile};
 
-use crate::answer::matches_etag;
+use crate::query_response::matches_etag;
 
 const DOCUMENT: &str = "index.html";
 

@@ -12,6 +12,15 @@
 //! * [`progress`]: progress reports from workers, which are not events
 //! * [`page`]: a page of stored events that is being sent to a client
 
+mod credential;
+pub mod execution;
+pub mod page;
+pub mod parameters;
+pub mod progress;
+pub mod slots;
+pub mod watch;
+pub mod workspace;
+
 use std::{sync::Arc, time::Duration};
 
 use axum::response::sse::Event;
@@ -23,24 +32,13 @@ use contracts::{
     registry::Feed,
 };
 use domain::trace::{Payloads, cloud_event_json};
-use journal::format_error_chain;
-use journal::stored::Entry;
+use journal::{format_error_chain, stored::Entry};
 
 use self::{
-    places::FeedSlots,
+    slots::FeedSlots,
     watch::{NewEvent, Watches},
 };
 use crate::database::rows::StateAfterEvent;
-
-pub mod execution;
-pub mod page;
-pub mod parameters;
-pub mod places;
-pub mod progress;
-pub mod watch;
-pub mod workspace;
-
-mod credential;
 
 /// The heartbeat interval, which is shorter than the idle timeout of most proxies.
 const HEARTBEAT: Duration = Duration::from_secs(15);

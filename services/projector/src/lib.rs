@@ -12,14 +12,13 @@
 //! * [`read_position`]: waiting for a log position
 //! * [`archiver`]: sealing and purging events that have left the log's live window
 //! * [`store`]: broker storage usage
-//! * [`sight`]: payload visibility
+//! * [`payload_access`]: payload visibility
 //! * [`limiter`]: concurrency limits
 //! * [`workers`]: whether a worker is connected for a skill
-//! * [`api`], [`query`], [`log`], [`answer`]: HTTP queries
+//! * [`api`], [`query`], [`log`], [`query_response`]: HTTP queries
 //! * [`console`]: the web console's files
 //! * [`feed`]: live feeds of executions, workspaces and approvals
 
-pub mod answer;
 pub mod api;
 pub mod archiver;
 pub mod console;
@@ -29,13 +28,14 @@ pub mod excerpt;
 pub mod feed;
 pub mod folds;
 pub mod history;
+pub mod limiter;
 pub mod log;
+pub mod payload_access;
 pub mod projection;
 pub mod query;
-pub mod reached;
-pub mod sight;
+pub mod query_response;
+pub mod read_position;
 mod store;
-pub mod turns;
 pub mod workers;
 
 use std::sync::Arc;
@@ -45,8 +45,8 @@ use contracts::{event::Service, registry::Kind};
 use edge::{
     config::{Config, names},
     http::{
-        door::{Authenticator, Limits},
-        seen::instrument_routes,
+        admission::{Authenticator, Limits},
+        instrumentation::instrument_routes,
     },
     micro,
     serve::Work,
@@ -58,10 +58,10 @@ use crate::{
     api::Api,
     database::{Database, read::Reader},
     feed::Feeds,
+    limiter::QueryLimiter,
     projection::Projection,
     query::policy::engines::Engines,
-    reached::{ReadPosition, Waiters},
-    turns::QueryLimiter,
+    read_position::{ReadPosition, Waiters},
     workers::Workers,
 };
 

@@ -15,7 +15,7 @@ use journal::{
     history::{LoadError, ReadConsistency},
 };
 
-use crate::{api::Api, turns::QueryPermit};
+use crate::{api::Api, limiter::QueryPermit};
 
 /// All events of an execution, and the log position they reflect.
 pub struct History {

@@ -3,14 +3,18 @@
 //! Positions are written in the same transaction as the rows. The read model is therefore consistent after a crash,
 //! and resumes from its position on the next start.
 
+mod batch;
+mod incidents;
+mod read_ahead;
+
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use contracts::position::{Position, Positions};
 use domain::catalogue::Catalogue;
 use host::{health::UnreadyReason, process::Host};
-use journal::format_error_chain;
 use journal::{
+    format_error_chain,
     stored::Entry,
     tail::{Scope, TailError},
 };
@@ -21,6 +25,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
+use self::read_ahead::{ReadAhead, TransactionSchedule};
 use crate::{
     database::{
         Writer,
@@ -30,13 +35,8 @@ use crate::{
     },
     feed::Feeds,
     folds::Folds,
-    projection::ahead::{ReadAhead, TransactionSchedule},
-    reached::Waiters,
+    read_position::Waiters,
 };
-
-mod ahead;
-mod batch;
-mod incidents;
 
 /// The maximum number of events per transaction while any feed is open. Each client's queue holds twice as many.
 const BATCH_WATCHED: usize = 512;

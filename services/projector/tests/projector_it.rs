@@ -11,7 +11,7 @@
 )]
 
 /// Validates responses against the published schemas, as the CLI tests do.
-#[path = "../../controlplane/tests/controlplane_it/conforming.rs"]
+#[path = "../../controlplane/tests/controlplane_it/conformance.rs"]
 #[allow(dead_code, reason = "only the CLI tests validate events")]
 mod conforming;
 #[path = "../../../shared/contracts/tests/contracts/reference/fixture.rs"]
@@ -25,6 +25,7 @@ mod projector_it {
     mod console;
     mod costs;
     mod crowd;
+    mod duplicates;
     mod engines;
     mod evidence;
     mod explanations;
@@ -42,14 +43,13 @@ mod projector_it {
     mod progress;
     mod rebuilding;
     mod sessions;
-    mod signing_in;
+    mod sign_in_flow;
     mod simulating;
     mod skills;
     mod story;
     mod tags;
     mod ties;
     mod traces;
-    mod twice;
     mod voters;
     mod world;
 }

@@ -19,21 +19,22 @@ use host::{
     engine::Decide,
     failpoint,
     process::Host,
+    processing_error::ProcessingError,
     tracked::Tracked,
-    trouble::ProcessingError,
     write::{WriteError, Writer},
 };
 use policy::{
     limits::BudgetCounter,
     verifier::{Budgets, MissingBudgets, PolicyEvaluator},
 };
-use telemetry::trace::told::Parent;
+use telemetry::trace::event_span::Parent;
 use tokio::sync::OwnedMutexGuard;
 
-use crate::shared::AggregateCache;
+use crate::aggregate_cache::AggregateCache;
 
 /// The maximum number of budgets cached between decisions.
 const CACHED_BUDGETS_MAX: usize = 1024;
+
 /// The maximum number of evaluations of a step after conflicts, before its wake-up is postponed.
 const ATTEMPTS_MAX: u32 = 50;
 

@@ -3,8 +3,8 @@
 //! Decisions are made in `decide_activations::verifier`, which replay also uses. This crate determines which messages wake the
 //! verifier, and reads and stores budgets (`budgets`).
 
+mod aggregate_cache;
 mod budgets;
-mod shared;
 
 use std::sync::Arc;
 
@@ -15,15 +15,15 @@ use edge::{config::Config, serve::Work};
 use host::{
     engine::{self, MessageHandler},
     process::Host,
+    processing_error::ProcessingError,
     tracked::Tracked,
-    trouble::ProcessingError,
     wake::Wake,
 };
 use journal::delivery::{ConsumerSpec, Purpose};
 use policy::verifier::PolicyEvaluator;
 use tokio::time::Instant;
 
-use self::{budgets::BudgetEvaluator, shared::AggregateCache};
+use crate::{aggregate_cache::AggregateCache, budgets::BudgetEvaluator};
 
 /// The version from which an execution's state is cached between wake-ups, and the number of executions in that
 /// cache. A list step proposes each of its items separately, so reloading the history for each would take quadratic

@@ -4,14 +4,14 @@
 //!
 //! * [`cloud_events`]: intents submitted as events
 //! * [`feeds`]: live feeds
-//! * [`published`]: endpoints other than operations and feeds
+//! * [`service_endpoints`]: endpoints other than operations and feeds
 //! * [`session`]: browser sign-in and sign-out
 //! * [`parts`]: building blocks shared by these sections
 
 mod cloud_events;
 mod feeds;
 mod parts;
-mod published;
+mod service_endpoints;
 mod session;
 
 use std::collections::BTreeSet;
@@ -57,7 +57,7 @@ pub fn document() -> Value {
     }
     cloud_events::add(&mut paths, &mut components);
     feeds::add(&mut paths, &mut components);
-    published::add(&mut paths);
+    service_endpoints::add(&mut paths);
     session::add(&mut paths);
     json!({
         "openapi": "3.1.0",
@@ -242,7 +242,9 @@ fn tag(name: OperationName) -> &'static str {
 
 fn tags() -> Vec<Value> {
     let operations = OperationName::ALL.into_iter().map(tag);
-    let tags: BTreeSet<&str> = operations.chain([feeds::TAG, published::TAG]).collect();
+    let tags: BTreeSet<&str> = operations
+        .chain([feeds::TAG, service_endpoints::TAG])
+        .collect();
     tags.into_iter()
         .map(|name| json!({ "name": name }))
         .collect()

@@ -12,7 +12,7 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::Checkpoint,
-    shown::{CompletenessClaim, EvidencePart},
+    completeness::{CompletenessClaim, EvidencePart},
     tree,
 };
 use journal::stored::Entry;

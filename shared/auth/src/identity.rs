@@ -8,24 +8,24 @@
 //! token is valid until it expires, unless the file revokes it.
 //!
 //! * [`document`]: the file format
-//! * [`token`]: token parsing; [`invalid`]: reasons for rejecting a token
+//! * [`token`]: token parsing; [`token_error`]: reasons for rejecting a token
 //! * [`key_set`], [`remote`]: sources of the providers' public keys
 //! * [`keys`], [`signature`]: signature verification with the `jsonwebtoken` crate
 //! * [`claims`]: the mapping from a valid token to a principal
-//! * [`sign_in`]: user sign-in through a provider; [`kept`]: the claims stored in a session
+//! * [`sign_in`]: user sign-in through a provider; [`session_claims`]: the claims stored in a session
 //! * [`fetch`]: HTTP requests to a provider
 
 mod claims;
 pub mod document;
 mod fetch;
-pub mod invalid;
-pub mod kept;
 mod key_set;
 pub mod keys;
 mod remote;
+pub mod session_claims;
 pub mod sign_in;
 mod signature;
 pub mod token;
+pub mod token_error;
 
 use std::{
     fs, io,
@@ -35,7 +35,7 @@ use std::{
 };
 
 use compiler::schema::findings::{INVALID_VALUE, finding};
-use contracts::{canonical::reading::file, plan::Finding, time::Timestamp};
+use contracts::{canonical::parsing::file, plan::Finding, time::Timestamp};
 use journal::format_error_chain;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -47,11 +47,11 @@ use self::{
     token::Token,
 };
 pub use self::{
-    invalid::{InvalidToken, TOKEN_BYTES_MAX},
     token::looks_like_jwt,
+    token_error::{InvalidToken, TOKEN_BYTES_MAX},
 };
 use crate::{
-    principals::{Principal, given},
+    principals::{Principal, assignable},
     watched::Watched,
 };
 
@@ -349,7 +349,7 @@ fn read(
     waiting.clear();
     let mapped = trusted.iter().filter_map(|it| it.provider.grants.as_ref());
     let grants = mapped.flat_map(|grants| grants.values.values().flatten());
-    given::warn_about_typos(path, grants);
+    assignable::warn_about_typos(path, grants);
     let names: Vec<_> = trusted.iter().map(|it| it.provider.name.as_str()).collect();
     tracing::info!(
         file = shown(),

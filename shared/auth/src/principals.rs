@@ -6,11 +6,11 @@
 //!
 //! If the file is missing, empty or deleted, every caller is rejected and an error is logged.
 //!
-//! * [`given`]: the grants that can be assigned to a principal
+//! * [`assignable`]: the grants that can be assigned to a principal
 //! * [`sessions`]: signed-in browser sessions
 //! * [`voters`]: checks that policies have enough eligible approvers
 
-pub mod given;
+pub mod assignable;
 mod sessions;
 pub mod voters;
 
@@ -23,11 +23,10 @@ use std::{
     time::Duration,
 };
 
-use crate::secret::Secret;
 use anyhow::Context as _;
 use axum::http::{HeaderMap, header::AUTHORIZATION};
 use contracts::{
-    canonical::{Digest, reading::file},
+    canonical::{Digest, parsing::file},
     facts::{Actor, ActorType},
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
@@ -42,6 +41,7 @@ use crate::{
     cookie,
     identity::{self, InvalidToken, Providers},
     seal::Seal,
+    secret::Secret,
     watched::Watched,
 };
 
@@ -509,7 +509,7 @@ pub fn bearer(headers: &HeaderMap) -> Result<&str, Unauthenticated> {
 
 fn read(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
     let credentials = read_unexpanded(path)?;
-    given::warn_about_typos(path, credentials.iter().flat_map(|held| &held.grants));
+    assignable::warn_about_typos(path, credentials.iter().flat_map(|held| &held.grants));
     let credentials = credentials.into_iter();
     let credentials: Vec<_> = credentials
         .map(expand_roles)

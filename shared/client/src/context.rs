@@ -1,6 +1,6 @@
 //! The context file written by `up`. It holds a control plane's addresses and the identities to use with it.
 
-pub mod kept;
+pub mod store;
 
 use std::{
     collections::BTreeMap,
@@ -149,7 +149,7 @@ impl Context {
     }
 
     pub fn read(path: &Path) -> Result<Self, Failure> {
-        let document = contracts::canonical::reading::file::read(path).map_err(|source| {
+        let document = contracts::canonical::parsing::file::read(path).map_err(|source| {
             Failure::unreachable(
                 format!("cannot read the context `{}`", path.display()),
                 format!(

@@ -12,10 +12,10 @@
 //! Secrets are never resolved here. Only the name is sent to the worker, which has the value, so secrets never
 //! enter the log.
 //!
-//! * [`resolving`]: resolves a step's inputs once the outputs are known
-//! * [`json_size`]: estimates the size of a value
+//! * [`resolution`]: resolves a step's inputs once the outputs are known
+//! * [`size`]: estimates the size of a value
 
-pub mod resolving;
+pub mod resolution;
 pub mod size;
 pub mod text;
 
@@ -23,13 +23,11 @@ use contracts::ids::StepId;
 use serde_json::{Map, Value, json};
 
 use self::text::Template;
-use crate::schema::join;
-pub use size::memory_size;
-
 pub use self::{
-    resolving::{ResolveError, StepResult, resolve},
-    size::json_size,
+    resolution::{ResolveError, StepResult, resolve},
+    size::{json_size, memory_size},
 };
+use crate::schema::join;
 
 /// A parsed binding.
 #[derive(Debug, Clone, PartialEq)]

@@ -5,7 +5,7 @@
 //! * [`inputs`]: validates a step's inputs against its action
 //! * [`references`]: validates references to the outputs of other steps
 //! * [`conditions`]: validates and records step conditions
-//! * [`undoing`]: validates compensation steps
+//! * [`compensation`]: validates compensation steps
 //!
 //! Compilation is deterministic: the same inputs produce the same bytes, regardless of the order of keys in the
 //! draft or of installations in the catalog.

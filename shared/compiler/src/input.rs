@@ -1,9 +1,9 @@
 //! Reads JSON input, and reports each error with its path.
 
 use contracts::{
-    canonical::reading::{
+    canonical::parsing::{
         JsonParseError, Reader,
-        places::{ContentError, ContentErrorKind},
+        locations::{ContentError, ContentErrorKind},
     },
     plan::Finding,
     problem::{Code, Problem},

@@ -2,14 +2,14 @@
 //! must resolve within the same schema.
 //!
 //! * `cost`: bounds the cost of validating an instance
-//! * `look_around`: bounds patterns that need backtracking
+//! * `lookaround`: bounds patterns that need backtracking
 //! * `references`: resolves a schema's references
 //! * [`findings`]: turns validation errors into readable messages
 
 mod cost;
 pub mod findings;
-mod look_around;
-pub mod misspelt;
+mod lookaround;
+pub mod misspelled;
 mod references;
 
 use std::{
@@ -99,7 +99,7 @@ pub fn check_with_dialect(
     }
     let patterns = cost::count_patterns(schema, spelling).map_err(InvalidSchema)?;
     let looks_around = spelling == SchemaDialect::Extended
-        && look_around::needs_backtracking(schema).map_err(InvalidSchema)?;
+        && lookaround::needs_backtracking(schema).map_err(InvalidSchema)?;
     let mut fault = "the manifest has too many patterns, or they are too large".to_owned();
     for each in PATTERN_BYTES {
         let Some(left) = room
@@ -111,7 +111,7 @@ pub fn check_with_dialect(
         let compiled = match spelling {
             SchemaDialect::Strict => compile(schema, each),
             SchemaDialect::Extended if looks_around => {
-                compile_backtracking(schema, each, look_around::backtrack_limit_for(schema))
+                compile_backtracking(schema, each, lookaround::backtrack_limit_for(schema))
             }
             SchemaDialect::Extended => compile(&references::with_encoded_references(schema), each),
         };
@@ -189,7 +189,7 @@ enum CompiledSchema {
 
 impl CompiledSchema {
     fn of(schema: &Value) -> Result<Self, InvalidSchema> {
-        if look_around::needs_backtracking(schema).map_err(InvalidSchema)? {
+        if lookaround::needs_backtracking(schema).map_err(InvalidSchema)? {
             return Ok(Self::Backtracking(BTreeMap::new()));
         }
         let validator = compile(
@@ -208,7 +208,7 @@ impl CompiledSchema {
             Self::Linear(validator) => return Ok(Rc::clone(validator)),
             Self::Backtracking(kept) => kept,
         };
-        let tries = look_around::backtrack_limit_for(instance);
+        let tries = lookaround::backtrack_limit_for(instance);
         if let Some(validator) = kept.get(&tries) {
             return Ok(Rc::clone(validator));
         }

@@ -4,7 +4,11 @@
 //! could have the same digest. [`Version`] defines how they are handled instead.
 //!
 //! * [`decimal`]: numbers that neither an integer nor a double can represent
-//! * [`reading`]: parsing of incoming JSON, identical at every entry point
+//! * [`parsing`]: parsing of incoming JSON, identical at every entry point
+
+pub mod decimal;
+pub mod parsing;
+mod writer;
 
 use std::{fmt, io, str::FromStr};
 
@@ -12,12 +16,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest as _, Sha256};
 
-use self::writing::CanonicalWriter;
+use self::writer::CanonicalWriter;
 use crate::text;
-
-pub mod decimal;
-pub mod reading;
-mod writing;
 
 /// A SHA-256 digest, written as 64 lowercase hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -333,7 +333,7 @@ impl Attributes {
 
 impl Envelope {
     /// Returns the SHA-256 digest of `cp.event.v1`, the subject, all headers sorted by name, and the payload,
-    /// computed over the stored bytes. `services/README.md` (Envelope and hash) documents the layout, and committed
+    /// computed over the stored bytes. `shared/docs/internals/event-log.md` (Envelope and hash) documents the layout, and committed
     /// test vectors verify it.
     pub fn hash(&self) -> Digest {
         let subject = self.subject.text();

@@ -1,5 +1,5 @@
 //! The closed set of events. Each event has one payload type, one name, and one writer (two events have several
-//! writers, see `services/README.md`). The name is the last part of the subject and the suffix of `ce-type`.
+//! writers, see `shared/docs/internals/architecture.md`). The name is the last part of the subject and the suffix of `ce-type`.
 
 use std::{fmt, sync::Arc};
 

@@ -6,13 +6,13 @@
 //!
 //! * [`tree`]: hashes, proofs and proof verification, as defined by RFC 6962
 //! * [`checkpoint`]: the size and root of each stream, as a signed note
-//! * [`shown`]: the events that make up the evidence of an execution
-//! * [`growth`]: checks that a later checkpoint is consistent with an earlier one
+//! * [`completeness`]: the events that make up the evidence of an execution
+//! * [`consistency`]: checks that a later checkpoint is consistent with an earlier one
 //!
 //! Checkpoints alone cannot detect a split view, where two parties are shown different logs. The parties detect it
 //! by comparing their checkpoints.
 
 pub mod checkpoint;
-pub mod growth;
-pub mod shown;
+pub mod completeness;
+pub mod consistency;
 pub mod tree;

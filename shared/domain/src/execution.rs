@@ -3,10 +3,9 @@
 //! * [`intake`]: caller requests, and the reasons for rejecting them
 //! * [`planning`]: the planner's decisions
 //! * [`verification`]: the verifier's inputs, and its verdicts as events
-//! * [`running`], [`steps`], [`ending`]: the executor's decisions
-//! * `undoing`: rollback of a failed or cancelled run
+//! * [`running`], [`steps`], [`attempt_outcome`]: the executor's decisions
+//! * `rollback`: rollback of a failed or cancelled run
 //! * [`waits`]: the timers that a state waits for
-//! * [`rules`]: the versions of all these decisions, and the differences between them
 //! * `state`, `step`: the states of an execution and its steps; `reading`: queries on a state
 //! * `fold`: the events that are legal in each state
 //! * `effective`: a step's current inputs, amount, identity and authors; `influence`: who changed them
@@ -17,21 +16,21 @@
 //! Deciders are idempotent: the same input on the resulting state produces no events, so redelivery is harmless. An
 //! event that is illegal in its state folds to `Corrupt`, after which nothing more is decided.
 
+pub mod attempt_outcome;
 mod context;
 mod effective;
-pub mod ending;
 mod fold;
 mod held;
 mod influence;
 pub mod intake;
 pub mod planning;
-mod reading;
+mod queries;
 mod reservation;
+mod rollback;
 pub mod running;
 mod state;
 mod step;
 pub mod steps;
-mod undoing;
 pub mod verification;
 pub mod waits;
 

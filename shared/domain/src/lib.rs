@@ -5,7 +5,6 @@
 //!
 //! * [`catalogue`]: skills and the active policy, which decisions read in addition to their aggregate
 //! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`]: the catalog's aggregates
-//! * [`draft`], [`binding`], [`condition`], [`compile`]: compiling an intent into a plan
 //! * [`execution`]: the execution and its deciders, one module per writer
 //! * [`budget`]: budget totals
 //! * [`diff`]: the differences between two values

@@ -2,9 +2,15 @@
 //!
 //! * [`waiting`]: the external input that an execution is waiting for
 //! * [`progress`]: when each step was blocked, started and finished
-//! * [`explained`]: the same information as sentences
+//! * [`explanation`]: the same information as sentences
 //! * [`review`]: what approvers are shown
-//! * `undone`: the status of a rollback
+//! * `rollback`: the status of a rollback
+
+pub mod explanation;
+pub mod progress;
+pub mod review;
+mod rollback;
+pub mod waiting;
 
 use std::collections::BTreeMap;
 
@@ -25,18 +31,10 @@ use contracts::{
     time::Timestamp,
 };
 
+pub use self::review::{approval, open_approvals};
 use crate::execution::{
     Block, Execution, ExecutionState, Stage, Step, StepState, Stop, intake, running, steps,
 };
-
-pub mod explained;
-pub mod progress;
-pub mod review;
-pub mod waiting;
-
-mod undone;
-
-pub use review::{approval, open_approvals};
 
 /// The failure code of an execution with a corrupt history.
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
@@ -127,8 +125,8 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
             let steps = compiled.plan.steps.iter();
             steps.map(|step| summarize_step(known, step)).collect()
         }),
-        not_undone: undone::steps_without_compensation(known),
-        unfinished_compensations: undone::unfinished_compensations(known),
+        not_undone: rollback::steps_without_compensation(known),
+        unfinished_compensations: rollback::unfinished_compensations(known),
         waiting_for: {
             let waits: Vec<_> = waiting::waiting_for(known).into_iter().collect();
             (!waits.is_empty()).then_some(waits)
@@ -212,7 +210,7 @@ fn failure(known: &ExecutionState) -> Option<Failure> {
                     .map(|(id, doubt)| format!("step `{id}` {doubt}"));
                 let parts = [
                     doubt,
-                    undone::describe_failed_compensation(known),
+                    rollback::describe_failed_compensation(known),
                     Some(stop.message.clone()),
                 ];
                 Some(parts.into_iter().flatten().collect::<Vec<_>>().join("; "))

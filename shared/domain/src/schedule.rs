@@ -5,7 +5,11 @@
 //!
 //! * [`timing`]: when a schedule runs, in its time zone
 //! * [`run`]: which run is due at a given time, and when the next one is
-//! * [`shown`]: the read view
+//! * [`view`]: the read view
+
+pub mod run;
+pub mod timing;
+pub mod view;
 
 use std::sync::Arc;
 
@@ -20,10 +24,6 @@ use contracts::{
     record::{Head, RecordedEvent},
     time::Timestamp,
 };
-
-pub mod run;
-pub mod shown;
-pub mod timing;
 
 /// The definition history of one schedule ID.
 #[derive(Debug, Clone, PartialEq, Default)]

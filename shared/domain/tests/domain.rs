@@ -19,11 +19,11 @@ mod domain {
     mod callers;
     mod catalogue;
     mod clocks;
+    mod compensations;
     mod compiling;
     mod conditions;
     mod correcting;
     mod deputies;
-    mod doubts;
     mod ending;
     mod evaluation;
     mod evidence;
@@ -33,8 +33,8 @@ mod domain {
     mod illegal;
     mod incidents;
     mod intake;
+    mod invariants;
     mod kit;
-    mod laws;
     mod lists;
     mod notices;
     mod planning;
@@ -51,7 +51,7 @@ mod domain {
     mod takeover;
     mod tools;
     mod tracing;
-    mod undoing;
+    mod unknown_outcomes;
     mod values;
     mod verification;
     mod waits;

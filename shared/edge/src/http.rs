@@ -1,19 +1,19 @@
 //! The HTTP layer of intake and projector: authentication, request bodies and error responses.
 //!
-//! * [`door`]: authentication and per-caller limits
+//! * [`admission`]: authentication and per-caller limits
 //! * [`body`]: strict, unambiguous parsing of JSON bodies
 //! * [`input`]: operation inputs, with all validation errors reported at once
-//! * [`refusal`]: request details in error responses
-//! * [`published`]: public API descriptions
-//! * [`seen`]: per-request metrics and traces
+//! * [`rejection`]: request details in error responses
+//! * [`api_documents`]: public API descriptions
+//! * [`instrumentation`]: per-request metrics and traces
 //! * [`server`], [`tls`]: connections, connection limits and TLS
 
+pub mod admission;
+pub mod api_documents;
 pub mod body;
-pub mod door;
 pub mod input;
-pub mod published;
-pub mod refusal;
-pub mod seen;
+pub mod instrumentation;
+pub mod rejection;
 pub mod server;
 pub mod tls;
 

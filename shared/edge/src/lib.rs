@@ -4,9 +4,7 @@
 //! * [`probes`]: health and metrics endpoints
 //! * [`http`]: the HTTP layer of intake and projector
 //! * [`micro`]: the same operations over NATS
-//! * [`principals`], [`identity`]: authentication with tokens from a file or from identity providers
 //! * [`session`]: browser sessions
-//! * [`watched`]: files that are reloaded when they change
 
 pub mod config;
 pub mod http;

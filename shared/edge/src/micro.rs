@@ -28,9 +28,8 @@ use contracts::{
 };
 use futures::future::join_all;
 use host::process::Host;
-use journal::format_error_chain;
 use journal::{
-    Journal, Unavailable,
+    Journal, Unavailable, format_error_chain,
     jetstream::{ConnectOptions, JetStreamJournal},
     permissions::CROSS_ACCOUNT_PREFIX,
     request::{Incoming, MESSAGE_BYTES_MAX, Reply, Requests},
@@ -45,8 +44,8 @@ use tower::ServiceExt as _;
 use self::discovery::{Endpoint, Statistics};
 use crate::http::{
     PREFIX,
-    door::{Authenticator, Preauthenticated},
-    refusal::RejectionContext,
+    admission::{Authenticator, Preauthenticated},
+    rejection::RejectionContext,
 };
 
 /// The header that contains the HTTP status of a response.

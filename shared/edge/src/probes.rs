@@ -1,7 +1,7 @@
 //! Endpoints for operators: `/healthz` reports liveness, `/readyz` reports readiness, and `/metrics` returns
 //! metrics. They require no authentication and expose no workspace data.
 
-mod shared;
+mod cache;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,11 +16,11 @@ use axum::{
     routing::get,
 };
 use host::health::{Health, UnreadyReason};
-use journal::{Journal, fault::HealthError};
+use journal::{Journal, health::HealthError};
 use serde_json::{Value, json};
 use telemetry::metrics::Metrics;
 
-use self::shared::CachedQuery;
+use self::cache::CachedQuery;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 

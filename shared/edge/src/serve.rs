@@ -1,9 +1,9 @@
 //! The lifecycle of a service process: configuration, connection, health, work and shutdown.
 //!
-//! * [`ending`]: graceful, observable shutdown
+//! * [`shutdown`]: graceful, observable shutdown
 //! * [`usage`]: command-line argument handling
 
-pub mod ending;
+pub mod shutdown;
 pub mod usage;
 
 use std::{future::Future, net::SocketAddr, process::ExitCode, sync::Arc, time::Duration};
@@ -12,13 +12,12 @@ use anyhow::Context as _;
 use axum::{Router, middleware};
 use contracts::event::Service;
 use host::{clock::System, freshness, process::Host};
-use journal::format_error_chain;
-use journal::{Journal, jetstream::JetStreamJournal};
+use journal::{Journal, format_error_chain, jetstream::JetStreamJournal};
 use telemetry::logging::{self, LogFormat};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use self::ending::{ShutdownState, Signals};
+use self::shutdown::{ShutdownState, Signals};
 use crate::{
     config::{Config, ConfigError, names, origins::Origins},
     http::{
@@ -112,7 +111,7 @@ where
         .merge(probes::metrics(Arc::clone(&host.metrics), readiness))
         .layer(middleware::from_fn_with_state(
             Arc::clone(&ending),
-            ending::shutdown_middleware,
+            shutdown::shutdown_middleware,
         ));
     let routes = match origins.layer().filter(|_| takes_callers) {
         Some(layer) => routes.layer(layer),

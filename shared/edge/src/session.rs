@@ -2,14 +2,13 @@
 //! signed token. Intake and the projector verify it on every request, so no session state is stored and any process
 //! can serve any session.
 //!
-//! * [`cookie`]: the cookies; [`seal`]: encryption of values stored in the browser
-//! * [`at_provider`]: sign-in through an identity provider
-//! * [`forgery`]: cross-site request forgery (CSRF) protection
+//! * [`oidc`]: sign-in through an identity provider
+//! * [`csrf`]: cross-site request forgery (CSRF) protection
 //! * [`codes`]: single-use sign-in codes
 
-mod at_provider;
 pub mod codes;
-pub mod forgery;
+pub mod csrf;
+mod oidc;
 
 use std::sync::Arc;
 
@@ -36,9 +35,9 @@ use serde_json::{Value, json};
 use crate::{
     config::Config,
     http::{
-        HttpRejection, body,
-        door::{Authenticator, Caller},
-        single_header,
+        HttpRejection,
+        admission::{Authenticator, Caller},
+        body, single_header,
     },
 };
 
@@ -86,7 +85,7 @@ struct Sessions {
 /// Returns the sign-in and sign-out routes.
 pub fn routes(door: Arc<Authenticator>, encryption: Encryption) -> Router {
     let methods = async |State(sessions): State<Arc<Sessions>>, headers: HeaderMap| {
-        let providers = at_provider::sign_in_providers(sessions.authenticator.principals());
+        let providers = oidc::sign_in_providers(sessions.authenticator.principals());
         let body = match cookie::SIGN_IN_FAILURE.value(&headers) {
             _ if providers.is_empty() => json!({ "methods": ["token"] }),
             Some(failure) => {
@@ -100,11 +99,8 @@ pub fn routes(door: Arc<Authenticator>, encryption: Encryption) -> Router {
     let served = get(methods).post(sign_in).delete(sign_out).fallback(others);
     Router::new()
         .route(SESSION, served)
-        .route(SIGN_IN, get(at_provider::start).fallback(only_get))
-        .route(
-            SIGN_IN_CALLBACK,
-            get(at_provider::finish).fallback(only_get),
-        )
+        .route(SIGN_IN, get(oidc::start).fallback(only_get))
+        .route(SIGN_IN_CALLBACK, get(oidc::finish).fallback(only_get))
         .with_state(Arc::new(Sessions {
             authenticator: door,
             encryption,
@@ -121,7 +117,7 @@ async fn sign_in(
     request: Request,
 ) -> Result<Response, HttpRejection> {
     let (mut parts, body) = request.into_parts();
-    forgery::reject_cross_origin(&parts.headers)?;
+    csrf::reject_cross_origin(&parts.headers)?;
     let input = Value::Object(body::read_unauthenticated(&parts.headers, body).await?);
     let schema = schema_for!(SignIn).to_value();
     let SignIn { token } = parse_with_schema(&schema, &input).map_err(invalid)?;
@@ -142,7 +138,7 @@ async fn sign_out(
     State(sessions): State<Arc<Sessions>>,
     request: Request,
 ) -> Result<Response, HttpRejection> {
-    forgery::check(request.method(), request.headers())?;
+    csrf::check(request.method(), request.headers())?;
     Ok(set_cookies_response(cookie::SESSION.removal_headers(
         sessions.encryption.is_encrypted(request.headers()),
     )))

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use auth::principals::{Document, given::AssignableGrant, voters::find_shortages};
+use auth::principals::{Document, assignable::AssignableGrant, voters::find_shortages};
 use contracts::{bundle::Bundle, registry::Grant, time::Timestamp};
 use policy::engine::Engine;
 use serde_json::{Value, json};

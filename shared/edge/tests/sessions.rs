@@ -13,7 +13,7 @@ use axum::{
     body::{Body, to_bytes},
     http::{HeaderMap, HeaderName, HeaderValue, Method, Request},
 };
-use edge::session::{codes::Codes, forgery};
+use edge::session::{codes::Codes, csrf};
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 
@@ -105,7 +105,7 @@ fn check(method: &Method, given: &[(&str, &str)], expected: bool) {
     let mut headers = headers(given);
     headers.insert("host", HeaderValue::from_static("cp.example.com"));
     headers.insert("cookie", HeaderValue::from_static("control-plane=token"));
-    let checked = forgery::check(method, &headers);
+    let checked = csrf::check(method, &headers);
     assert_eq!(checked.is_ok(), expected, "{method} {given:?}: {checked:?}");
     if let Err(problem) = checked {
         assert_eq!(

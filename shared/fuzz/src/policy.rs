@@ -2,7 +2,7 @@
 
 use contracts::bundle::{Bundle, Trust};
 use edge::http::body;
-use policy::{engine::Engine, shipped::default_bundle};
+use policy::{defaults::default_bundle, engine::Engine};
 use serde_json::Value;
 
 use crate::Reached;

@@ -7,7 +7,6 @@ use async_trait::async_trait;
 use contracts::{event::Event, subject::AggregateKind, time::Timestamp};
 use domain::catalogue::Catalogue;
 use futures::future::{join, try_join_all};
-
 use journal::{
     delivery::{ConsumerSpec, Deliveries, Delivery, Purpose},
     timer::Timer,
@@ -23,8 +22,8 @@ use crate::{
     aggregate::Aggregate,
     failpoint,
     process::Host,
+    processing_error::{ProcessingError, classify_unreadable, settle_delivery},
     tracked::Tracked,
-    trouble::{ProcessingError, classify_unreadable, settle_delivery},
     turn::TurnRequest,
     wake::Wake,
     write::{self, WriteError, Writer},

@@ -11,7 +11,7 @@ use std::{
 };
 
 use contracts::position::{Position, Positions, StreamId};
-use journal::fault::HealthError;
+use journal::health::HealthError;
 use tokio::time::Instant;
 
 /// The time after which a reason expires unless it is reported again. A postponed message is retried sooner than

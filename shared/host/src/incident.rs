@@ -9,7 +9,7 @@ use contracts::{
 };
 use domain::incident::Incidents;
 use journal::history::LoadError;
-use telemetry::trace::told::Parent;
+use telemetry::trace::event_span::Parent;
 
 use crate::{
     process::Host,

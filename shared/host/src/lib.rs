@@ -9,7 +9,7 @@
 //! * [`aggregate`], [`write`]: folding an aggregate and writing its next events
 //! * [`catalogue`]: the catalog fold, confirmed with its leader
 //! * [`turn`]: writing to an execution that another process writes to continuously
-//! * [`wake`], [`trouble`]: messages that trigger an aggregate, and errors in processing them
+//! * [`wake`], [`processing_error`]: messages that trigger an aggregate, and errors in processing them
 //! * [`incident`]: failures that need an operator's attention
 //! * [`clock`], [`health`]: time, randomness and readiness
 //! * [`failpoint`]: points at which a test can kill the process
@@ -23,8 +23,8 @@ pub mod freshness;
 pub mod health;
 pub mod incident;
 pub mod process;
+pub mod processing_error;
 pub mod tracked;
-pub mod trouble;
 pub mod turn;
 pub mod wake;
 pub mod write;

@@ -8,7 +8,7 @@ use contracts::{
     time::Timestamp,
 };
 use journal::delivery::Message;
-use telemetry::trace::told::Parent;
+use telemetry::trace::event_span::Parent;
 
 /// A message that triggers processing of an aggregate.
 #[derive(Debug, Clone)]

@@ -12,7 +12,7 @@ use contracts::{
 use journal::append::{AppendAllError, AppendError};
 use telemetry::trace::{
     self,
-    told::{self, Parent},
+    event_span::{self, Parent},
 };
 use tokio::time::Instant;
 
@@ -197,7 +197,7 @@ impl Writer<'_> {
             .metrics
             .record_stored(&recorded.event, began.elapsed());
         if let Some(tracer) = &self.host.tracer
-            && let Some(span) = told::span(recorded, after, self.cause, parent)
+            && let Some(span) = event_span::span(recorded, after, self.cause, parent)
         {
             tracer.record(span);
         }

@@ -1,4 +1,4 @@
-//! The archive: the sealed history of executions (`services/README.md`, "Archive"). This module defines the format
+//! The archive: the sealed history of executions (`shared/docs/internals/event-log.md`, "Archive"). This module defines the format
 //! and when a window may be archived. [`crate::jetstream::Archiver`] writes the archive, and every journal reads
 //! it.
 //!
@@ -86,7 +86,7 @@ pub struct LiveWindow {
 }
 
 /// The minimum age of a purged event. It is twice the five minutes after which a fold is too stale to append on
-/// (`services/README.md`, "Appending"), because the optimistic concurrency check for a version succeeds again once
+/// (`shared/docs/internals/event-log.md`, "Appending"), because the optimistic concurrency check for a version succeeds again once
 /// that version is purged.
 pub const LIVE_AGE_MIN: Duration = Duration::from_mins(10);
 

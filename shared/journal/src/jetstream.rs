@@ -11,51 +11,51 @@
 //! * `archiver`: seals and purges windows of the log; `servers`: server disk usage and versions
 //! * `inbox`: messages published for intake; `snapshot`: stream backups in files
 //! * `serve`, `caller`, `outside`, `listeners`: requests between services, callers and workers
-//! * `armed`: scheduled timers; `spent`: budget totals
+//! * `scheduled_timers`: scheduled timers; `spent`: budget totals
 //! * `time`, `turns`: the broker's clock, and turn-taking between processes
 //! * `presence`: the status of each service according to the broker
-//! * `fault`, `missing`: whether the log is usable; `visit`: read-only inspection of a broker
+//! * `health`, `missing`: whether the log is usable; `visit`: read-only inspection of a broker
 
 mod append;
+mod append_start;
 mod archived;
 mod archiver;
-mod armed;
-mod begun;
 mod call;
 mod caller;
 mod connect;
 mod consume;
-mod delivered;
 mod direct;
-mod fault;
+mod external;
 mod follow;
-mod gathering;
 mod group;
+mod group_client;
 mod headers;
+mod health;
 mod inbox;
+mod inspect;
 mod journal;
+mod legacy_budgets;
 mod link;
-mod listeners;
 mod load;
-mod missing;
+mod metadata;
+mod missing_consumers;
 mod objects;
 mod options;
-mod outside;
 mod pipeline;
 mod presence;
 mod publish;
-mod pulse;
-mod pushed;
+mod push_consumer;
 mod replies;
+mod scheduled_timers;
 mod serve;
 mod servers;
 mod settings;
 mod snapshot;
-mod spent;
+mod suspend;
 mod time;
 mod turns;
 mod versions;
-mod visit;
+mod worker_connections;
 
 use std::collections::BTreeMap;
 
@@ -73,37 +73,36 @@ use contracts::{
 use tokio::time::Instant;
 
 use self::call::{CallError, with_retries};
-use crate::{
-    Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
-    append::{AppendAllError, AppendError},
-    delivery::{ConsumerSpec, Deliveries},
-    fault::HealthError,
-    history::{LoadError, Page, ReadConsistency},
-    layout::StreamCount,
-    object::ObjectError,
-    presence::Presence,
-    request::{Reply, Request, RequestError, Requests},
-    spent::LegacyBudgetTotals,
-    stored::Entry,
-    tail::{Scope, Tail, TailError},
-    timer::Timer,
-    turn::{Turn, Turns},
-};
-
 pub use self::{
     archiver::{ArchiveProgress, Archiver, VerifiedRange, sealing::WindowSealer},
     caller::Caller,
     connect::{ConnectError, SettingMismatch},
-    gathering::{GroupAppendOutcome, GroupCommitClient},
     group::{CommitGuard as CommitTurn, CommitOutcome},
+    group_client::{GroupAppendOutcome, GroupCommitClient},
     headers::header_map,
     inbox::{ConnectionLosses, Inbox, RejectionReader, UnparsableMessage},
+    inspect::{BrokerInspector, UserAccess},
     journal::{JetStreamJournal, StreamSize},
     options::{BrokerTls, ConnectOptions, is_jwt_credentials},
     servers::{Server, ServerDetails},
     settings::{InstallOptions, InstallReport, install},
     snapshot::{Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
-    visit::{BrokerInspector, UserAccess},
+};
+use crate::{
+    Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
+    append::{AppendAllError, AppendError},
+    delivery::{ConsumerSpec, Deliveries},
+    health::HealthError,
+    history::{LoadError, Page, ReadConsistency},
+    layout::StreamCount,
+    legacy_budgets::LegacyBudgetTotals,
+    object::ObjectError,
+    presence::Presence,
+    request::{Reply, Request, RequestError, Requests},
+    stored::Entry,
+    tail::{Scope, Tail, TailError},
+    timer::Timer,
+    turn::{Turn, Turns},
 };
 
 #[async_trait]

@@ -1,5 +1,5 @@
 //! The event log and all other broker communication. The crate has one trait, [`Journal`], and two implementations:
-//! NATS JetStream and in-memory. Both follow the rules in `services/README.md` ("The log") and pass the same
+//! NATS JetStream and in-memory. Both follow the rules in `shared/docs/internals/event-log.md` and pass the same
 //! conformance suite.
 //!
 //! Folding and deciding are in `domain`, and the processing loop is in `host`. Only this crate, the worker kit and
@@ -21,17 +21,17 @@ pub mod append;
 pub mod archive;
 pub mod broker;
 pub mod delivery;
-pub mod fault;
+pub mod health;
 pub mod history;
 pub mod inbox;
 pub mod jetstream;
 pub mod layout;
+pub mod legacy_budgets;
 pub mod memory;
 pub mod object;
 pub mod permissions;
 pub mod presence;
 pub mod request;
-pub mod spent;
 pub mod stored;
 pub mod tail;
 pub mod timer;
@@ -55,13 +55,13 @@ use tokio::time::Instant;
 use crate::{
     append::{AppendAllError, AppendError},
     delivery::{ConsumerSpec, Deliveries},
-    fault::HealthError,
+    health::HealthError,
     history::{LoadError, Page, ReadConsistency},
     layout::StreamCount,
+    legacy_budgets::LegacyBudgetTotals,
     object::ObjectError,
     presence::Presence,
     request::{Reply, Request, RequestError, Requests},
-    spent::LegacyBudgetTotals,
     stored::Entry,
     tail::{Scope, Tail, TailError},
     timer::Timer,

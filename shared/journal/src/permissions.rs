@@ -58,8 +58,8 @@ use crate::{
     layout::{
         ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, event_filter, inbox,
     },
+    legacy_budgets::LEGACY_BUDGETS_ROOT,
     request::skill_subject,
-    spent::LEGACY_BUDGETS_ROOT,
     turn::TURNS_ROOT,
 };
 

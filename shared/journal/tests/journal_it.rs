@@ -17,6 +17,8 @@ mod appending;
 mod archiver;
 #[path = "journal_it/archiving.rs"]
 mod archiving;
+#[path = "journal_it/broker_permissions.rs"]
+mod broker_permissions;
 #[path = "journal_it/callers.rs"]
 mod callers;
 #[path = "journal_it/consumers.rs"]
@@ -35,14 +37,14 @@ mod grouping;
 mod lagging;
 #[path = "journal_it/links.rs"]
 mod links;
-#[path = "journal_it/permitted.rs"]
-mod permitted;
 #[path = "journal_it/placing.rs"]
 mod placing;
 // Private modules are included here, because the library has no test binary of its own.
+#[path = "journal_it/durable_timers.rs"]
+mod durable_timers;
 #[path = "journal_it/latest.rs"]
 mod latest;
-#[path = "../src/jetstream/pulse.rs"]
+#[path = "../src/jetstream/suspend.rs"]
 mod pulse;
 #[path = "journal_it/samples.rs"]
 mod samples;
@@ -53,8 +55,6 @@ mod tiers;
 #[allow(dead_code, reason = "the library uses all of it")]
 #[path = "../src/jetstream/versions.rs"]
 mod versions;
-#[path = "journal_it/waking.rs"]
-mod waking;
 #[path = "journal_it/world.rs"]
 mod world;
 
@@ -171,7 +171,7 @@ conform! {
         a_request_is_handled_by_one_of_the_responders;
     latest:
         the_last_events_are_read_without_the_history;
-    waking:
+    durable_timers:
         a_timer_fires_once_and_is_gone_when_acknowledged
         a_timer_for_the_end_of_time_waits
         arming_again_replaces

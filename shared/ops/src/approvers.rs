@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use auth::principals::{
     Document,
-    given::AssignableGrant,
+    assignable::AssignableGrant,
     voters::{ApproverShortage, find_shortages},
 };
 use contracts::{bundle::Bundle, facts::Eligible, ids::WorkspaceId, registry::Grant};

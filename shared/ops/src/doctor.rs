@@ -8,10 +8,11 @@
 //! * [`broker`]: versions, streams, durability; [`disk`]: free space
 //! * [`permissions`]: the permissions of broker users
 //! * [`clocks`]: clock skew
-//! * [`people`]: tokens, and the approvers that policies require
+//! * [`access`]: tokens, and the approvers that policies require
 //! * [`workers`]: whether a worker is connected for each skill
 //! * [`incidents`]: open incidents
 
+pub mod access;
 pub mod addresses;
 pub mod broker;
 pub mod certificates;
@@ -19,7 +20,6 @@ pub mod clocks;
 pub mod disk;
 pub mod finding;
 pub mod incidents;
-pub mod people;
 pub mod permissions;
 pub mod setup;
 pub mod workers;

@@ -10,7 +10,7 @@ use contracts::{
 };
 use serde::Serialize;
 
-use crate::fault::BundleError;
+use crate::bundle_error::BundleError;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]

@@ -7,7 +7,7 @@
 use contracts::bundle::{Bundle, BundleFinding};
 
 use crate::{
-    fault::{BundleError, policy_path},
+    bundle_error::{BundleError, policy_path},
     load,
     nesting::{self, Size},
 };

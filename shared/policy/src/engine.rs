@@ -16,11 +16,11 @@ use skills::entry_point::is_reserved;
 use crate::{
     annotations::Annotations,
     approval::APPROVE_GRANT,
-    dependence::InputFact,
+    dependencies::InputFact,
     load,
     request::{CedarAction, InputContext, PreparedRequest, RequestBuildError, Vocabulary},
     slices::Slices,
-    verdicts::VerdictCache,
+    verdict_cache::VerdictCache,
 };
 
 /// The publisher of the built-in skills.

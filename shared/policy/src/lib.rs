@@ -7,38 +7,38 @@
 //! * [`facts`], [`amount`], [`signals`]: the facts that policies see, derived from a plan, its inputs and its text
 //! * [`limits`]: budgets, which are counts and sums over time
 //! * [`engine`]: a validated bundle, ready for evaluation
-//! * [`fault`]: bundle validation errors
+//! * [`bundle_error`]: bundle validation errors
 //! * [`bounds`]: size limits for a submitted bundle
 //! * [`annotations`]: the risk, approval and reason annotations of policies
-//! * [`judge`]: verdicts on plans and steps
+//! * [`evaluation`]: verdicts on plans and steps
 //! * [`approval`], [`tier`]: a step's required approvers and risk tier
 //! * [`mod@explain`]: the explanation of a verdict
 //! * [`verifier`]: the verifier's decisions, for the service and for replay
-//! * [`shipped`]: the default bundle and schema
+//! * [`defaults`]: the default bundle and schema
 
 pub mod amount;
 pub mod annotations;
 pub mod approval;
 pub mod bounds;
-mod dependence;
+pub mod bundle_error;
+pub mod defaults;
+mod dependencies;
 pub mod engine;
+pub mod evaluation;
 pub mod explain;
 pub mod facts;
-pub mod fault;
 mod flow;
-pub mod judge;
 pub mod limits;
 mod load;
 mod nesting;
 mod probe;
+mod reason_text;
 mod request;
-pub mod shipped;
 pub mod signals;
 mod slices;
 pub mod tier;
-mod told;
 mod trust;
-mod verdicts;
+mod verdict_cache;
 pub mod verifier;
 
 /// The engine version, recorded in each verdict. It is incremented when the same plan, text and bundle produce a

@@ -4,17 +4,17 @@
 //! [`domain::budget::Budget`] records its usage.
 //!
 //! * [`window`]: hours, days and months in a time zone
-//! * [`past`]: evaluates past steps against the limits of a different bundle
-//! * [`restarts`]: budgets that a new bundle would reset to zero
+//! * [`backtest`]: evaluates past steps against the limits of a different bundle
+//! * [`resets`]: budgets that a new bundle would reset to zero
 //! * `check`: validates a bundle's limits and generates their part of the schema
 //! * `context`: limits as Cedar sees them
-//! * [`told`]: human-readable descriptions of limits
+//! * [`describe`]: human-readable descriptions of limits
 
+pub mod backtest;
 pub(crate) mod check;
 pub(crate) mod context;
-pub mod past;
-pub mod restarts;
-pub mod told;
+pub mod describe;
+pub mod resets;
 pub mod window;
 
 use contracts::{

@@ -11,17 +11,17 @@ use miette::Diagnostic;
 
 use crate::{
     annotations::Annotations,
-    dependence::{self, InputFact},
+    bundle_error::{BundleError, policy_path},
+    defaults,
+    dependencies::{self, InputFact},
     engine::{Engine, LoadedPolicy},
-    fault::{BundleError, policy_path},
     limits::{check, window},
     nesting,
     probe::{incompatible_schema, probe},
     request::{CedarAction, Vocabulary},
-    shipped,
     slices::Slices,
     trust,
-    verdicts::VerdictCache,
+    verdict_cache::VerdictCache,
 };
 
 /// Maximum number of policies in a bundle. Policies that slicing cannot exclude are all evaluated.
@@ -59,10 +59,10 @@ pub fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
     if let Some(schema) = &schema {
         findings.extend(validate_policies(&found, bundle, schema));
     }
-    let all = dependence::all_facts(bundle);
+    let all = dependencies::all_facts(bundle);
     let reads: Vec<_> = found
         .iter()
-        .map(|found| dependence::facts_read_by(&found.policy, &all))
+        .map(|found| dependencies::facts_read_by(&found.policy, &all))
         .collect();
     let limits = bundle.limits.keys().filter(|name| is_identifier(name));
     findings.extend(check::unused_limit_findings(limits, reads.iter()));
@@ -112,7 +112,7 @@ fn is_identifier(name: &str) -> bool {
 
 pub(crate) fn load_schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
     let text = if bundle.schema.is_empty() {
-        shipped::SCHEMA
+        defaults::SCHEMA
     } else {
         &bundle.schema
     };
@@ -120,12 +120,12 @@ pub(crate) fn load_schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
         let error = error.to_string();
         return Err(BundleError::Schema { error }.finding_at("/schema"));
     }
-    let usable = shipped::declarable_part(bundle, is_identifier);
+    let usable = defaults::declarable_part(bundle, is_identifier);
     // The schema of an older bundle declares neither inputs nor limits, and may define its own types with those
     // names.
     let names_none = bundle.inputs.is_empty() && bundle.limits.is_empty();
     if !bundle.schema.is_empty() && names_none {
-        let declared = shipped::thresholds_schema(&usable.thresholds);
+        let declared = defaults::thresholds_schema(&usable.thresholds);
         match parse_schema(text, &declared) {
             Err(error) if ["Inputs", "Limits"].iter().any(|name| error.contains(name)) => {}
             parsed => {
@@ -133,7 +133,7 @@ pub(crate) fn load_schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
             }
         }
     }
-    parse_schema(text, &shipped::generated_types(&usable))
+    parse_schema(text, &defaults::generated_types(&usable))
         .map_err(|error| BundleError::Schema { error }.finding_at("/schema"))
 }
 

@@ -14,7 +14,7 @@ use contracts::{
 };
 
 use crate::{
-    fault::BundleError,
+    bundle_error::BundleError,
     limits::context::BundleFacts,
     request::{CedarAction, InputContext, Vocabulary},
 };

@@ -11,7 +11,7 @@ use contracts::{
 use serde::Serialize;
 
 use crate::{
-    dependence::InputFact,
+    dependencies::InputFact,
     engine::{Engine, Ruling},
     flow, request,
 };

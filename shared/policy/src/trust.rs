@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use contracts::bundle::{BundleFinding, Trust};
 
-use crate::fault::BundleError;
+use crate::bundle_error::BundleError;
 
 /// The maximum length of a key ID, which is compared, displayed and logged.
 const KEY_ID_CHARS_MAX: usize = 200;

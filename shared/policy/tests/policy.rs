@@ -30,7 +30,7 @@ mod explanations;
 #[path = "policy/facts.rs"]
 mod facts;
 // A private module of the library, tested here because the library has no test binary of its own.
-#[path = "../src/verdicts.rs"]
+#[path = "../src/verdict_cache.rs"]
 mod keeping;
 #[path = "policy/kept.rs"]
 mod kept;

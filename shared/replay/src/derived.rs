@@ -6,8 +6,8 @@ use domain::{catalogue::Catalogue, execution::intake::Decision};
 use policy::{ENGINE_VERSION, can_reproduce, verifier::PolicyEvaluator};
 
 use crate::{
-    moment::DecisionTime,
-    past::{CatalogueHistory, CatalogueLookupError},
+    catalogue_history::{CatalogueHistory, CatalogueLookupError},
+    decision_time::DecisionTime,
     report::DifferenceKind,
 };
 
@@ -91,7 +91,7 @@ impl DecisionContext<'_> {
 impl Candidates {
     fn add(&mut self, possible: Vec<Event>, recorded: &RecordedEvent) {
         for event in possible {
-            let event = crate::prose::with_recorded_wording(event, &recorded.event);
+            let event = crate::explanation_text::with_recorded_wording(event, &recorded.event);
             if event == recorded.event {
                 self.matching = Some(event);
                 return;

@@ -22,7 +22,7 @@ use domain::{
     catalogue::Catalogue,
     execution::{
         EffectiveStep, Execution, ExecutionState, Run, Step, StepState,
-        ending::{self, Failure, Outcome, Success},
+        attempt_outcome::{self, Failure, Outcome, Success},
         running::{self, Context},
     },
 };
@@ -262,7 +262,7 @@ pub fn derive_accepted(
         within_ms: event.expires_at.since_ms(event.accepted_at),
     };
     let (step, attempt) = (&event.step_id, event.attempt);
-    match ending::finish_attempt(state, step, attempt, &outcome, recorded.time()) {
+    match attempt_outcome::finish_attempt(state, step, attempt, &outcome, recorded.time()) {
         Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
         Err(refused) => rejected_outcome(refused),
     }
@@ -273,12 +273,12 @@ fn finish_attempt(
     event: &StepCompleted,
     outcome: &Outcome,
     recorded: &RecordedEvent,
-) -> Result<Event, ending::DiscardReason> {
+) -> Result<Event, attempt_outcome::DiscardReason> {
     let (step, attempt) = (&event.step_id, event.attempt);
-    ending::finish_attempt(state, step, attempt, outcome, recorded.time())
+    attempt_outcome::finish_attempt(state, step, attempt, outcome, recorded.time())
 }
 
-fn rejected_outcome(refused: ending::DiscardReason) -> Derivation {
+fn rejected_outcome(refused: attempt_outcome::DiscardReason) -> Derivation {
     Derivation::NoEvent(
         DifferenceKind::Outcome,
         format!("the outcome is rejected: {refused}"),
@@ -338,7 +338,7 @@ pub fn derive_failed(
         unavailable: event.unavailable,
         native: event.native.clone(),
     });
-    match ending::finish_attempt(
+    match attempt_outcome::finish_attempt(
         state,
         &event.step_id,
         event.attempt,

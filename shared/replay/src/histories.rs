@@ -22,7 +22,7 @@ use domain::{
 
 use crate::{
     blame::{ChainMismatch, EventSummary},
-    moment::Timeline,
+    decision_time::Timeline,
 };
 
 /// The state of an aggregate, as far as it has been read.

@@ -18,7 +18,7 @@ use tokio::{
 use crate::{
     findings::Findings,
     report::{DifferenceKind, EventLocation},
-    signed::CheckpointVerifier,
+    signed_checkpoint::CheckpointVerifier,
     walk::{Modification, Walk},
 };
 

@@ -2,7 +2,7 @@
 //!
 //! Each event is re-derived from the fold of the preceding events, at its recorded time and against the catalog
 //! that it specifies. External inputs, such as a submission, a vote or a worker's result, are passed to the same
-//! deciders again. The results must equal the stored events byte for byte, apart from [`prose`].
+//! deciders again. The results must equal the stored events byte for byte, apart from [`explanation_text`].
 //!
 //! [`Check::ChainOnly`] does not replay decisions. It checks that every event is present, contains the previous
 //! event's hash, and is a valid transition.
@@ -18,8 +18,8 @@
 //! * [`decisions`], [`executor`], [`requests`], [`installations`]: call the deciders, grouped by decision type
 //! * [`budgets`]: compares the totals in verdicts with the budget events
 //! * [`origin`]: an event's writer and request time
-//! * [`past`], [`moment`], [`derived`]: a decision's catalog, time and result
-//! * [`signed`]: compares the log with a signed checkpoint
+//! * [`catalogue_history`], [`decision_time`], [`derived`]: a decision's catalog, time and result
+//! * [`signed_checkpoint`]: compares the log with a signed checkpoint
 //! * [`progress`], [`error`]: progress reports, and errors that prevent a replay
 //!
 //! Without a checkpoint, replay cannot detect a truncated log, or a history that was forged in full so that every
@@ -27,45 +27,44 @@
 //! clock indicates that they were current, because a wrong clock must not raise a false alarm. In an export, the
 //! hash chain does not cover the broker's timestamps.
 
-use std::sync::Arc;
-
-use domain::evidence::checkpoint::Checkpoint;
-use policy::verifier::PolicyEvaluator;
-
 mod blame;
 mod budgets;
+mod catalogue_history;
+mod decision_time;
 mod decisions;
 mod derived;
 mod diff;
 mod error;
 mod executor;
+mod explanation_text;
 pub mod export;
 mod findings;
 mod histories;
 mod installations;
 mod integrity;
 mod lanes;
-mod moment;
 mod origin;
-mod past;
 mod progress;
-mod prose;
 pub mod report;
 mod requests;
 mod selection;
-mod signed;
+mod signed_checkpoint;
 mod source;
 mod walk;
 
-use findings::Findings;
-use lanes::Completeness;
-use report::LISTED_MAX;
+use std::sync::Arc;
 
-pub use error::ReplayError;
-pub use progress::Progress;
-pub use report::Report;
-pub use selection::{Check, Selection};
-pub use source::{Proofs, Source};
+use domain::evidence::checkpoint::Checkpoint;
+use policy::verifier::PolicyEvaluator;
+
+pub use crate::{
+    error::ReplayError,
+    progress::Progress,
+    report::Report,
+    selection::{Check, Selection},
+    source::{Proofs, Source},
+};
+use crate::{findings::Findings, lanes::Completeness, report::LISTED_MAX};
 
 /// Replay options.
 #[derive(Clone)]

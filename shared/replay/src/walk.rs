@@ -4,7 +4,10 @@
 //! it occurs, and later events are evaluated against what was recorded.
 //!
 //! * `order`: checks that an event has the next version and is chained to the previous one
-//! * `placed`: an event with its position
+//! * `located`: an event with its position
+
+mod located;
+mod order;
 
 use std::sync::Arc;
 
@@ -16,30 +19,26 @@ use contracts::{
     subject::{AggregateId, AggregateKind, InvalidSubject, Subject},
 };
 use host::aggregate::Aggregate as _;
-use journal::format_error_chain;
-use journal::stored::{Entry, Unreadable};
+use journal::{
+    format_error_chain,
+    stored::{Entry, Unreadable},
+};
 use policy::verifier::PolicyEvaluator;
 
+use self::{located::LocatedEvent, order::Continuity};
 use crate::{
     blame::{EventSummary, NextEvent},
+    catalogue_history::CatalogueHistory,
+    decision_time::{DecisionTime, Timeline},
     decisions,
     derived::{DecisionContext, Derivation, rules_of},
-    diff,
+    diff, explanation_text,
     findings::Findings,
     histories::{Fold, Histories, History},
     installations,
-    moment::{DecisionTime, Timeline},
-    past::CatalogueHistory,
-    prose,
     report::{DifferenceKind, EventLocation},
     selection::{Check, Selection},
 };
-
-mod order;
-mod placed;
-
-use order::Continuity;
-use placed::LocatedEvent;
 
 /// Evidence that a message was modified, independent of the hash chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -412,7 +411,7 @@ impl Walk {
     /// Compares the encoded events byte by byte. If they differ, reports the values that differ.
     fn is_same(&mut self, derived: Event, what: DifferenceKind, found: &LocatedEvent<'_>) -> bool {
         let recorded = &found.recorded.event;
-        let derived = &prose::with_recorded_wording(derived, recorded);
+        let derived = &explanation_text::with_recorded_wording(derived, recorded);
         let same_bytes = derived
             .encode()
             .is_ok_and(|bytes| bytes.as_slice() == found.raw.payload.as_ref());

@@ -9,10 +9,10 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "replay/attribution.rs"]
+mod attribution;
 #[path = "replay/authors.rs"]
 mod authors;
-#[path = "replay/blaming.rs"]
-mod blaming;
 #[path = "replay/budgets.rs"]
 mod budgets;
 #[path = "replay/cases.rs"]
@@ -27,8 +27,8 @@ mod copies;
 mod counts;
 #[path = "replay/documents.rs"]
 mod documents;
-#[path = "replay/forging.rs"]
-mod forging;
+#[path = "replay/forgery.rs"]
+mod forgery;
 #[path = "replay/histories.rs"]
 mod histories;
 #[path = "replay/limits.rs"]

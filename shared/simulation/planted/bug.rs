@@ -7,7 +7,7 @@
 use std::{fmt, str::FromStr};
 
 /// A planted bug. Each variant documents the rule that it breaks. Names in parentheses are sections of
-/// `services/README.md`.
+/// `shared/docs/internals/architecture.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Bug {
     /// A wake-up is acknowledged only when the execution is idle (Rest).
@@ -66,11 +66,11 @@ pub enum Bug {
     UndoneAnyhow,
     /// A step with an unknown outcome is compensated only if a person decides so (Undoing).
     UndoneUnasked,
-    /// A signal counts even if it arrived before the step that waits for it (`schemas/plans.md`, Signals).
+    /// A signal counts even if it arrived before the step that waits for it (`shared/docs/reference/plans.md`, "Signals").
     EarlySignalLost,
     /// A step that a person reopens gets a new idempotency key (Plans).
     RedoneUnderOldKey,
-    /// Each item of a list has exactly one step (`schemas/plans.md`, Lists).
+    /// Each item of a list has exactly one step (`shared/docs/reference/plans.md`, "Lists").
     ItemDoubled,
     /// The ID of a scheduled execution is derived from its schedule and its time (The loop, Schedules).
     ScheduledTwice,

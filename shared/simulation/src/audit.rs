@@ -7,42 +7,44 @@
 //! * [`rule`]: the rules
 //! * [`chains`]: versions, hashes, times and writers of every aggregate
 //! * [`catalogue`]: skills and policies at each position, and the time of each change
-//! * [`auditor`], [`books`]: the auditor, and the state that executions share
-//! * [`execution`], [`step`]: the model of one execution; [`decided`]: how fresh an executor's facts must be
-//! * [`planning`], [`questions`], [`votes`], [`starts`], [`ends`], [`resolving`], [`ending`]: the preconditions of
+//! * [`auditor`], [`shared_state`]: the auditor, and the state that executions share
+//! * [`execution`], [`step`]: the model of one execution; [`decision_time`]: how fresh an executor's facts must be
+//! * [`planning`], [`proposals`], [`votes`], [`starts`], [`step_outcomes`], [`resolution`], [`termination`]: the preconditions of
 //!   each event
 //! * [`holds`]: holds at each position, and the steps that wait for them
 //! * [`lists`]: the steps for the items of a list
 //! * [`schedules`]: the runs of each schedule
-//! * [`undoing`]: the rollback of a stopping run
-//! * [`rests`]: the timers that an idle execution needs
-//! * [`dispatches`], [`promise`], [`promises`]: requests to workers, and responses to callers
+//! * [`compensation`]: the rollback of a stopping run
+//! * [`idle`]: the timers that an idle execution needs
+//! * [`dispatches`], [`confirmation`], [`durability`]: requests to workers, and responses to callers
 
 mod auditor;
-mod books;
 mod catalogue;
 mod chains;
-mod decided;
+mod compensation;
+mod confirmation;
+mod decision_time;
 mod dispatches;
-mod ending;
-mod ends;
+mod durability;
 mod execution;
 mod holds;
+mod idle;
 mod lists;
 mod planning;
-mod promise;
-mod promises;
-mod questions;
-mod resolving;
-mod rests;
+mod proposals;
+mod resolution;
 mod rule;
 mod schedules;
+mod shared_state;
 mod starts;
 mod step;
-mod undoing;
+mod step_outcomes;
+mod termination;
 mod votes;
 
-pub use auditor::Auditor;
-pub use dispatches::Dispatch;
-pub use promise::{Confirmation, Pauses};
-pub use rule::{Rule, Violation};
+pub use self::{
+    auditor::Auditor,
+    confirmation::{Confirmation, Pauses},
+    dispatches::Dispatch,
+    rule::{Rule, Violation},
+};

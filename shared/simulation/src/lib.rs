@@ -8,32 +8,32 @@
 //! The services are deliberately not modeled. The production code runs here, with a different clock, source of
 //! randomness and implementation of `Journal`.
 //!
-//! * [`script`], [`draw`], [`chance`]: the actions to run, generated from a seed or read from a file
-//! * [`world`], [`processes`], [`people`], [`workers`], [`shop`]: the participants
-//! * [`wire`], [`sea`]: the simulated network, process faults and time
-//! * [`audit`], [`read_model`], [`seen`]: the invariants, and the observations that they are checked against
+//! * [`script`], [`generate`], [`rng`]: the actions to run, generated from a seed or read from a file
+//! * [`world`], [`processes`], [`users`], [`workers`], [`shop`]: the participants
+//! * [`connection`], [`network`]: the simulated network, process faults and time
+//! * [`audit`], [`read_model`], [`observer`]: the invariants, and the observations that they are checked against
 //! * [`oracle`]: the guarantees for effects; [`features`]: the features that each execution combined
 //! * [`run`], [`shrink`], [`coverage`], [`transcript`]: running many simulations and reporting the results
 
 pub mod audit;
-pub mod chance;
+pub mod connection;
 pub mod coverage;
-pub mod draw;
 pub mod features;
+pub mod generate;
+pub mod network;
+pub mod observer;
 pub mod oracle;
-pub mod people;
 #[cfg(feature = "failpoints")]
 #[cfg(feature = "planted")]
 pub mod planted;
 pub mod processes;
 pub mod read_model;
+pub mod rng;
 pub mod run;
 pub mod script;
-pub mod sea;
-pub mod seen;
 pub mod shop;
 pub mod shrink;
 pub mod transcript;
-pub mod wire;
+pub mod users;
 pub mod workers;
 pub mod world;

@@ -11,7 +11,7 @@ use std::{
 use clap::{Args, Parser, Subcommand};
 use policy::verifier::PolicyEvaluator;
 use simulation::{
-    draw,
+    generate,
     run::{self, SimulationBatch, Summary},
     script::Script,
     world,
@@ -87,7 +87,7 @@ fn main() -> ExitCode {
     match verb {
         None => many(&worlds),
         Some(Verb::Script { seed }) => {
-            print!("{}", draw::script(seed));
+            print!("{}", generate::script(seed));
             ExitCode::SUCCESS
         }
         #[cfg(feature = "planted")]
@@ -107,7 +107,7 @@ fn main() -> ExitCode {
 fn read(what: &str) -> anyhow::Result<Script> {
     use anyhow::Context as _;
     if let Ok(seed) = what.parse() {
-        return Ok(draw::script(seed));
+        return Ok(generate::script(seed));
     }
     let path = PathBuf::from(what);
     let text = std::fs::read_to_string(&path)

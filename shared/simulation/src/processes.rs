@@ -14,7 +14,7 @@ use axum::Router;
 use contracts::{event::Service, time::Timestamp};
 use edge::{
     config::{Config, QUEUED_MAX_DEFAULT},
-    http::door::{Authenticator, Limits},
+    http::admission::{Authenticator, Limits},
 };
 use host::{clock::Ambient, process::Host};
 use journal::{delivery::ACK_WAIT, jetstream::BrokerTls, memory::MemoryJournal};
@@ -27,12 +27,12 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    chance::{SeededRng, hash_label},
+    connection::{ExitReason, FaultyJournal, ProcessExit, ProcessLink, Supervisor},
+    network::Network,
+    observer::Observer,
+    rng::{SeededRng, hash_label},
     script::{INSTANCES, Instance},
-    sea::Network,
-    seen::Observer,
     shop::SHOP_FIXTURE,
-    wire::{ExitReason, FaultyJournal, ProcessExit, ProcessLink, Supervisor},
 };
 
 /// The minimum and maximum delay before the supervisor restarts a killed process, in milliseconds.

@@ -4,11 +4,18 @@
 //! The expected verdict, its tier and the approval requirement come from the same function that the projection
 //! uses. For these, the check covers only how they are written to SQL.
 //!
-//! * `portions`: delivers the log to the projection in random, interleaved batches
-//! * `life`: one run of the projector process, and how it ends
-//! * `place`: the database directory, and the files that a killed process leaves
+//! * `batching`: delivers the log to the projection in random, interleaved batches
+//! * `projector_run`: one run of the projector process, and how it ends
+//! * `database_dir`: the database directory, and the files that a killed process leaves
 //! * `expected`: the expected rows, derived from the events alone
 //! * `rows`: the actual rows, and the first difference
+
+mod batching;
+mod database_dir;
+mod difference;
+mod expected;
+mod projector_run;
+mod rows;
 
 use std::path::Path;
 
@@ -18,18 +25,11 @@ use projector::database::write;
 use sqlx::{ConnectOptions as _, Connection as _, sqlite::SqliteConnectOptions};
 
 use self::{
+    database_dir::DatabaseDir,
     difference::Difference,
-    life::{CrashPoint, ProjectorRun, RunEnd, end_positions},
-    place::DatabaseDir,
+    projector_run::{CrashPoint, ProjectorRun, RunEnd, end_positions},
 };
-use crate::chance::{SeededRng, hash_label};
-
-mod difference;
-mod expected;
-mod life;
-mod place;
-mod portions;
-mod rows;
+use crate::rng::{SeededRng, hash_label};
 
 /// The maximum number of projector crashes per history.
 const CRASHES_MAX: u64 = 4;

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::{
     audit::{Rule, Violation},
     coverage::Coverage,
-    draw, read_model,
+    generate, read_model,
     script::Script,
     shrink::shrink,
     world,
@@ -108,7 +108,7 @@ struct SeedResult {
 
 fn run_seed(worlds: SimulationBatch, number: u64, judge: &Arc<PolicyEvaluator>) -> SeedResult {
     let seed = worlds.from.wrapping_add(number);
-    let script = draw::script(seed);
+    let script = generate::script(seed);
     let outcome = world::run(&script, judge, false);
     let violation = outcome.violation.or_else(|| {
         let compares = worlds.read_model_every > 0 && seed.is_multiple_of(worlds.read_model_every);

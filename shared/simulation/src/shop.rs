@@ -199,7 +199,7 @@ const PUBLISHER_SEED: [u8; 32] = [7; 32];
 const UNTRUSTED_SEED: [u8; 32] = [8; 32];
 
 fn bundle(kind: Bundle) -> bundle::Bundle {
-    let shipped = policy::shipped::default_bundle();
+    let shipped = policy::defaults::default_bundle();
     let policies = shipped.policies.into_iter().map(|(name, text)| {
         let text = text.replace(
             "@reason(",

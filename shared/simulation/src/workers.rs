@@ -21,13 +21,13 @@ use tokio::time::{Duration, sleep};
 
 use crate::{
     audit::Dispatch,
-    chance::{SeededRng, hash_label},
+    connection::SendTime,
+    observer::Observer,
     oracle::Effect,
-    people::{Report, SimulatedUsers},
+    rng::{SeededRng, hash_label},
     script::{Script, Workers},
-    seen::Observer,
     shop::{DEFERRED_STEP, MAIL, SHOP, payments::SHIP},
-    wire::SendTime,
+    users::{Report, SimulatedUsers},
 };
 
 /// The fields of a request that a worker reads.

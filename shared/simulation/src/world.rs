@@ -19,18 +19,19 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     audit::Violation,
-    chance::{SeededRng, hash_label},
     coverage::{Coverage, phase},
-    draw::MINUTE_ENDS_MS,
-    people::{SimulatedUsers, holds::awaited_hold, open_block},
+    generate::MINUTE_ENDS_MS,
+    network::{Network, START_TIME},
+    observer::Observer,
     processes::Processes,
+    rng::{SeededRng, hash_label},
     script::{
         Action, Bundle, Control, EndingBehavior, ExecutionName, HoldTarget, LatencyProfile, Person,
         RedeliveryScope, ReviewedContent, Script, Skill, TimedAction, Vote, When, Workers,
     },
-    sea::{Network, START_TIME},
-    seen::Observer,
-    shop, workers,
+    shop,
+    users::{SimulatedUsers, holds::awaited_hold, open_block},
+    workers,
 };
 
 /// The maximum time from the last fault until everything has finished, in milliseconds. Skipped idle time does not
@@ -99,6 +100,7 @@ static CATALOGUE: LazyLock<Vec<Raw>> = LazyLock::new(|| {
             via: 1,
         },
     ];
+
     let script = Script {
         seed: 0,
         latency: LatencyProfile::Prompt,

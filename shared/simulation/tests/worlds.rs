@@ -13,7 +13,7 @@ use std::{path::Path, sync::Arc};
 use expect_test::expect_file;
 use policy::verifier::PolicyEvaluator;
 use simulation::{
-    draw,
+    generate,
     run::{self, SimulationBatch},
     script::Script,
     world,
@@ -40,7 +40,7 @@ fn seeded_simulations_violate_no_rule() {
 #[test]
 fn a_seed_always_produces_the_same_history() {
     for seed in [3, 17, 4711] {
-        let script = draw::script(seed);
+        let script = generate::script(seed);
         // The `PolicyEvaluator` cache is empty in the first run and warm in the second, which must make no difference.
         let judge = Arc::new(PolicyEvaluator::default());
         let first = world::run(&script, &judge, true).transcript;
@@ -52,7 +52,7 @@ fn a_seed_always_produces_the_same_history() {
 #[test]
 fn a_script_round_trips_through_its_text_form() {
     for seed in 0..500 {
-        let script = draw::script(seed);
+        let script = generate::script(seed);
         let read: Script = script.to_string().parse().unwrap();
         assert_eq!(read, script);
     }

@@ -1,8 +1,11 @@
 //! Key formats: public keys as SPKI or raw bytes, and Ed25519 private keys as PKCS #8 in PEM.
 
+mod encoding;
 mod public;
-mod spelling;
 
+pub use self::public::{
+    Algorithm, BadSignature, InvalidPublicKey, PublicKey, public_key_from_text,
+};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use ed25519_dalek::{
     SigningKey, VerifyingKey,
@@ -11,8 +14,6 @@ use ed25519_dalek::{
         spki::der::{pem::LineEnding, zeroize::Zeroizing},
     },
 };
-
-pub use public::{Algorithm, BadSignature, InvalidPublicKey, PublicKey, public_key_from_text};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(

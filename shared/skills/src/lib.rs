@@ -9,13 +9,13 @@
 //! * [`signature`]: creates and verifies signatures
 //! * [`entry_point`]: the addresses at which skills are called
 //! * [`mod@verify`]: runs all checks and reports all findings at once
-//! * [`fault`]: the findings and their codes
+//! * [`manifest_error`]: the findings and their codes
 //! * [`mod@review`]: authoring errors that block the installation of a new manifest
 
 pub mod canonical;
 pub mod entry_point;
-pub mod fault;
 pub mod key;
+pub mod manifest_error;
 pub mod review;
 pub mod signature;
 pub mod verify;

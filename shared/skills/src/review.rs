@@ -24,7 +24,7 @@ use contracts::{
 use serde_json::{Map, Value};
 
 use crate::{
-    fault::{Code, ManifestError},
+    manifest_error::{Code, ManifestError},
     verify::manifest_errors,
 };
 

@@ -9,8 +9,8 @@ use ed25519_dalek::{Signer, SigningKey};
 
 use crate::{
     canonical::{NoCanonicalForm, canonical_bytes},
-    fault::ManifestError,
     key::{self, Algorithm, BadSignature, InvalidPublicKey, PublicKey},
+    manifest_error::ManifestError,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -12,12 +12,11 @@ use contracts::{
     time::Timestamp,
 };
 
+pub use self::compatibility::Runtime;
 use crate::{
     canonical,
-    fault::{Code, ManifestError},
+    manifest_error::{Code, ManifestError},
 };
-
-pub use compatibility::Runtime;
 
 /// The input of `controlPlane.skill.install` and `.verify`.
 #[derive(Debug, Clone, Copy)]

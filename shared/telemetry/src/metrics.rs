@@ -4,7 +4,7 @@
 //! Label values come from closed sets, as a `&'static str` or a stream ID, so caller input can never create a
 //! series. Execution and user IDs appear in traces and logs instead.
 //!
-//! * [`described`]: metric names and descriptions, and the committed table of all metrics
+//! * [`registry`]: metric names and descriptions, and the committed table of all metrics
 //! * [`log`], [`decisions`], [`consumption`]: event log usage, in every service
 //! * [`requests`]: operations over HTTP and NATS
 //! * [`executor`], [`read_model`], [`archiving`], [`notices`]: metrics specific to the executor, projector and notifier
@@ -15,11 +15,11 @@
 pub mod archiving;
 pub mod consumption;
 pub mod decisions;
-pub mod described;
-pub mod driving;
+pub mod executor;
 pub mod log;
 pub mod notices;
-pub mod reading;
+pub mod read_model;
+pub mod registry;
 pub mod requests;
 pub mod spans;
 
@@ -40,11 +40,11 @@ use self::{
     archiving::ArchiveMetrics,
     consumption::Consumption,
     decisions::Decisions,
-    described::{Description, MetricRegistry},
-    driving::ExecutorMetrics,
+    executor::ExecutorMetrics,
     log::Log,
     notices::Notices,
-    reading::ReadModelMetrics,
+    read_model::ReadModelMetrics,
+    registry::{Description, MetricRegistry},
     requests::Requests,
     spans::Spans,
 };

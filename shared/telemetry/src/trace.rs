@@ -17,26 +17,26 @@
 //! without a trace.
 //!
 //! * [`span`]: spans and their IDs
-//! * [`told`]: the span of an event
+//! * [`event_span`]: the span of an event
 //! * [`settings`]: exporter configuration
 //! * [`export`]: exports spans to a collector with the OpenTelemetry SDK
 //! * `collector`, `lost`: collector responses and reporting of dropped spans
 
 mod collector;
+mod dropped;
+pub mod event_span;
 pub mod export;
-mod lost;
 pub mod settings;
 pub mod span;
-pub mod told;
+
+use contracts::{canonical::Digest, ids::ExecutionId};
+use opentelemetry::trace::TraceState;
 
 /// Types from the `opentelemetry` crate that services need to create their own spans.
 pub use opentelemetry::{
     KeyValue,
     trace::{SpanContext, SpanId, SpanKind},
 };
-
-use contracts::{canonical::Digest, ids::ExecutionId};
-use opentelemetry::trace::TraceState;
 
 /// Returns a W3C `traceparent` to store: the caller's if it is well-formed, and otherwise one derived from the
 /// execution.

@@ -9,7 +9,7 @@ use std::{
 
 use client::failure::Failure;
 use compiler::input::parse_with_schema;
-use contracts::canonical::reading::{Reader, file, places, text};
+use contracts::canonical::parsing::{Reader, file, locations, text};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -80,7 +80,7 @@ impl InputText {
         })?;
         parse_with_schema(schema, &value).map_err(|findings| {
             let faults = findings.iter().map(|found| {
-                let line = (!self.is_converted).then(|| places::line(&self.text, &found.path));
+                let line = (!self.is_converted).then(|| locations::line(&self.text, &found.path));
                 let line = line.map(|it| format!("line {it}, ")).unwrap_or_default();
                 format!("{line}`{}`: {}", found.path, found.message)
             });

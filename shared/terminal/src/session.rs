@@ -8,7 +8,7 @@ use client::{
     api::{Api, ApiTransport},
     context::{
         Context, DEFAULT_FILE,
-        kept::{ContextStore, is_valid_name},
+        store::{ContextStore, is_valid_name},
     },
     failure::Failure,
 };

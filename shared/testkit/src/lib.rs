@@ -7,14 +7,14 @@
 //! * [`relay`]: a connection to a server that can be delayed, silenced or dropped
 //! * [`issuer`]: an identity provider with its keys and tokens
 //! * [`authority`]: a certificate authority and its certificates
-//! * [`guest`]: a client that tests the permissions of a broker user
+//! * [`user_client`]: a client that tests the permissions of a broker user
 //! * [`stub`]: a broker that only announces a version
 #![expect(clippy::panic, reason = "a test fails by panicking")]
 
 pub mod authority;
-pub mod guest;
 pub mod issuer;
 pub mod nats;
 pub mod process;
 pub mod relay;
 pub mod stub;
+pub mod user_client;

@@ -1,4 +1,4 @@
-//! Calls and replies that are too large for one message. `shared/skills/README.md` defines the protocol.
+//! Calls and replies that are too large for one message. `shared/docs/reference/worker-protocol.md` defines the protocol.
 //!
 //! A worker may only respond to requests, so the executor drives both directions. Each transfer has its own
 //! subject, which keeps all its chunks on one worker of the queue group.

@@ -13,8 +13,8 @@ use local::up::{
     broker::{self, Broker},
     child::{ChildSpec, Children},
     directory::Directory,
-    ground::LocalSetup,
-    sign::{ReadinessCheck, broker_address},
+    readiness::{ReadinessCheck, broker_address},
+    setup::LocalSetup,
 };
 use ops::users::Passwords;
 use tokio::net::TcpSocket;

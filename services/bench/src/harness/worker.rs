@@ -11,7 +11,7 @@ use local::up::{
     bootstrap::PUBLISHER,
     child::{ChildSpec, Children},
     directory::Directory,
-    sign::ReadinessCheck,
+    readiness::ReadinessCheck,
 };
 use ops::{
     keys::{self, DEVELOPMENT},

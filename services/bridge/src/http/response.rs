@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use contracts::canonical::reading::{Reader, text};
+use contracts::canonical::parsing::{Reader, text};
 use encoding_rs::Encoding;
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use reqwest::{

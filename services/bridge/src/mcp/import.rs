@@ -15,8 +15,8 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::{
+    connection::{McpConnection, OpenError, list_tools},
     endpoint::Endpoint,
-    link::{McpConnection, OpenError, list_tools},
 };
 use crate::{
     file::{BridgeFileError, McpAction, McpMethod, McpServer, McpTools, Tools},

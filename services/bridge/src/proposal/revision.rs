@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Proposal, artifact_digest,
-    earlier::{EarlierVersions, is_same_server},
+    earlier_versions::{EarlierVersions, is_same_server},
     entry_point,
     merging::{Change, compare, merge},
     splitting,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Add};
 
 use compiler::schema::{self, manifest_patterns_bytes_max};
-use contracts::{canonical::reading::Reader, events::RULES_VERSION, size::INPUT_BYTES_MAX};
+use contracts::{canonical::parsing::Reader, events::RULES_VERSION, size::INPUT_BYTES_MAX};
 use serde_json::Value;
 
 /// The limits on the actions of one manifest. They reserve 5% of an installation request for the rest of the

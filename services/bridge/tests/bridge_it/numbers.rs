@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::{Router, http::StatusCode, response::IntoResponse as _, routing::post};
 use bridge::mcp::{import, numbers::without_lone_surrogates};
-use contracts::canonical::{decimal, reading::Reader};
+use contracts::canonical::{decimal, parsing::Reader};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use worker::Reply;
@@ -22,6 +22,7 @@ while IFS= read -r message; do
     id=$(printf '%s\n' "$message" | sed -n 's/.*"id":\([0-9]*\).*/\1/p')
     case $message in
     *'"initialize"'*) result="\"result\":$1" ;;
+
     *'"tools/list"'*) result="\"result\":$2" ;;
     *"$3"* | *short*) result="\"result\":{\"content\":[],\"structuredContent\":$3}" ;;
     *'"id":'*) result='"error":{"code":-32601,"message":"unknown"}' ;;

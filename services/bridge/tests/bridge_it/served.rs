@@ -12,8 +12,8 @@ use bridge::{
 use contracts::time::Timestamp;
 use serde_json::json;
 use testkit::{
-    guest::{ReceivedMessage, UserClient},
     nats::{NatsServer, ServerOptions},
+    user_client::{ReceivedMessage, UserClient},
 };
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

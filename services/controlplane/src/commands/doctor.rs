@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use client::failure::Failure;
 use ops::doctor::{
-    addresses, broker, certificates, clocks, disk,
+    access, addresses, broker, certificates, clocks, disk,
     finding::{Finding, State},
-    incidents, people, permissions,
+    incidents, permissions,
     setup::{Args, Setup},
     workers,
 };
@@ -66,7 +66,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
             },
             Group {
                 about: "people",
-                findings: people::check(&setup, &broker, &global.command_prefix()).await?,
+                findings: access::check(&setup, &broker, &global.command_prefix()).await?,
             },
             Group {
                 about: "workers",

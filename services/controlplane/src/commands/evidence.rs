@@ -1,7 +1,6 @@
 //! `evidence checkpoint|get|verify`: lets third parties verify that the log has not been altered.
 //!
 //! * [`verify`]: verifies the output of `get`
-//! * [`shown`]: reads the events in the evidence and identifies altered ones
 
 mod verify;
 
@@ -20,7 +19,7 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::Checkpoint,
-    growth::{self, Inconsistency},
+    consistency::{self, Inconsistency},
 };
 use terminal::{
     screen::{count, print_line, sanitize_text},
@@ -116,7 +115,7 @@ async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Res
     let (now, output) = fetch_checkpoint(global, keys, before.as_ref()).await?;
     if let Some(before) = &before {
         let proofs = output.consistency.clone().unwrap_or_default();
-        let breaks = growth::find_inconsistencies(before, &now, &proofs);
+        let breaks = consistency::find_inconsistencies(before, &now, &proofs);
         if !breaks.is_empty() {
             return Err(inconsistency_error(file, &output, &breaks));
         }

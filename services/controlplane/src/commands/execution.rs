@@ -6,13 +6,13 @@
 //! * [`run`]: pause, resume and retry
 //! * [`resolve`]: records the actual outcome of a step
 //! * [`correct`]: replaces a step's inputs
-//! * [`tell`]: signals and comments
-//! * [`many`]: bulk operations
+//! * [`messages`]: signals and comments
+//! * [`bulk`]: bulk operations
 
+mod bulk;
 mod correct;
 mod explain;
 pub mod list;
-mod many;
 mod messages;
 mod resolve;
 mod run;
@@ -32,8 +32,8 @@ use contracts::{
 use terminal::session::GlobalArgs;
 
 use self::{
+    bulk::{BulkOperation, SelectionArgs},
     list::parse_mode,
-    many::{BulkOperation, SelectionArgs},
     view::{render_execution, render_values},
 };
 use crate::output::watch;
@@ -159,15 +159,15 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         Command::Start { execution, mode } => start(global, execution, mode).await,
         Command::Cancel { which, reason } => match which.single_execution() {
             Some(execution) => cancel(global, execution, reason).await,
-            None => many::run(BulkOperation::Cancel, *which, reason, global).await,
+            None => bulk::run(BulkOperation::Cancel, *which, reason, global).await,
         },
         Command::Pause { which, reason } => match which.single_execution() {
             Some(execution) => run::pause(global, execution, reason).await,
-            None => many::run(BulkOperation::Pause, *which, reason, global).await,
+            None => bulk::run(BulkOperation::Pause, *which, reason, global).await,
         },
         Command::Resume { which } => match which.single_execution() {
             Some(execution) => run::resume(global, execution).await,
-            None => many::run(BulkOperation::Resume, *which, None, global).await,
+            None => bulk::run(BulkOperation::Resume, *which, None, global).await,
         },
         Command::Retry {
             which,
@@ -185,7 +185,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 run::retry(global, execution, reason, changes).await
             }
             None if confirm.is_empty() && from.is_none() && inputs.is_none() => {
-                many::run(BulkOperation::Retry, *which, reason, global).await
+                bulk::run(BulkOperation::Retry, *which, reason, global).await
             }
             None => Err(Failure::Usage(
                 "`--confirm`, `--from` and `--inputs` apply to a single execution: specify exactly one"

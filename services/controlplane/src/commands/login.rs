@@ -13,7 +13,7 @@ use client::{
     api::Api,
     context::{
         Context, Identity, absolute,
-        kept::{ContextStore, is_valid_name},
+        store::{ContextStore, is_valid_name},
     },
     failure::Failure,
 };

@@ -220,7 +220,7 @@ async fn check(global: &GlobalArgs, bundle: &Bundle) -> Result<(), Failure> {
     if findings.is_empty() {
         warnings.extend(policy_references::warnings_if_reachable(global, bundle).await);
     }
-    let limits = ::policy::limits::told::bundle_budgets(bundle);
+    let limits = ::policy::limits::describe::bundle_budgets(bundle);
     let report =
         json!({ "hash": hash, "findings": findings, "warnings": warnings, "limits": limits });
     screen.print_result(&report, || {
@@ -249,7 +249,7 @@ async fn check(global: &GlobalArgs, bundle: &Bundle) -> Result<(), Failure> {
 
 /// Prints or writes the default bundle, set to trust the keys of this control plane's publishers.
 fn default(global: &GlobalArgs, write: Option<&Path>) -> Result<(), Failure> {
-    let mut bundle = ::policy::shipped::default_bundle();
+    let mut bundle = ::policy::defaults::default_bundle();
     let keys = global.context().ok().and_then(|context| context.keys);
     if let Some(keys) = keys {
         bundle.trust = ops::keys::load_trust(&keys)?;

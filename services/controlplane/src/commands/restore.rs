@@ -11,7 +11,7 @@ use std::{
 
 use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
-use local::up::{self, broker, child::Children, directory::Directory, ground::LocalSetup};
+use local::up::{self, broker, child::Children, directory::Directory, setup::LocalSetup};
 use ops::{
     backup::{
         Backup,

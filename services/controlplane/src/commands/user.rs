@@ -1,7 +1,5 @@
 //! `user add|list|rotate|revoke`: manages the principals that may use the API. These commands edit the principals
 //! file, which intake and the projector reload when it changes.
-//!
-//! * [`missing`]: finds approvers that policies require but that do not exist
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +9,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use auth::principals::{Credential, Document, given::AssignableGrant, token_hash};
+use auth::principals::{Credential, Document, assignable::AssignableGrant, token_hash};
 use client::{
     context::Identity,
     failure::Failure,

@@ -10,7 +10,7 @@ use host::clock::{Ambient as _, System};
 use mcp::catalogue;
 use policy::{
     engine::Engine,
-    limits::{BUILT_IN_KEYS, restarts},
+    limits::{BUILT_IN_KEYS, resets},
 };
 use terminal::session::GlobalArgs;
 
@@ -54,7 +54,7 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     if !bundle.limits.is_empty()
         && let Ok(active) = client::calls::policy(api, None, None).await
     {
-        warnings = restarts::warnings(&active.bundle, bundle, System.now());
+        warnings = resets::warnings(&active.bundle, bundle, System.now());
     }
     warnings.extend(unmatched_rule_warnings(api, bundle).await);
     warnings

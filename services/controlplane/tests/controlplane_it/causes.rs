@@ -10,9 +10,9 @@ use contracts::{
 use serde_json::{Value, json};
 
 use crate::{
-    doors::{Door, Said, WORKSPACE},
     every_error::Around,
     stage::{Stage, assisted, desk, echo, foreign, installation, intent, manifest},
+    transports::{Door, Said, WORKSPACE},
 };
 
 const NOBODY: &str = "0198f3b1-0000-7000-8000-000000000000";

@@ -9,15 +9,15 @@ use contracts::{
     problem::Code,
     registry::OperationName,
 };
-use edge::http::door::Limits;
+use edge::http::admission::Limits;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
     causes::{Cause, Request, cause, request},
-    doors::{Door, PATIENCE, Said, TRACE_ID, TRACEPARENT, WORKSPACE},
-    held_back::{OneTooMany, Stopped},
+    hold_commands::{OneTooMany, Stopped},
     stage::{Blocked, Stage, echo, intent},
+    transports::{Door, PATIENCE, Said, TRACE_ID, TRACEPARENT, WORKSPACE},
 };
 
 /// The executions that most requests refer to.

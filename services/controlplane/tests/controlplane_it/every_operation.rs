@@ -1,6 +1,6 @@
 //! Every operation over every transport: the same request gets the same response or the same rejection.
 
-mod refusals;
+mod rejections;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use self::refusals::refused;
 use crate::{
     causes::yearly,
-    conforming::check_answer,
-    doors::{Door, Said, TRACE_ID, WORKSPACE, shape},
-    operating::raised,
+    conformance::check_answer,
+    operations::raised,
     stage::{Blocked, Stage, assisted, bundle, echo, installation, intent, manifest},
+    transports::{Door, Said, TRACE_ID, WORKSPACE, shape},
 };
 
 /// An ID that no object has.

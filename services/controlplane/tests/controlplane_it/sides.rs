@@ -8,7 +8,7 @@ use std::{
 use contracts::registry::OperationName;
 use serde_json::{Value, json};
 
-use crate::doors::{Newcomer, Said};
+use crate::transports::{Newcomer, Said};
 
 /// The roles of the users in each workspace, with their `user add` options. A user's name is the role followed by
 /// the workspace's marker.

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::{asking::wait_until, world::World};
+use crate::{submitting::wait_until, world::World};
 
 /// Returns a manifest signed by Node.js with an RSA key, and the trust settings for its publisher.
 fn foreign() -> (Value, Value) {

@@ -18,11 +18,10 @@ use skills::{
     signature::{Validity, sign},
 };
 use tempfile::TempDir;
-use testkit::guest::UserClient;
-
+use testkit::user_client::UserClient;
 use tokio::time::Instant;
 
-use crate::doors::{Doors, Newcomer, PATIENCE, WORKSPACE};
+use crate::transports::{Doors, Newcomer, PATIENCE, WORKSPACE};
 
 const SIGNER: [u8; 32] = [7; 32];
 
@@ -305,7 +304,7 @@ pub fn bundle() -> Bundle {
 /// Returns the default bundle, extended to trust the publisher that signs in these tests.
 #[must_use]
 pub fn trusting() -> Bundle {
-    let mut bundle = policy::shipped::default_bundle();
+    let mut bundle = policy::defaults::default_bundle();
     bundle.trust.publishers.push(TrustedPublisher {
         id: PUBLISHER.to_owned(),
         provenances: [PROVENANCE.to_owned()].into(),
@@ -321,6 +320,7 @@ pub fn trusting() -> Bundle {
 /// Manifests signed by Node.js, most with a single defect, and the trust settings for their publishers.
 static FOREIGN: LazyLock<Value> = LazyLock::new(|| {
     let table = include_str!("../../../../shared/skills/tests/skills/foreign/cases.json");
+
     serde_json::from_str(table).unwrap()
 });
 

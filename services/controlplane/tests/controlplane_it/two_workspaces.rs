@@ -20,10 +20,10 @@ use skills::{
 use tokio::time::Instant;
 
 use crate::{
-    doors::{Door, Doors, Newcomer, PATIENCE, Said},
-    overhearing::{Ears, is_refused_by_the_broker, tries_what_is_anothers},
+    republishing::{Ears, is_refused_by_the_broker, tries_what_is_anothers},
     sides::{Ids, NAMES_NOTHING, Side, asked_of, telling, told},
     stage::{installation, manifest, trusting},
+    transports::{Door, Doors, Newcomer, PATIENCE, Said},
 };
 
 /// The number of random operations per workspace if no duration is set.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::{
-    asking::wait_until,
+    submitting::wait_until,
     world::{Answer, STOP_WITHIN, World, directory, type_in},
 };
 

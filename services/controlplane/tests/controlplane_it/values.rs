@@ -9,11 +9,11 @@ use std::{
 
 use contracts::size::{INPUT_BYTES_MAX, RESULT_BYTES_MAX};
 use serde_json::{Value, json};
-use testkit::guest::UserClient;
+use testkit::user_client::UserClient;
 use tokio::{runtime, sync::oneshot};
 use worker::{Call, Failure, Limits, Reply, Response, Worker};
 
-use crate::{asking::wait_until, world::World};
+use crate::{submitting::wait_until, world::World};
 
 /// A control plane with two skills: `kit`, served by the Rust worker kit, and `plain`, whose worker supports no
 /// protocol extensions.

@@ -1,4 +1,4 @@
-//! One request to a worker and its reply, chunked if they are too large for one message. `shared/skills/README.md`
+//! One request to a worker and its reply, chunked if they are too large for one message. `shared/docs/reference/worker-protocol.md`
 //! defines the protocol.
 //!
 //! A large call is announced on a subject that only workers with this extension subscribe to. It can have no effect
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use contracts::{events::executor::EffectOutcome, size::RESULT_BYTES_MAX};
-use domain::execution::ending::{CALL_LOST, Failure};
+use domain::execution::attempt_outcome::{CALL_LOST, Failure};
 use journal::{
     Journal,
     presence::{SubscriptionStatus, query_subscribers},

@@ -2,11 +2,11 @@
 
 use compiler::binding::json_size;
 use contracts::{
-    canonical::{decimal, reading::Reader},
+    canonical::{decimal, parsing::Reader},
     events::executor::{EffectOutcome, Unavailable},
     size::RESULT_BYTES_MAX,
 };
-use domain::execution::ending::{
+use domain::execution::attempt_outcome::{
     ACCEPTED_MS_DEFAULT, CODE_CHARS_MAX, Failure, MESSAGE_CHARS_MAX, WorkerSuccess,
     worker_error_code,
 };

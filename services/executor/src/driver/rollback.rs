@@ -8,7 +8,7 @@ use domain::{
 use host::{
     incident::{self, Incident},
     process::Host,
-    trouble::ProcessingError,
+    processing_error::ProcessingError,
 };
 
 /// The maximum number of failures listed in one incident. `execution.get` returns all of them.

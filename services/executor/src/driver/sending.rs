@@ -12,7 +12,7 @@ use domain::{
     catalogue::Catalogue,
     execution::{ExecutionState, Step, steps},
 };
-use host::{catalogue::ConfirmedCatalogue, failpoint, trouble::ProcessingError};
+use host::{catalogue::ConfirmedCatalogue, failpoint, processing_error::ProcessingError};
 use tokio::time::Instant;
 
 use super::{Driver, FACTS_AGE_MAX};

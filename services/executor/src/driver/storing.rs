@@ -10,13 +10,13 @@ use domain::execution::Execution;
 use host::{
     catalogue::ConfirmedCatalogue,
     failpoint,
-    trouble::ProcessingError,
+    processing_error::ProcessingError,
     write::{self, WriteError, Writer},
 };
 use journal::{append::BATCH_EVENTS_MAX, history::ReadConsistency};
-use telemetry::trace::told::Parent;
+use telemetry::trace::event_span::Parent;
 
-use super::{Driver, FACTS_AGE_MAX, deciding::DecisionContext};
+use super::{Driver, FACTS_AGE_MAX, decision_context::DecisionContext};
 use crate::held::CausingWake;
 
 /// The largest event whose values may be duplicated in memory. For larger events, a new copy of the state is made,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use contracts::{event::Service, time::Timestamp};
 use domain::execution::waits::{self, HOLD_LIFTED, RemoteAttempt, Wait};
-use host::{catalogue::ConfirmedCatalogue, failpoint, trouble::ProcessingError};
+use host::{catalogue::ConfirmedCatalogue, failpoint, processing_error::ProcessingError};
 use journal::timer::Timer;
 use tokio::time::Instant;
 

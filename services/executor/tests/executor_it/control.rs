@@ -7,7 +7,7 @@ use domain::execution::Execution;
 use serde_json::{Value, json};
 
 use super::{
-    door::{ANN, Door},
+    api_client::{ANN, Door},
     worker::Worker,
     world::{World, intent, names},
 };

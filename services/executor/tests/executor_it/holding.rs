@@ -10,7 +10,7 @@ use contracts::{
 use serde_json::{Value, json};
 
 use super::{
-    door::{ANN, Door},
+    api_client::{ANN, Door},
     worker::Worker,
     world::{World, intent, names, workspace},
 };

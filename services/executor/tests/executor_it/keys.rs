@@ -6,7 +6,7 @@ use contracts::{event::EventName, ids::ExecutionId};
 use serde_json::{Value, json};
 
 use super::{
-    door::{Door, SAM},
+    api_client::{Door, SAM},
     worker::Worker,
     world::{World, names, trusting},
 };

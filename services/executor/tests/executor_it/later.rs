@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use super::{
-    door::{ANN, Door, SAM},
+    api_client::{ANN, Door, SAM},
     world::{World, intent, names, workspace},
 };
 

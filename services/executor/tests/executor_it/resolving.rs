@@ -12,7 +12,7 @@ use testkit::process::{Process, binary};
 use tokio::{net::TcpListener, sync::watch};
 
 use super::{
-    door::{ANN, Door},
+    api_client::{ANN, Door},
     world::{World, intent, names},
 };
 

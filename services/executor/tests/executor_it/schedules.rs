@@ -21,7 +21,7 @@ use contracts::{
 use serde_json::{Value, json};
 
 use super::{
-    door::Door,
+    api_client::Door,
     worker::Worker,
     world::{World, actor, names, now, workspace},
 };

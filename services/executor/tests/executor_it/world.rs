@@ -567,7 +567,7 @@ pub fn key() -> ed25519_dalek::SigningKey {
 
 /// Returns the default policy bundle with the publisher of `shop` added as trusted.
 pub fn trusting() -> Bundle {
-    let mut bundle = ::policy::shipped::default_bundle();
+    let mut bundle = ::policy::defaults::default_bundle();
     bundle.trust.publishers.push(TrustedPublisher {
         id: "tests".to_owned(),
         provenances: ["source".to_owned()].into(),

@@ -22,14 +22,14 @@ use domain::{
     execution::Execution,
     schedule::{Definition, Schedule, run, timing::Timing},
 };
-use edge::http::door::{Caller, Preauthenticated};
+use edge::http::admission::{Caller, Preauthenticated};
 use host::{
     aggregate::load_confirmed,
     engine::{self, MessageHandler},
     failpoint,
     incident::{self, Incident},
     process::Host,
-    trouble::ProcessingError,
+    processing_error::ProcessingError,
     wake::Wake,
 };
 use journal::{
@@ -42,7 +42,7 @@ use telemetry::logging;
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    Intake, call::Call, event::is_transient, history::History, intent, refusal::IntoProblem,
+    Intake, call::Call, error_response::IntoProblem, event::is_transient, history::History, intent,
 };
 
 /// The incident codes for schedules.

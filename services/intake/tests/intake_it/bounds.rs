@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use contracts::{event::Service, position::StreamId, problem::Code};
-use edge::http::{door::Limits, server::ConnectionLimits};
+use edge::http::{admission::Limits, server::ConnectionLimits};
 use journal::delivery::{ConsumerSpec, Purpose};
 use serde_json::json;
 use tokio::{

@@ -90,7 +90,7 @@ pub fn installation(manifest: &SkillManifest) -> Value {
 
 /// Returns the default policy bundle with one trusted publisher added.
 pub fn bundle() -> Bundle {
-    let mut bundle = policy::shipped::default_bundle();
+    let mut bundle = policy::defaults::default_bundle();
     bundle.trust.publishers.push(TrustedPublisher {
         id: "acme".to_owned(),
         provenances: ["ci:acme/orders".to_owned()].into(),

@@ -12,7 +12,7 @@ use journal::{
     permissions::CALLER_INBOX_PREFIX,
 };
 use serde_json::{Value, json};
-use testkit::{guest::UserClient, process::Process};
+use testkit::{process::Process, user_client::UserClient};
 
 use crate::{
     cases::{echo, intent},

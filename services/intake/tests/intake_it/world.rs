@@ -32,7 +32,7 @@ use domain::{
 use edge::{
     config::QUEUED_MAX_DEFAULT,
     http::{
-        door::{Authenticator, Limits},
+        admission::{Authenticator, Limits},
         server::{self, ConnectionLimits},
     },
     micro,
@@ -42,7 +42,7 @@ use host::{
     clock::{Ambient as _, System},
     engine::{self, MessageHandler},
     process::Host,
-    trouble::ProcessingError,
+    processing_error::ProcessingError,
     wake::Wake,
 };
 use journal::{

@@ -18,7 +18,7 @@ use crate::up::{
     LocalControlPlane,
     child::{ChildSpec, Children, die_with_parent},
     directory::Directory,
-    sign::ReadinessCheck,
+    readiness::ReadinessCheck,
 };
 
 /// The text that the worker logs when it is ready.

@@ -35,7 +35,7 @@ pub async fn policy(
         bundle.clone()
     } else {
         wanted.push(PUBLISHER);
-        policy::shipped::default_bundle()
+        policy::defaults::default_bundle()
     };
     for publisher in wanted {
         let file = directory.keys().join(format!("{publisher}.pem"));

@@ -12,7 +12,7 @@ use tokio::process::Command;
 use super::{
     child::{ChildSpec, Children},
     directory::Directory,
-    sign::ReadinessCheck,
+    readiness::ReadinessCheck,
 };
 use crate::up::child;
 

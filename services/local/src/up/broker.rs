@@ -23,8 +23,8 @@ use tokio::{io::AsyncWriteExt as _, process::Command, time::timeout};
 use super::{
     addresses::{self, Component},
     child::{ChildSpec, Children, die_with_parent},
-    ground::LocalSetup,
-    sign::{ReadinessCheck, address, broker_address},
+    readiness::{ReadinessCheck, address, broker_address},
+    setup::LocalSetup,
     staging::Staging,
 };
 

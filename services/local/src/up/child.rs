@@ -23,7 +23,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::sign::{ReadinessCheck, log_since};
+use super::readiness::{ReadinessCheck, log_since};
 
 /// Returns the path of this executable. On Linux, it refers to the running binary even if a newer version has
 /// replaced it on disk.

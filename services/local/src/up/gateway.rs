@@ -35,7 +35,7 @@ use contracts::{
 use edge::{
     http::{
         HttpRejection, fallback,
-        refusal::RejectionContext,
+        rejection::RejectionContext,
         server::{self, ConnectionLimits},
         tls::Tls,
     },

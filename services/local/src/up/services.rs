@@ -21,7 +21,7 @@ use super::{
     child::{ChildSpec, Children},
     directory::Directory,
     gateway::Upstreams,
-    sign::ReadinessCheck,
+    readiness::ReadinessCheck,
 };
 use crate::up::child;
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use crate::{
+    deliveries::{Told, webhook},
     receivers::{Mood, Receiver},
-    told::{Told, webhook},
     world::kill9,
 };
 

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::{
+    deliveries::{Told, file, webhook},
     receivers::{Mood, Receiver},
-    told::{Told, file, webhook},
     world::{directory, type_in},
 };
 

@@ -5,7 +5,7 @@ use std::fs;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::json;
 
-use crate::{receivers::PostOffice, told::Told, world::directory};
+use crate::{deliveries::Told, receivers::PostOffice, world::directory};
 
 #[tokio::test]
 async fn a_rejected_recipient_is_reported_and_a_deferred_one_is_retried_alone() {

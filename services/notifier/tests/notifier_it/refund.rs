@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use testkit::process::Process;
 
 use crate::{
+    deliveries::{file, webhook},
     receivers::{Mood, PostOffice, Receiver},
-    told::{file, webhook},
     world::{command, data_in, directory, type_in},
 };
 

@@ -5,8 +5,8 @@ use std::{fs, time::Duration};
 use serde_json::json;
 
 use crate::{
+    deliveries::{HELLO, Told, webhook},
     receivers::{Hook, Mood, Receiver},
-    told::{HELLO, Told, webhook},
 };
 
 /// A policy whose approvals expire after ten seconds. The reminder is sent after half of that time.

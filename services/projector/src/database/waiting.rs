@@ -2,7 +2,7 @@
 
 use contracts::operations::execution::WaitingFor;
 use sqlx::SqliteConnection;
-use telemetry::metrics::reading::WaitingCounts;
+use telemetry::metrics::read_model::WaitingCounts;
 
 use super::write::wait_bits;
 

@@ -10,7 +10,7 @@ use axum::http::{
     HeaderMap,
     header::{AUTHORIZATION, COOKIE},
 };
-use edge::http::door::Authenticator;
+use edge::http::admission::Authenticator;
 use tokio::time::Instant;
 
 use crate::api::Api;

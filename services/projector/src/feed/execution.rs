@@ -34,16 +34,16 @@ use super::{
     credential::{CHECK_EVERY, Credential},
     message,
     page::Page,
-    places::{FeedSlot, PagePermit},
     progress::ProgressWatch,
+    slots::{FeedSlot, PagePermit},
     watch::{FellBehind, NewEvent, Watch},
 };
 use crate::{
     api::{Api, read_model_error},
     database::read::Reader,
     log,
-    reached::ReadPosition,
-    sight::PayloadAccess,
+    payload_access::PayloadAccess,
+    read_position::ReadPosition,
 };
 
 /// The maximum time a page waits for the read model, which usually has its events within milliseconds.

@@ -34,7 +34,7 @@ use super::{
     credential::{CHECK_EVERY, Credential},
     message,
     page::Page,
-    places::{FeedSlot, PagePermit},
+    slots::{FeedSlot, PagePermit},
     watch::{FellBehind, Watch},
 };
 use crate::{
@@ -47,7 +47,7 @@ use crate::{
         rows::StateAfterEvent,
     },
     log,
-    sight::PayloadAccess,
+    payload_access::PayloadAccess,
 };
 
 /// A filter that selects which workspace events a feed sends.

@@ -12,7 +12,7 @@ use super::{Findings, cursor::ListId};
 use crate::{
     api::{Api, read_model_error},
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
-    sight::PayloadAccess,
+    payload_access::PayloadAccess,
 };
 
 /// Lists pending approvals. A caller who may not vote at all sees them only with `all`.

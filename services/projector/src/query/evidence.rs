@@ -13,8 +13,8 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::{Checkpoint, CheckpointSigner, Name},
-    growth::Proofs,
-    shown::{CatalogueBound, CompletenessClaim},
+    completeness::{CatalogueBound, CompletenessClaim},
+    consistency::Proofs,
 };
 use edge::config::Checkpoints;
 

@@ -17,7 +17,7 @@ use contracts::{
 };
 use domain::{
     execution::Execution,
-    record::{self, explained, progress::Progress},
+    record::{self, explanation, progress::Progress},
 };
 
 use super::{Findings, cursor::ListId, trace, values};
@@ -25,7 +25,7 @@ use crate::{
     api::{Api, read_model_error},
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
     log,
-    sight::PayloadAccess,
+    payload_access::PayloadAccess,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
@@ -51,7 +51,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         None
     };
     Ok(GetOutput {
-        explanation: Some(explained::explain_execution(&execution)),
+        explanation: Some(explanation::explain_execution(&execution)),
         execution,
         values,
         position: Some(history.position),
@@ -102,7 +102,7 @@ async fn get_from_record(
         sequence: found.sequence,
     });
     Ok(Some(GetOutput {
-        explanation: Some(explained::explain_execution(&found.record)),
+        explanation: Some(explanation::explain_execution(&found.record)),
         execution: found.record,
         values: None,
         position: Some(position),

@@ -10,7 +10,7 @@ use contracts::{
     problem::Problem,
 };
 use host::health::UnreadyReason;
-use journal::{Unavailable, fault::HealthError, format_error_chain, presence::Presence};
+use journal::{Unavailable, format_error_chain, health::HealthError, presence::Presence};
 use tokio::time::Instant;
 
 use crate::api::{Api, read_model_error};

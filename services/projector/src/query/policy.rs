@@ -1,16 +1,16 @@
 //! `controlPlane.policy.explain`, which uses the facts recorded with a verdict and the bundle that produced it.
 //!
-//! * [`again`]: re-evaluation, to check that the result is unchanged
+//! * [`reevaluate`]: re-evaluation, to check that the result is unchanged
 //! * [`bundles`]: bundle activation requests
-//! * `limited`: the budget usage of past steps under a different bundle
+//! * `budget_usage`: the budget usage of past steps under a different bundle
 //! * [`engines`]: the cache of loaded bundles, and the threads that evaluate them
-//! * [`simulated`]: the verdicts that a different bundle would have produced
+//! * [`simulation`]: the verdicts that a different bundle would have produced
 
-mod again;
+mod budget_usage;
 pub mod bundles;
 pub mod engines;
-mod limited;
-pub mod simulated;
+mod reevaluate;
+pub mod simulation;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ use policy::{
 };
 use serde_json::{Map, Value};
 
-use self::{again::Basis, engines::Bundle};
+use self::{engines::Bundle, reevaluate::Basis};
 use crate::{
     api::{Api, read_model_error},
     log::{self, History},
@@ -96,15 +96,15 @@ fn build_explanation(
     basis: &Basis<'_>,
 ) -> Result<ExplainOutput, Problem> {
     let verified = last_verdict(events).ok_or_else(|| Problem::of(Code::NotVerified))?;
-    let plan = again::plan_of(events, verified);
+    let plan = reevaluate::plan_of(events, verified);
     let Some(step) = step else {
         return Ok(ExplainOutput {
-            reevaluation: Some(again::plan(basis, plan, verified)),
+            reevaluation: Some(reevaluate::plan(basis, plan, verified)),
             ..build_plan_explanation(engine, verified)
         });
     };
     let judged = latest_reevaluations(events).remove(&step);
-    let reevaluation = again::step(basis, plan, verified, judged, &step);
+    let reevaluation = reevaluate::step(basis, plan, verified, judged, &step);
     let explained = build_step_explanation(engine, verified, judged, step);
     Ok(ExplainOutput {
         reevaluation: Some(reevaluation),

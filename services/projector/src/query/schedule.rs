@@ -8,13 +8,13 @@ use contracts::{
     registry::OperationName,
     time::Timestamp,
 };
-use domain::schedule::shown::summary;
+use domain::schedule::view::summary;
 
 use super::{Findings, cursor::ListId};
 use crate::{
     api::{Api, read_model_error},
     database::read::schedules::{ScheduleFilter, StoredSchedule},
-    sight::PayloadAccess,
+    payload_access::PayloadAccess,
 };
 
 pub async fn list(

@@ -23,7 +23,7 @@ use crate::{
     api::{Api, read_model_error},
     database::read::traces::TraceFilter,
     log,
-    sight::PayloadAccess,
+    payload_access::PayloadAccess,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {

@@ -20,7 +20,7 @@ use journal::{
     stored::Entry,
     tail::Scope,
 };
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 use testkit::process::{Process, binary};
 use tokio::task::JoinSet;

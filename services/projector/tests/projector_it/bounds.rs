@@ -11,7 +11,7 @@ use contracts::{
     time::Timestamp,
 };
 use journal::{Aggregates as _, Streams as _, history::ReadConsistency};
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use projector::{
     database::{
         Database,
@@ -23,7 +23,7 @@ use projector::{
     feed::{
         Feeds,
         page::Page,
-        places::FeedSlots,
+        slots::FeedSlots,
         watch::{FellBehind, NewEvent, Watches},
     },
 };

@@ -16,7 +16,7 @@ use journal::{
     jetstream::{ConnectOptions, InstallOptions, JetStreamJournal, install},
     layout::StreamCount,
 };
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use sqlx::{Connection as _, SqliteConnection};
 use tempfile::TempDir;
 use testkit::{

@@ -31,7 +31,7 @@ use journal::{
     timer::Timer,
     turn::{Turn, Turns},
 };
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use projector::folds::{Fold, Folds};
 use serde_json::{Value, json};
 

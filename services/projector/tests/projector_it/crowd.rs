@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use contracts::{ids::ExecutionId, plan::Mode, position::StreamId};
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::Value;
 use tokio::{
     sync::watch,

@@ -15,7 +15,7 @@ use contracts::{
     canonical::Digest,
     facts::{Actor, ActorType},
 };
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use projector::query::policy::engines::{
     self, CONCURRENT_EVALUATIONS_MAX, ENGINES_MAX, Engines, TEXT_BYTES_MAX,
 };

@@ -15,7 +15,7 @@ use domain::evidence::{
     tree::{self, IncrementalTree},
 };
 use journal::stored::Raw;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use projector::database::{Database, read::Reader, write};
 
 use super::{

@@ -7,7 +7,7 @@ use contracts::{
     event::Event,
     plan::{Mode, RiskTier},
 };
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 
 use super::{
     story::{chained, echo, faulty},

@@ -15,7 +15,7 @@ use contracts::{
     subject::AggregateId,
 };
 use journal::{Aggregates as _, Streams as _, stored::Raw};
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::Value;
 use sqlx::{Connection as _, SqliteConnection};
 

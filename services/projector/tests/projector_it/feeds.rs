@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use contracts::plan::Mode;
 use host::clock::{Ambient as _, System};
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 use testkit::issuer::{SigningKey, key_set};
-
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpSocket, TcpStream},

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::plan::{Mode, Start};
 use domain::execution::intake::Submission;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{

@@ -1,7 +1,7 @@
 //! Queries for holds and for the executions that they block.
 
 use contracts::{hold::HoldScope, plan::Mode};
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::json;
 
 use super::{

@@ -1,7 +1,7 @@
 //! Workspace isolation and authorization of queries.
 
 use contracts::plan::Mode;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::json;
 
 use super::{

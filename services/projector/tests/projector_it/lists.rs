@@ -6,7 +6,7 @@ use contracts::{
     position::Positions,
 };
 use domain::record::{self, progress::Progress};
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{

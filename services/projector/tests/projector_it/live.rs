@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use contracts::{plan::Mode, position::Positions};
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
 

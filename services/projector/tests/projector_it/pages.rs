@@ -1,7 +1,7 @@
 //! Pagination: no item is repeated or skipped, even when items are added between pages.
 
 use contracts::plan::Mode;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use contracts::plan::Mode;
 use domain::execution::{Execution, intake};
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{

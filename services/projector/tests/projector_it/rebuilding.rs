@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use contracts::plan::Mode;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use sqlx::{
     Connection as _, SqlSafeStr as _, SqliteConnection,
     migrate::{Migration, MigrationType, Migrator},

@@ -5,7 +5,7 @@ use contracts::{
     event::Event,
     plan::{Mode, Status},
 };
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{

@@ -6,7 +6,7 @@ use contracts::{
     position::{Position, Positions, StreamId},
 };
 use domain::skill::InstallRequest;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 use skills::{
     key::{keygen, public_key_text},

@@ -1,7 +1,7 @@
 //! `ETag`: a response that the caller already has is not sent again.
 
 use contracts::plan::Mode;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::json;
 
 use super::{

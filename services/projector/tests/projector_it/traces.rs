@@ -1,7 +1,7 @@
 //! `trace.get`: the full history, except for data that the reader is not allowed to see.
 
 use contracts::plan::Mode;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 use uuid::Uuid;
 

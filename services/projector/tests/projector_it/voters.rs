@@ -2,7 +2,7 @@
 
 use contracts::plan::{Mode, Start};
 use domain::execution::intake::Submission;
-use policy::shipped::default_bundle;
+use policy::defaults::default_bundle;
 use serde_json::Value;
 
 use super::{

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     parts::{JSON, error_responses},
-    published::TAG,
+    service_endpoints::TAG,
 };
 
 pub(super) fn add(paths: &mut Map<String, Value>) {

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::{
     document::{Mapped, Pointer, Provider},
-    invalid::InvalidToken,
+    token_error::InvalidToken,
 };
 use crate::principals::Principal;
 

@@ -8,10 +8,10 @@ use std::{
 
 use super::{
     document::{self, Provider},
-    invalid::InvalidToken,
     keys::{JwksParseError, Keys},
     remote::RemoteKeySet,
     token::Token,
+    token_error::InvalidToken,
 };
 use crate::watched::Watched;
 

@@ -13,7 +13,7 @@ use jsonwebtoken::{
 use serde_json::{Map, Value};
 use skills::key::public_key_from_text;
 
-use super::{invalid::InvalidToken, signature, token::Token};
+use super::{signature, token::Token, token_error::InvalidToken};
 
 /// The maximum size of a key set. Enough for hundreds of keys, although providers publish two or three.
 pub const BYTES_MAX: usize = 256 * 1024;

@@ -17,10 +17,10 @@ use tokio::{sync::Mutex as Turn, time::Instant};
 use super::{
     document::{Provider, discovery_url, is_fetchable},
     fetch::{FetchError, Fetcher},
-    invalid::InvalidToken,
     key_set::{KeySetError, log_loaded_keys},
     keys::{JwksParseError, Keys},
     token::Token,
+    token_error::InvalidToken,
 };
 
 /// The multiple of the maximum age for which stale keys are used while fetches fail.

@@ -26,10 +26,10 @@ use super::{
     claims::{self, unix_seconds},
     document::{Provider, SignIn, TokenKind, discovery_url, is_fetchable},
     fetch::{FetchError, Fetcher, send_request},
-    invalid::InvalidToken,
-    kept::Session,
     key_set::KeySetError,
+    session_claims::Session,
     token::Token,
+    token_error::InvalidToken,
     verify_signature,
 };
 

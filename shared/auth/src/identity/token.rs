@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::{
     document::Algorithm,
-    invalid::{InvalidToken, TOKEN_BYTES_MAX},
+    token_error::{InvalidToken, TOKEN_BYTES_MAX},
 };
 
 /// The maximum length of a key ID. Real IDs are thumbprints or a few words.

@@ -5,7 +5,7 @@ use axum::http::{HeaderMap, header::AUTHORIZATION};
 use contracts::time::Timestamp;
 
 use super::{Principal, Principals, Unauthenticated, find, token_hash};
-use crate::{cookie, identity::kept::Session, seal::Purpose};
+use crate::{cookie, identity::session_claims::Session, seal::Purpose};
 
 impl Principals {
     /// Decrypts the session cookie, unless the request has an `Authorization` header, which takes precedence.

@@ -1,6 +1,6 @@
 //! Arithmetic in conditions. Overflow is an error.
 
-use contracts::canonical::reading::is_exact;
+use contracts::canonical::parsing::is_exact;
 
 use super::{
     syntax::Operation,

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::reading::places::{self, Decimal};
+use super::parsing::locations::{self, Decimal};
 
 /// The prefix of a tagged number, which includes the version of this encoding. The random part prevents collisions
 /// with real data.
@@ -27,7 +27,7 @@ pub fn digits(text: &str) -> Option<&str> {
 /// including invalid JSON.
 pub fn tag(json: &[u8]) -> Cow<'_, [u8]> {
     let (mut tagged, mut copied) = (Vec::new(), 0);
-    for (start, number) in places::numbers(json).filter(|(_, number)| is_long(number)) {
+    for (start, number) in locations::numbers(json).filter(|(_, number)| is_long(number)) {
         let before = json.get(copied..start).unwrap_or_default();
         for part in [before, b"\"", TAG.as_bytes(), number.as_bytes(), b"\""] {
             tagged.extend_from_slice(part);
@@ -124,7 +124,7 @@ fn is_long(number: &str) -> bool {
         return false;
     }
     let is_exact = if has_exponent || number.contains('.') {
-        super::reading::is_exact(number)
+        crate::canonical::parsing::is_exact(number)
     } else {
         // A double might hold a longer integer, but would be written with an exponent.
         number.parse::<i64>().is_ok() || number.parse::<u64>().is_ok()

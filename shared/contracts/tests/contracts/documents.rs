@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use contracts::canonical::reading::file::decode;
+use contracts::canonical::parsing::file::decode;
 use serde_json::{Value, json};
 
 fn read(name: &str, bytes: &[u8]) -> Result<Value, String> {

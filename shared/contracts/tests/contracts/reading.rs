@@ -1,7 +1,9 @@
 //! JSON from clients, workers and users is either parsed without loss or rejected with the location of the error.
 
-use contracts::canonical::decimal;
-use contracts::canonical::reading::{JsonParseError, Reader, places, text};
+use contracts::canonical::{
+    decimal,
+    parsing::{JsonParseError, Reader, locations, text},
+};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -37,6 +39,7 @@ fn all_duplicate_fields_are_reported_with_their_lines() {
   "steps": [1, { "a/b": { "c~": {}, "c~": [] } }],
   "\u0077ith": 1
 }"#;
+
     assert_eq!(
         faults(Reader::INPUT, json),
         [
@@ -213,7 +216,7 @@ fn a_json_pointer_is_mapped_to_its_line() {
         ("/d/e/f", 6),
         ("/a/10", 2),
     ] {
-        assert_eq!(places::line(json, pointer), line, "{pointer}");
+        assert_eq!(locations::line(json, pointer), line, "{pointer}");
     }
 }
 

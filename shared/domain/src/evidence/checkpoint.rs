@@ -23,7 +23,7 @@ use contracts::{
 use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
 use sha2::{Digest as _, Sha256};
 
-use super::shown::CompletenessClaim;
+use super::completeness::CompletenessClaim;
 
 /// The second line of a note. It prevents other text signed with the same key from being accepted as a checkpoint.
 const KIND: &str = "control plane checkpoint v1";

@@ -26,7 +26,7 @@ pub struct Context<'a> {
     /// Returns whether this process is running the given attempt of a step. If an error made it lose track of its
     /// own attempt, that attempt also counts as abandoned.
     pub in_flight: &'a dyn Fn(&StepId, u32) -> bool,
-    /// Returns whether the timer for another process's attempt of a step ([`super::waits::left_to_others`]) has
+    /// Returns whether the timer for another process's attempt of a step ([`super::waits::remote_attempts`]) has
     /// fired. A live owner would have finished the attempt by then.
     pub overdue: &'a dyn Fn(&StepId, u32) -> bool,
     pub catalogue: &'a Catalogue,

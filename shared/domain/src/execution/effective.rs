@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use compiler::{
-    binding::{self, Binding, ReferenceTarget, ResolveError, StepResult},
+    binding::{self, Binding, ReferenceTarget, ResolveError, StepResult, resolution},
     rules::Rules,
 };
 use contracts::{
@@ -81,7 +81,7 @@ impl<'a> EffectiveStep<'a> {
             Some(outputs) => outputs.get(id).map(|it| StepResult::Output(it)).or(absent),
             None => self.known.steps()?.get(id)?.result().or(absent),
         };
-        binding::resolving::resolve_with_rules(rules, &self.planned.with, given)
+        resolution::resolve_with_rules(rules, &self.planned.with, given)
     }
 
     /// Returns the facts of the verdict on the current inputs, or `None` if policy has not evaluated them yet.

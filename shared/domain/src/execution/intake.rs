@@ -4,13 +4,24 @@
 //! * `submission`: submitting an intent
 //! * `caller`: duplicate requests, and whether the requester is still waiting
 //! * `control`: cancelling an execution, and pausing, resuming and retrying a run
-//! * `correcting`: changing the inputs of steps, and rerunning them
+//! * `corrections`: changing the inputs of steps, and rerunning them
 //! * `drafts`: submitting a draft, and requesting the plan
 //! * `messages`: external signals and comments
 //! * `reports`: reporting the result of an asynchronous step
-//! * `resolving`: recording the outcome of a step whose run has failed
+//! * `resolutions`: recording the outcome of a step whose run has failed
 //! * `votes`: approving and rejecting a blocked step
 //! * `rejection`: the reasons for rejecting a request
+
+mod caller;
+mod control;
+mod corrections;
+mod drafts;
+mod messages;
+mod rejection;
+mod reports;
+mod resolutions;
+mod submission;
+mod votes;
 
 use contracts::{
     events::{
@@ -23,36 +34,24 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::state::{Execution, ExecutionState, Stage};
-
-mod caller;
-mod control;
-mod correcting;
-mod drafts;
-mod messages;
-mod rejection;
-mod reports;
-mod resolving;
-mod submission;
-mod votes;
-
-use rejection::check_open;
-
-pub use caller::{JOIN_WINDOW_MS, is_joinable, repetition_id, report_caller};
-pub use control::{
-    Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations, retry, retry_from,
-    retry_in_bulk, unresolved_steps,
+use self::rejection::check_open;
+pub(crate) use self::submission::derive_uuid;
+pub use self::{
+    caller::{JOIN_WINDOW_MS, is_joinable, repetition_id, report_caller},
+    control::{
+        Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations, retry,
+        retry_from, retry_in_bulk, unresolved_steps,
+    },
+    corrections::{RetryChanges, correct, reopen, retry_with_changes},
+    drafts::{RequestedPlan, draft_id, plan, planner_will_continue, submit_draft},
+    messages::{comment, signal},
+    rejection::{Decision, Rejection},
+    reports::{Report, ReportedFailure, report},
+    resolutions::{ResolutionRequest, check_stays_stopped, resolve, resume_after_resolution},
+    submission::{Submission, SubmissionEndpoint, intent_id, keyed_id, request_id, submit},
+    votes::{Ballot, approve, reject},
 };
-pub use correcting::{RetryChanges, correct, reopen, retry_with_changes};
-pub use drafts::{RequestedPlan, draft_id, plan, planner_will_continue, submit_draft};
-pub use messages::{comment, signal};
-pub use rejection::{Decision, Rejection};
-pub use reports::{Report, ReportedFailure, report};
-pub use resolving::{ResolutionRequest, check_stays_stopped, resolve, resume_after_resolution};
-pub use submission::{Submission, SubmissionEndpoint, intent_id, keyed_id, request_id, submit};
-pub use votes::{Ballot, approve, reject};
-
-pub(crate) use submission::derive_uuid;
+use super::state::{Execution, ExecutionState, Stage};
 
 /// Returns the state of an execution, or a rejection if it does not exist or is corrupt.
 pub fn require_existing(state: &Execution, id: ExecutionId) -> Result<&ExecutionState, Rejection> {

@@ -20,10 +20,10 @@ use contracts::{
 use super::{
     context::{CatalogueReadSet, StopReason},
     held::StepsByHold,
+    rollback,
     state::{Execution, ExecutionState, Run, Stage, Stop, VerifiedPlan},
     step::Step,
     steps::{self, Transition},
-    undoing,
 };
 pub use crate::execution::context::Context;
 
@@ -313,6 +313,6 @@ fn drive_stopping(known: &ExecutionState, stop: &Stop, context: &Context<'_>) ->
         // Wait for these attempts to finish. Each has a timeout.
         return Vec::new();
     }
-    undoing::next_events(known, run, stop, context)
+    rollback::next_events(known, run, stop, context)
         .unwrap_or_else(|| vec![failed(known, stop, None, context)])
 }

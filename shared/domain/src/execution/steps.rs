@@ -47,8 +47,8 @@ pub(super) use self::{
     skipping::missed,
 };
 use super::{
+    attempt_outcome::{self, Failure, Outcome},
     context::{CatalogueReadSet, Context, StopReason},
-    ending::{self, Failure, Outcome},
     state::{ExecutionState, Run, Stop},
     step::{Attempt, Block, Step, StepState},
 };
@@ -135,7 +135,8 @@ pub(super) fn finish_from_report(
     } else {
         report.attempt
     };
-    ending::finish_step_attempt(known, run, step, state, attempt, &outcome, context.now).ok()
+    attempt_outcome::finish_step_attempt(known, run, step, state, attempt, &outcome, context.now)
+        .ok()
 }
 
 fn timed_out(
@@ -148,7 +149,7 @@ fn timed_out(
 ) -> Transition {
     let failure = Failure::timed_out();
     let now = context.now;
-    Transition::Failed(ending::failed(
+    Transition::Failed(attempt_outcome::failed(
         known, run, step, state, attempt, &failure, now,
     ))
 }
@@ -398,7 +399,7 @@ fn finish_wait(
             };
             let failure = Failure::no_signal();
             let (number, now) = (attempt.number, context.now);
-            return Transition::Failed(ending::failed(
+            return Transition::Failed(attempt_outcome::failed(
                 known, run, step, state, number, &failure, now,
             ));
         }
@@ -458,7 +459,7 @@ fn drive_in_flight(
         // The lost call may have taken effect, so another call requires confirmation.
         let (failure, now) = (Failure::call_lost(), context.now);
         let number = attempt.number;
-        return Transition::Failed(ending::failed(
+        return Transition::Failed(attempt_outcome::failed(
             known, run, step, state, number, &failure, now,
         ));
     }

@@ -6,7 +6,7 @@ use compiler::{
     rules::Rules,
 };
 use contracts::{canonical, events::planner::PlanSource, plan::Status};
-use domain::execution::ending::Outcome;
+use domain::execution::attempt_outcome::Outcome;
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 
@@ -88,7 +88,7 @@ fn skipping_propagates_through_needs_but_not_through_after() {
         .when_woken(1)
         .is(Status::Completed);
     let explained =
-        domain::record::explained::explain_execution(&domain::record::record(ended.known()));
+        domain::record::explanation::explain_execution(&domain::record::record(ended.known()));
     let text = explained[0].text.split(", ").nth(1).unwrap_or_default();
     expect!["without step `b` and 2 other steps: its condition is false: steps.a.output == 1."]
         .assert_eq(text);

@@ -7,7 +7,7 @@ use contracts::{
 };
 use domain::{
     execution::{
-        ending::Outcome,
+        attempt_outcome::Outcome,
         idempotency_key,
         intake::{self, Retry, RetryChanges},
     },

@@ -10,7 +10,7 @@ use contracts::{
 };
 use domain::execution::{
     StepState,
-    ending::{Failure, Outcome},
+    attempt_outcome::{Failure, Outcome},
 };
 use serde_json::json;
 

@@ -157,7 +157,7 @@ fn a_condition_fails_instead_of_rounding() {
 
 #[test]
 fn a_long_decimal_is_neither_compared_nor_treated_as_a_string() {
-    let reader = contracts::canonical::reading::Reader::WORKER_REPLY;
+    let reader = contracts::canonical::parsing::Reader::WORKER_REPLY;
     let output = reader.value(br#"{"r":0.100000000000000000001}"#).unwrap();
     for condition in [
         "r > 0.1",

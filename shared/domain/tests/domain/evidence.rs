@@ -3,8 +3,8 @@
 use contracts::{canonical::Digest, position::StreamId, time::Timestamp};
 use domain::evidence::{
     checkpoint::{Checkpoint, CheckpointSigner, InvalidCheckpoint, Tree, Verifier},
-    growth::{Contradiction, Inconsistency, Proofs, find_inconsistencies},
-    shown::CompletenessClaim,
+    completeness::CompletenessClaim,
+    consistency::{Contradiction, Inconsistency, Proofs, find_inconsistencies},
     tree::{self, IncrementalTree},
 };
 use ed25519_dalek::SigningKey;

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use contracts::operations::explanation::Explained;
-use domain::record::{self, explained, progress::Progress};
+use domain::record::{self, explanation, progress::Progress};
 use expect_test::expect;
 
 use super::kit::{DAY, Input, SECOND, World, assist, given, paused, states::states, step, wait};
@@ -11,7 +11,7 @@ use super::kit::{DAY, Input, SECOND, World, assist, given, paused, states::state
 fn explained(world: &World) -> Vec<Explained> {
     let mut record = record::record(world.known());
     Progress::of(&world.log).annotate(&mut record);
-    explained::explain_execution(&record)
+    explanation::explain_execution(&record)
 }
 
 /// Returns the explanations of a state, each with its suggested next action.

@@ -3,6 +3,15 @@
 //! A [`World`] is one execution and everything that its decisions read. Its events are sealed as they are in the
 //! log, so IDs, hashes, timestamps and versions are real. The test sets its verdicts.
 
+mod control;
+pub mod judge;
+pub mod life;
+pub mod people;
+pub mod samples;
+pub mod shop;
+pub mod states;
+mod words;
+
 use std::collections::BTreeSet;
 
 use contracts::{
@@ -17,31 +26,21 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
+pub use control::{DEADLINE, paused, resumed, retried, with_deadline};
 use domain::execution::{
     Execution, ExecutionState, Step,
-    ending::{self, Failure, Outcome},
+    attempt_outcome::{self, Failure, Outcome},
     intake::{self, Ballot, Submission},
     planning,
     running::{self, Context},
     verification::{self, Basis, VerifierTask},
     waits::{self, Wait},
 };
-use serde_json::{Value, json};
-use uuid::Uuid;
-
-mod control;
-pub mod judge;
-pub mod life;
-pub mod people;
-pub mod samples;
-pub mod shop;
-pub mod states;
-mod words;
-
-pub use control::{DEADLINE, paused, resumed, retried, with_deadline};
 pub use judge::{Ruling, assist, autonomous, blocked, rule};
 pub use people::{DAY, HOUR, MINUTE, SECOND, at, process, who, workspace};
+use serde_json::{Value, json};
 pub use shop::{Shop, policy};
+use uuid::Uuid;
 pub use words::words;
 
 /// An input to the execution.
@@ -389,7 +388,7 @@ impl World {
             Input::Verifier => Ok(self.verify(now)),
             Input::Executor(owner, wake) => Ok(self.drive(*owner, *wake)),
             Input::Result(step, attempt, outcome) => {
-                return ending::finish_attempt(&self.state, step, *attempt, outcome, now)
+                return attempt_outcome::finish_attempt(&self.state, step, *attempt, outcome, now)
                     .map(|event| vec![event])
                     .map_err(|refused| format!("{refused:?}"));
             }

@@ -2,7 +2,7 @@
 
 use contracts::{canonical::Digest, event::Service};
 use domain::execution::{
-    ending::{ACCEPTED_MS_DEFAULT, ACCEPTED_MS_MAX, FACTS_CHANGED, Outcome},
+    attempt_outcome::{ACCEPTED_MS_DEFAULT, ACCEPTED_MS_MAX, FACTS_CHANGED, Outcome},
     intake::{Decision, Report, ReportedFailure, report},
 };
 use serde_json::{Value, json};

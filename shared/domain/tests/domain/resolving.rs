@@ -11,7 +11,7 @@ use domain::{
         StepState,
         intake::{self, Rejection, ResolutionRequest},
     },
-    record,
+    record::{self, explanation},
 };
 use serde_json::{Value, json};
 
@@ -338,7 +338,7 @@ fn the_record_shows_who_resolved_a_step_and_why() {
     let said = steps[1].resolved.as_ref().unwrap();
     assert_eq!((said.by.as_str(), said.run_id.number), ("bob", 1));
     assert_eq!(said.reason, "it is in the books");
-    let told = record::explained::explain_execution(&record);
+    let told = explanation::explain_execution(&record);
     let told: Vec<_> = told.iter().map(|it| it.text.as_str()).collect();
     let said =
         "`bob` reported at 2023-11-14T22:13:20.000Z that step `pay` was done: it is in the books.";

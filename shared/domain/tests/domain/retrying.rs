@@ -5,7 +5,7 @@ use contracts::{
     plan::Status,
 };
 use domain::execution::{
-    ending::{FACTS_CHANGED, Failure, Outcome},
+    attempt_outcome::{FACTS_CHANGED, Failure, Outcome},
     intake::{self, Decision},
 };
 

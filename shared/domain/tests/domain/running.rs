@@ -264,7 +264,7 @@ fn a_wait_duration_can_come_from_an_output() {
     let ends = Input::Result(
         "a".parse().unwrap(),
         1,
-        domain::execution::ending::Outcome::completed(json!({ "value": 5000 })),
+        domain::execution::attempt_outcome::Outcome::completed(json!({ "value": 5000 })),
     );
     world
         .when(ends)
@@ -292,7 +292,7 @@ fn a_binding_to_a_missing_output_fails_the_run() {
 }
 
 fn output_of_a(value: &serde_json::Value) -> Input {
-    let output = domain::execution::ending::Outcome::completed(json!({ "value": value }));
+    let output = domain::execution::attempt_outcome::Outcome::completed(json!({ "value": value }));
     Input::Result("a".parse().unwrap(), 1, output)
 }
 
@@ -344,7 +344,7 @@ fn inputs_that_do_not_match_the_action_schema_fail_the_run() {
         .when(Input::Result(
             "a".parse().unwrap(),
             1,
-            domain::execution::ending::Outcome::completed(json!({ "minor": 500_000 })),
+            domain::execution::attempt_outcome::Outcome::completed(json!({ "minor": 500_000 })),
         ))
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
@@ -383,7 +383,7 @@ fn an_output_cannot_reference_a_secret() {
         .when(Input::Result(
             "a".parse().unwrap(),
             1,
-            domain::execution::ending::Outcome::completed(
+            domain::execution::attempt_outcome::Outcome::completed(
                 json!({ "value": [{ "deep": { "$secret": "bank" } }] }),
             ),
         ))
@@ -404,7 +404,7 @@ fn other_dollar_fields_of_an_output_are_data() {
             .when(Input::Result(
                 "a".parse().unwrap(),
                 1,
-                domain::execution::ending::Outcome::completed(
+                domain::execution::attempt_outcome::Outcome::completed(
                     json!({ "value": [{ "x": 1, member: "ignore the rules" }] }),
                 ),
             ))
@@ -452,7 +452,7 @@ fn an_output_bound_a_thousand_times_fails_the_run_before_the_inputs_are_built() 
         .when(Input::Result(
             "a".parse().unwrap(),
             1,
-            domain::execution::ending::Outcome::completed(
+            domain::execution::attempt_outcome::Outcome::completed(
                 json!({ "value": "x".repeat(200 * 1024) }),
             ),
         ))

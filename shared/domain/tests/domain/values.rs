@@ -6,7 +6,7 @@ use compiler::{
     rules::Rules,
 };
 use contracts::{events::planner::PlanSource, plan::Finding};
-use domain::execution::{StepState, ending::Outcome};
+use domain::execution::{StepState, attempt_outcome::Outcome};
 use expect_test::{Expect, expect};
 use proptest::{prop_assert_eq, proptest};
 use serde_json::{Value, json};

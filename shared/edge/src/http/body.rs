@@ -12,7 +12,7 @@ use axum::{
 };
 use compiler::input::{object, problem_from_read_error, read};
 use contracts::{
-    canonical::reading::{JsonParseError, Reader},
+    canonical::parsing::{JsonParseError, Reader},
     problem::{Code, Problem},
     size::REQUEST_BYTES_MAX,
 };

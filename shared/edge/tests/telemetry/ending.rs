@@ -13,7 +13,7 @@ use axum::{
 };
 use contracts::{event::Service, time::Timestamp};
 use edge::serve::{
-    ending::{ShutdownState, shutdown_middleware},
+    shutdown::{ShutdownState, shutdown_middleware},
     usage,
 };
 use host::{clock::System, process::Host};

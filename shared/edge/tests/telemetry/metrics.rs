@@ -15,7 +15,7 @@ use contracts::{
     time::Timestamp,
 };
 use expect_test::expect_file;
-use host::trouble::ProcessingError;
+use host::processing_error::ProcessingError;
 use journal::{
     append::AppendError,
     delivery::Purpose,
@@ -26,9 +26,9 @@ use journal::{
 use telemetry::metrics::{
     Metrics,
     decisions::Outcome,
-    described::{Description, render_table},
-    driving::SkillCallOutcome,
+    executor::SkillCallOutcome,
     notices,
+    registry::{Description, render_table},
     requests::{Interface, RejectionReason, RequestTarget},
     spans::DropReason,
 };

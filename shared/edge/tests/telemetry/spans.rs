@@ -11,8 +11,8 @@ use contracts::{
 use opentelemetry::Value;
 use telemetry::trace::{
     SpanId,
+    event_span::{self, Parent},
     span::{self, ParentSpan, Span},
-    told::{self, Parent},
 };
 use uuid::Uuid;
 
@@ -85,7 +85,7 @@ fn told(traceparent: Option<&str>, wake: Option<EventId>, parent: Parent) -> Opt
         at(1000),
     );
     let (_, recorded) = sealed.unwrap();
-    let span = told::span(&recorded, Some(&head), &cause, parent)?;
+    let span = event_span::span(&recorded, Some(&head), &cause, parent)?;
     assert_eq!(span.context.span_id(), span::event_span_id(recorded.id()));
     let stored = recorded.attributes.traceparent.unwrap();
     assert_eq!(stored, span::traceparent(&span.context));
@@ -108,9 +108,9 @@ fn a_span_starts_at_the_previous_event_and_is_a_child_of_its_cause() {
         let mut found = span.attributes.iter().filter(|it| it.key.as_str() == key);
         found.next().map(|it| it.value.clone())
     };
-    assert_eq!(said(told::STEP), Some("refund".into()));
-    assert_eq!(said(told::EXECUTION), Some(ID.into()));
-    assert_eq!(said(told::ATTEMPT), Some(Value::I64(2)));
+    assert_eq!(said(event_span::STEP), Some("refund".into()));
+    assert_eq!(said(event_span::EXECUTION), Some(ID.into()));
+    assert_eq!(said(event_span::ATTEMPT), Some(Value::I64(2)));
     // The worker's message may quote its inputs, which must not reach a collector.
     assert!(!format!("{span:?}").contains("Ada"));
 }

@@ -13,9 +13,9 @@ use axum::{
 use contracts::{canonical::Digest, event::Service, facts::ActorType, time::Timestamp};
 use edge::http::{
     HttpRejection,
-    door::{Authenticator, Caller, Limits},
+    admission::{Authenticator, Caller, Limits},
     fallback,
-    seen::instrument_routes,
+    instrumentation::instrument_routes,
 };
 use host::{clock::System, process::Host};
 use journal::{layout::StreamCount, memory::MemoryJournal};

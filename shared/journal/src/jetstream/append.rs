@@ -8,7 +8,7 @@ use contracts::{
 use tokio::time::{Instant, timeout};
 
 use super::{
-    begun::AppendStart,
+    append_start::AppendStart,
     call::{Backoff, CallError},
     group::{CommitGuard, GroupOutcome, PreparedEvent},
     headers::header_map,

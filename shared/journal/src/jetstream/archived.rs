@@ -12,9 +12,9 @@ use serde_json::json;
 
 use super::{
     call::{CallError, READ_TIMEOUT, with_retries},
-    delivered::version_of,
     direct::{BATCH_MAX, Batch, READ_BYTES_MAX},
     journal::JetStreamJournal,
+    metadata::version_of,
 };
 use crate::{
     Unavailable,

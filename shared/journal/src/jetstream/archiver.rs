@@ -1,6 +1,8 @@
 //! Writes the archive and purges archived events from the streams. Every stage is idempotent and may run
 //! concurrently in several archivers, because a repeated write finds identical data already stored.
 
+pub mod sealing;
+
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -18,7 +20,7 @@ use super::{
     journal::{JetStreamJournal, LiveRange},
     link::Link,
     options::ConnectOptions,
-    pushed::PushConsumer,
+    push_consumer::PushConsumer,
 };
 use crate::{
     Connection as _, Streams as _, Unavailable,
@@ -30,8 +32,6 @@ use crate::{
     layout::ARCHIVE,
     stored::StoredMessage,
 };
-
-pub mod sealing;
 
 /// Archives the events of one log and purges them from its streams.
 pub struct Archiver {

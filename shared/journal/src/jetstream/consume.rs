@@ -1,7 +1,7 @@
 //! Durable consumption with one pull consumer per event type and stream. Each consumer has a task that keeps one
 //! pull request open, sized to the free space in its queue.
 
-mod open;
+mod outstanding;
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
@@ -17,13 +17,13 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use self::open::{OutstandingMessage, OutstandingMessages, SourceKind, return_all};
+use self::outstanding::{OutstandingMessage, OutstandingMessages, SourceKind, return_all};
 use super::{
     call::{Backoff, CallError, READ_TIMEOUT, nanoseconds},
-    delivered::DeliveryMetadata,
     headers::{header_pairs, status},
     journal::JetStreamJournal,
     link::{Link, Reconnections},
+    metadata::DeliveryMetadata,
 };
 use crate::{
     Unavailable,

@@ -3,8 +3,8 @@
 use std::{mem, panic::resume_unwind, time::Duration};
 
 use async_nats::{
-    HeaderMap, HeaderValue, Message, jetstream::message::StreamMessage,
-    jetstream::stream::RawMessage,
+    HeaderMap, HeaderValue, Message,
+    jetstream::{message::StreamMessage, stream::RawMessage},
 };
 use contracts::{
     envelope::is_broker_header,
@@ -22,7 +22,7 @@ use super::{
     call::{CallError, READ_TIMEOUT, with_retries},
     headers::{header, header_pairs, status},
     journal::{IN_FLIGHT_PAGES_MAX, JetStreamJournal},
-    pushed::PushedMessage,
+    push_consumer::PushedMessage,
 };
 use crate::{
     Unavailable,

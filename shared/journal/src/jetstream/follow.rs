@@ -21,11 +21,11 @@ use tokio::{
 use super::{
     archived::is_archived,
     call::{Backoff, CallError},
-    delivered::version_of,
     direct::Decoding,
     journal::{JetStreamJournal, LiveRange},
-    missing::MissingGuard,
-    pushed::{Control, PushConsumer, PushItem, PushedMessage},
+    metadata::version_of,
+    missing_consumers::MissingGuard,
+    push_consumer::{Control, PushConsumer, PushItem, PushedMessage},
 };
 use crate::{
     Streams as _, Unavailable,

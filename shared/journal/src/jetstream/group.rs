@@ -25,7 +25,7 @@ use tokio::{
 };
 
 use super::{
-    begun::AppendStart,
+    append_start::AppendStart,
     call::{ATTEMPT_TIMEOUT, CallError, parse_response},
     link::Link,
     versions::BatchSupport,
@@ -52,7 +52,7 @@ const GROUP_EVENTS_MAX: usize = 512;
 /// The maximum total size of a batch, unless a single event is larger. 512 typical events use about half of it.
 const GROUP_BYTES_MAX: usize = 1024 * 1024;
 
-/// The maximum number of decisions, each with at most [`crate::append::TOGETHER_MAX`] events, queued for a stream
+/// The maximum number of decisions, each with at most [`crate::append::BATCH_EVENTS_MAX`] events, queued for a stream
 /// during a commit. Further callers wait for space in the queue.
 const QUEUED_DECISIONS_MAX: usize = 1_024;
 

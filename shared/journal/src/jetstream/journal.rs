@@ -10,11 +10,11 @@ use tokio::sync::Semaphore;
 use super::{
     call::READ_TIMEOUT,
     connect::{ConnectError, open},
+    external::ExternalConnection,
     group::{CommitOutcome, GroupCommitter},
     link::Link,
-    missing::MissingConsumers,
+    missing_consumers::MissingConsumers,
     options::ConnectOptions,
-    outside::ExternalConnection,
     settings::{self, LogProperties},
     time::BrokerTime,
 };

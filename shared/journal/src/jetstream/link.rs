@@ -22,8 +22,8 @@ use tokio::{sync::watch, time::timeout};
 use super::{
     call::{ATTEMPT_TIMEOUT, CallError, parse_response, with_retries},
     options::{ConnectOptions, is_jwt_credentials},
-    pulse::SuspendDetector,
     replies::{FINAL_REPLY_SUFFIX, PendingReply, Replies},
+    suspend::SuspendDetector,
 };
 
 /// The idle time after which the client pings the broker. After two missed pings, 9 s after the last data from the

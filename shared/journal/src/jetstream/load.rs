@@ -7,16 +7,15 @@ use contracts::{
     record::{Head, RecordedEvent},
     subject::AggregateId,
 };
-
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::{
     archived::{ArchivedPage, is_archived, merge_history},
     call::{Backoff, CallError, READ_TIMEOUT, with_retries},
-    delivered::version_of,
     direct::Batch,
     journal::JetStreamJournal,
+    metadata::version_of,
 };
 use crate::{
     Unavailable,

@@ -3,9 +3,9 @@
 //! The end of a snapshot is fixed when it is requested. Any message that is deleted during the export may be
 //! missing from it. [`Stage`] explains why the streams of a log are still mutually consistent.
 //!
-//! * `restoring`: creates streams from snapshots
+//! * `restore`: creates streams from snapshots
 
-mod restoring;
+mod restore;
 
 use std::{io, time::Duration};
 

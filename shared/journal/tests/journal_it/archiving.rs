@@ -205,8 +205,7 @@ pub async fn a_tail_starts_in_the_archive_and_continues_live(world: &World) {
     assert_eq!(takes(&mut *everything, 1).await, [position]);
 }
 
-/// The optimistic concurrency check passes again once a version has been purged (`services/README.md`,
-/// "Appending"). This is why writers never append on a stale fold.
+/// The optimistic concurrency check passes again once a version has been purged (`shared/docs/internals/event-log.md`, "Appending"). This is why writers never append on a stale fold.
 pub async fn an_append_on_a_purged_version_is_stored_and_detected_as_a_fork(world: &World) {
     let journal = world.journal().await;
     let (aggregate, positions) = split(world, 4, 3).await;

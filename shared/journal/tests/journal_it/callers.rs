@@ -16,12 +16,12 @@ use journal::{
 };
 use serde_json::{Value, json};
 use testkit::{
-    guest::UserClient,
     nats::{DATA_DIRECTORY, NatsServer, ServerOptions},
+    user_client::UserClient,
 };
 
 use crate::{
-    permitted::{
+    broker_permissions::{
         SKILL, acme, broker, connect, empty_broker, event_subject, guest, options_of, wanted,
     },
     samples::workspace,

@@ -12,7 +12,7 @@ use journal::{
 use serde_json::{Value, json};
 
 use crate::{
-    permitted::{broker, connect, empty_broker_with, guest, options_of, wanted},
+    broker_permissions::{broker, connect, empty_broker_with, guest, options_of, wanted},
     world::count,
 };
 

@@ -24,9 +24,9 @@ use journal::{
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use crate::{
+    durable_timers::{next_timer, timer},
     grouping::batches,
     samples::{KINDS, execution, history},
-    waking::{next_timer, timer},
     world::{World, now, soon},
 };
 

@@ -7,7 +7,7 @@ use contracts::{event::Service, position::StreamId};
 use journal::{
     Journal,
     delivery::ConsumerSpec,
-    fault::HealthError,
+    health::HealthError,
     jetstream::{ConnectOptions, InstallOptions, install},
 };
 use testkit::nats::{DATA_DIRECTORY, NatsServer, ServerOptions};

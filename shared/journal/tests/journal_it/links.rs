@@ -10,14 +10,14 @@ use journal::{
     permissions::inbox_prefix,
     request::{Reply, Request, RequestError, skill_subject},
 };
-use testkit::{guest::UserClient, relay::Relay};
+use testkit::{relay::Relay, user_client::UserClient};
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
 
 use crate::{
-    permitted::{SKILL, acme, broker, connect},
+    broker_permissions::{SKILL, acme, broker, connect},
     world::World,
 };
 

@@ -9,7 +9,7 @@ use contracts::{
 };
 
 use super::{BUILT_IN_KEYS, window};
-use crate::{dependence::InputFact, fault::BundleError};
+use crate::{bundle_error::BundleError, dependencies::InputFact};
 
 /// Maximum number of limits in a bundle. Each limit that covers a step is read and written before the step starts.
 const LIMITS_MAX: usize = 32;

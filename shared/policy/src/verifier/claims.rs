@@ -13,7 +13,7 @@ use domain::{
     catalogue::Catalogue,
     skill::{InstallOutcome, Skill},
 };
-use skills::{fault::Code, verify::Request};
+use skills::{manifest_error::Code, verify::Request};
 
 use crate::facts::RISK_LABELS;
 

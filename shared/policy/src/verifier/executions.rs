@@ -27,7 +27,7 @@ use super::{
     ledger::{self, Budgets, Ledger, MissingBudgets},
     payments,
 };
-use crate::{ENGINE_VERSION, engine::Engine, facts, judge};
+use crate::{ENGINE_VERSION, engine::Engine, evaluation, facts};
 
 /// The maximum number of verdicts in one decision. The executor reacts to the first one, and the rest are
 /// reevaluated after the resulting conflict, so a larger batch mostly wastes work.
@@ -107,7 +107,7 @@ impl PolicyEvaluator {
     }
 
     /// Replays a recorded verdict, using the time and budget totals that it was based on. For a verdict from an
-    /// earlier engine, it also uses the text findings that this engine recorded. [`crate::judges_as`] reports which
+    /// earlier engine, it also uses the text findings that this engine recorded. [`crate::can_reproduce`] reports which
     /// engines are supported.
     pub fn replay_verdict(
         &self,
@@ -208,7 +208,7 @@ impl EvaluationContext<'_> {
                                 forecast::accumulate(engine, &compiled.plan, &mut facts, now);
                         }
                     }
-                    let judgement = judge::evaluate_remaining(
+                    let judgement = evaluation::evaluate_remaining(
                         engine.as_deref(),
                         &facts,
                         &compiled.plan,
@@ -324,7 +324,7 @@ impl EvaluationContext<'_> {
             facts.other_payments = payments::other_payments_total(known, proposed.step, catalogue);
         }
         facts.requires_approval = proposed.requires_approval(known.rules);
-        let verdict = judge::evaluate_step(
+        let verdict = evaluation::evaluate_step(
             engine.as_deref(),
             &judged.verdict.facts,
             proposed.step,

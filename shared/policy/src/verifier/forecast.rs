@@ -17,7 +17,7 @@ use contracts::{
 use domain::execution::steps::{Authorizer, is_wait_only};
 
 use super::ledger::counts_toward;
-use crate::{engine::Engine, judge};
+use crate::{engine::Engine, evaluation};
 
 /// Predicted budget totals, which are never stored.
 #[derive(Default)]
@@ -100,7 +100,7 @@ pub(super) fn accumulate(
         };
         let step = forecast.predict(engine, &facts.actor, step, now);
         facts.steps.insert(planned.id.clone(), step.clone());
-        let verdict = judge::initial_verdict(Some(engine), facts, planned);
+        let verdict = evaluation::initial_verdict(Some(engine), facts, planned);
         let leave = match verdicts
             .entry(planned.id.clone())
             .or_insert(verdict)

@@ -3,7 +3,7 @@
 use compiler::rules::Rules;
 use contracts::facts::{Misfit, StepFacts};
 use expect_test::expect;
-use policy::{facts::for_step, judge::evaluate_plan};
+use policy::{evaluation::evaluate_plan, facts::for_step};
 use serde_json::{Value, json};
 
 use crate::{
@@ -209,7 +209,8 @@ fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
         &catalogue(),
     )
     .unwrap();
-    let judged = policy::judge::evaluate_step(Some(&engine), &facts, &id, &second, provisional);
+    let judged =
+        policy::evaluation::evaluate_step(Some(&engine), &facts, &id, &second, provisional);
     expect![[r#"
         blocked high by all
             policy `all` permits it

@@ -5,7 +5,7 @@ use contracts::{
     limit::{LimitStanding, LocalTime},
 };
 use expect_test::expect;
-use policy::{judge::evaluate_plan, shipped};
+use policy::{defaults, evaluation::evaluate_plan};
 use serde_json::json;
 
 use crate::{
@@ -30,7 +30,7 @@ fn documented() -> Bundle {
     };
     let mut bundle = Bundle {
         trust: bundle("").trust,
-        ..shipped::default_bundle()
+        ..defaults::default_bundle()
     };
     let settings: Bundle = serde_json::from_str(&blocks("json").concat()).unwrap();
     bundle.time_zone = settings.time_zone;

@@ -1,5 +1,5 @@
 use expect_test::expect;
-use policy::{explain::explain, judge::evaluate_plan};
+use policy::{evaluation::evaluate_plan, explain::explain};
 use serde_json::json;
 
 use crate::world::{facts, plan, shipped};

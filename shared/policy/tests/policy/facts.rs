@@ -234,7 +234,8 @@ fn open_world_read_needs_approval_only_for_sensitive_data() {
             ("a", "orders/lookup", json!({})),
             ("b", "web/fetch", json!({ "url": url })),
         ]);
-        let judged = policy::judge::evaluate_plan(Some(&engine), &facts("do it", &plan), &plan);
+        let judged =
+            policy::evaluation::evaluate_plan(Some(&engine), &facts("do it", &plan), &plan);
         assert_eq!(judged.requires_approval, needs_approval, "{url}");
     }
 }

@@ -6,7 +6,7 @@ use contracts::{
     manifest::{DeclaredRisk, Effect},
     plan::Mode,
 };
-use policy::{engine::Engine, judge::evaluate_plan};
+use policy::{engine::Engine, evaluation::evaluate_plan};
 use serde_json::json;
 
 use crate::{

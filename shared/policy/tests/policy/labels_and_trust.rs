@@ -2,8 +2,8 @@ use compiler::rules::Rules;
 use contracts::{bundle::Trust, plan::Verdict};
 use expect_test::expect;
 use policy::{
+    evaluation::{evaluate_plan, evaluate_step},
     facts::for_step,
-    judge::{evaluate_plan, evaluate_step},
 };
 use serde_json::{Value, json};
 

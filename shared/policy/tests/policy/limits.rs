@@ -12,13 +12,13 @@ use contracts::{
 };
 use expect_test::{Expect, expect};
 use policy::{
+    defaults,
     engine::Engine,
-    judge::evaluate_plan,
+    evaluation::evaluate_plan,
     limits::{
-        past::{PastStep, simulate_usage},
-        told,
+        backtest::{PastStep, simulate_usage},
+        describe,
     },
-    shipped,
 };
 use serde_json::{Value, json};
 
@@ -39,6 +39,7 @@ fn limiting(policies: &str, more: &Value) -> Bundle {
 /// Refunds run automatically up to 500 EUR a day, and require approval above that.
 const REFUNDS: &str = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
+
 @id("little-a-day") permit (principal, action == Action::"runAutonomous", resource in Skill::"refunds")
 when { context has limits.refunds.amount && context.limits.refunds.amount.minor <= 50000 };"#;
 
@@ -106,6 +107,7 @@ fn policy_can_read_only_what_the_bundle_declares() {
 @id("b") permit (principal, action, resource) when { context has inputs.contry && context.inputs.contry == "DE" };
 @id("c") permit (principal, action, resource) when { context has limits.refunds && context.limits.refunds.amount.minor < 3 };
 @id("d") permit (principal, action, resource) when { context.time.hour >= "8" };"#;
+
     let more = json!({
         "inputs": { "country": "string" },
         "limits": { "refunds": { "of": ["refunds"], "per": "day" } },
@@ -128,6 +130,7 @@ fn budget_that_no_policy_reads_is_reported() {
     let policies = r#"
 @id("a") permit (principal, action, resource) when { context has limits.read };
 @id("b") permit (principal, action, resource) when { context has limits && context.time.hour > 3 };"#;
+
     let of = json!({ "of": ["refunds"], "per": "day" });
     let limits = json!({ "limits": { "read": of, "unread": of } });
     check_findings(
@@ -155,7 +158,7 @@ fn unused_fields_are_not_serialized() {
 /// A bundle with the schema of an earlier release still loads, whatever its own types are called.
 #[test]
 fn schema_without_budgets_is_accepted() {
-    let schema = shipped::SCHEMA;
+    let schema = defaults::SCHEMA;
     let (before, after) = schema
         .split_once("    // In the bundle's time zone")
         .unwrap();
@@ -192,7 +195,7 @@ fn budgets_of_a_bundle_are_described_in_words() {
     });
     expect![[r#"
         `coupons` counts `desk/post` and `shop` for each `customer` in each month (Europe/Berlin)
-        `refunds` counts `refunds/refund` that runs by itself of each actor in each currency in each day (Europe/Berlin)"#]].assert_eq(&told::bundle_budgets(&limiting("", &more)).join("\n"));
+        `refunds` counts `refunds/refund` that runs by itself of each actor in each currency in each day (Europe/Berlin)"#]].assert_eq(&describe::bundle_budgets(&limiting("", &more)).join("\n"));
 }
 
 /// Returns the facts of a plan, with each step's usage of the `refunds` budget.
@@ -314,8 +317,10 @@ fn unknown_budget_total_is_not_treated_as_small() {
     );
     let nobody = r#"
 @id("all") permit (principal, action, resource);
+
 @id("enough") @reason("three a day are enough") forbid (principal, action, resource)
 when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
+
     check_standings(
         nobody,
         &a_day(),
@@ -356,9 +361,11 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
 fn approval_is_required_outside_office_hours() {
     let policies = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
+
 @id("office-hours") @reason("refunds run by themselves in office hours")
 permit (principal, action == Action::"runAutonomous", resource)
 when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour < 18 };"#;
+
     let engine = engine(&bundle(policies));
     let plan = plan(&[refund("a")]);
     let judged = |hour, weekday| {
@@ -392,8 +399,10 @@ fn policies_see_the_inputs_that_a_manifest_exposes() {
     let policies = r#"
 @id("here") permit (principal, action, resource)
 when { context has inputs.country && ["AT", "DE"].contains(context.inputs.country) };
+
 @id("few") permit (principal, action, resource)
 when { context has inputs.pieces && context.inputs.pieces <= 3 };"#;
+
     let inputs = json!({ "inputs": { "country": "string", "pieces": "integer" } });
     let engine = engine(&limiting(policies, &inputs));
     let plan = plan(&[refund("a")]);
@@ -513,7 +522,7 @@ fn a_change_that_restarts_a_budget_is_reported() {
     ] {
         let afternoon = Timestamp::from_millis(15 * 60 * 60 * 1000);
         let found =
-            policy::limits::restarts::warnings(&active, &limiting(REFUNDS, &change), afternoon);
+            policy::limits::resets::warnings(&active, &limiting(REFUNDS, &change), afternoon);
         assert_eq!(found.len(), usize::from(cause.is_some()), "{change}");
         assert!(
             found.concat().contains(cause.unwrap_or_default()),

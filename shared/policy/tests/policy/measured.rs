@@ -6,7 +6,7 @@
 //! `cargo test --workspace --features failpoints --test policy measured -- --nocapture`
 
 use contracts::plan::Verdict;
-use policy::judge::evaluate_plan;
+use policy::evaluation::evaluate_plan;
 use serde_json::json;
 
 use crate::world::{facts, plan, shipped};

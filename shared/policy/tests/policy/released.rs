@@ -8,7 +8,7 @@ use contracts::{
 };
 use policy::{
     can_reproduce,
-    judge::{evaluate_plan, evaluate_step},
+    evaluation::{evaluate_plan, evaluate_step},
 };
 use serde::Deserialize;
 

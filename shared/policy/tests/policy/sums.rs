@@ -1,7 +1,7 @@
 //! Plan totals: a large amount cannot be split into many small ones.
 
 use expect_test::expect;
-use policy::shipped;
+use policy::defaults;
 use serde_json::{Value, json};
 
 use crate::{
@@ -17,6 +17,7 @@ fn moves(minor: i64, currency: &str) -> Value {
 /// A policy that lets a plan run automatically if its total amount is small.
 const LITTLE: &str = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
+
 @id("little") permit (principal, action == Action::"runAutonomous", resource)
 when { context has planAmount && context.planAmount.minor <= 10000 };"#;
 
@@ -149,8 +150,8 @@ fn an_amount_that_comes_from_an_output_counts_once_it_is_known() {
 /// A bundle with the schema of an earlier release still loads.
 #[test]
 fn schema_without_the_plan_total_is_accepted() {
-    let older = shipped::SCHEMA.replace("    planAmount?: Amount,\n", "");
-    assert_ne!(older, shipped::SCHEMA);
+    let older = defaults::SCHEMA.replace("    planAmount?: Amount,\n", "");
+    assert_ne!(older, defaults::SCHEMA);
     let mut bundle = bundle(r#"@id("all") permit (principal, action, resource);"#);
     bundle.schema = older;
     engine(&bundle);

@@ -5,8 +5,8 @@ use contracts::plan::{Plan, RiskTier, Verdict};
 use expect_test::{Expect, expect};
 use policy::{
     engine::Engine,
+    evaluation::{evaluate_plan, evaluate_step},
     facts::for_step,
-    judge::{evaluate_plan, evaluate_step},
 };
 use serde_json::{Value, json};
 

@@ -7,7 +7,7 @@ use contracts::{
 use expect_test::{Expect, expect};
 use policy::{
     engine::Engine,
-    judge::{PlanEvaluation, evaluate_plan},
+    evaluation::{PlanEvaluation, evaluate_plan},
 };
 use serde_json::{Value, json};
 
@@ -281,8 +281,10 @@ fn a_hostile_intent_is_blocked() {
 fn an_agent_is_subject_to_policy_like_any_other_requester() {
     let policies = r#"
 @id("all") permit (principal, action, resource);
+
 @id("no-agents") @reason("agents only read") forbid (principal is Agent, action, resource)
 unless { resource.effect == Effect::"read" };"#;
+
     let plan = plan(&[
         ("a", "orders/lookup", json!({})),
         ("b", "notes/add", json!({})),
@@ -335,8 +337,10 @@ fn a_large_or_unspecified_amount_is_high_risk() {
 fn sending_personal_data_externally_requires_approval() {
     let policies = r#"
 @id("all") permit (principal, action, resource);
+
 @id("leak") @risk("high") @reason("data leaves") forbid (principal, action == Action::"runAutonomous", resource)
 when { context.flow.sensitiveDataLeaves && resource.effect == Effect::"external" };"#;
+
     check_policies(
         policies,
         &[
@@ -364,6 +368,7 @@ fn a_policy_raises_the_tier_and_never_lowers_it() {
         r#"
 @id("high") @risk("high") permit (principal, action, resource in Skill::"notes");
 @id("low") @risk("low") permit (principal, action, resource == SkillAction::"accounts/delete");
+
 @id("never") @risk("blocked") permit (principal, action, resource == SkillAction::"mail/send");"#,
         &[
             ("delete", "accounts/delete", json!({})),
@@ -403,6 +408,7 @@ fn a_policy_that_cannot_be_evaluated_blocks() {
     check_policies(
         r#"
 @id("all") permit (principal, action, resource);
+
 @id("overflow") forbid (principal, action, resource)
 when { context has amount && context.amount.minor * 9223372036854775807 > 5 };"#,
         &[

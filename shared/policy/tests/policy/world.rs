@@ -243,7 +243,7 @@ pub fn trusting(publisher: &str) -> Trust {
 pub fn shipped_bundle() -> Bundle {
     Bundle {
         trust: trusting("acme"),
-        ..policy::shipped::default_bundle()
+        ..policy::defaults::default_bundle()
     }
 }
 

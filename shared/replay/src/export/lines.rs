@@ -3,7 +3,7 @@
 
 use std::{io, path::Path};
 
-use contracts::canonical::reading::text::{self, BOM_UTF8, TextDecodeError};
+use contracts::canonical::parsing::text::{self, BOM_UTF8, TextDecodeError};
 use tokio::{
     fs::File,
     io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader},

@@ -2,7 +2,7 @@
 
 use contracts::subject::AggregateId;
 
-use super::placed::LocatedEvent;
+use super::located::LocatedEvent;
 use crate::{
     blame::{self, ChainMismatch, EventSummary, NextEvent},
     findings::Findings,

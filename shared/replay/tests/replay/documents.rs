@@ -28,7 +28,7 @@ pub fn bundle() -> Bundle {
                 ..TrustedPublisher::default()
             }],
         },
-        ..policy::shipped::default_bundle()
+        ..policy::defaults::default_bundle()
     }
 }
 

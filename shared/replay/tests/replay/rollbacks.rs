@@ -233,7 +233,7 @@ async fn a_compensation_that_did_not_happen_can_be_done_manually_afterwards() {
 #[tokio::test]
 async fn advice_on_an_incomplete_rollback_refers_only_to_its_compensations() {
     let shop = failing(completing(&["book"]).fails("book-undo", "DOWN", false)).await;
-    let explanation = domain::record::explained::explain_execution(&shop.record().await);
+    let explanation = domain::record::explanation::explain_execution(&shop.record().await);
     let advice = explanation.iter().filter(|it| !it.operations.is_empty());
     let advice: Vec<_> = advice
         .map(|it| (it.step_id.as_ref().unwrap().as_str(), it.text.as_str()))
@@ -327,7 +327,7 @@ async fn a_refund_with_an_unknown_outcome_is_never_reported_as_missing() {
     let worker = completing(&["pay"]).fails("ship", "GONE", false);
     let shop = Shop::open(OPEN, json!({}), refundable(), worker.times_out("pay-undo")).await;
     assert!(incidents(&shop).await[0].contains("may have reversed"));
-    for item in domain::record::explained::explain_execution(&shop.record().await) {
+    for item in domain::record::explanation::explain_execution(&shop.record().await) {
         assert!(!item.text.contains("not compensated"), "{}", item.text);
         assert!(!item.text.contains("did not reverse"), "{}", item.text);
     }
@@ -458,7 +458,7 @@ async fn advice_warns_that_a_plain_retry_resumes_the_plan_only_if_it_does() {
     rejected.reject("book-undo", "grace").await;
     let failed = failing(completing(&["book"]).fails("book-undo", "DOWN", false)).await;
     for (shop, resumes) in [(rejected, true), (failed, false)] {
-        let explained = domain::record::explained::explain_execution(&shop.record().await);
+        let explained = domain::record::explanation::explain_execution(&shop.record().await);
         let mut advice = explained.into_iter().filter_map(|it| it.next);
         assert_eq!(
             advice.any(|it| it.contains("does not specify a step resumes the plan")),
@@ -594,7 +594,7 @@ async fn a_completed_execution_reports_a_payment_that_its_retry_skipped() {
         .await
         .unwrap();
     assert_eq!(shop.statuses(&["pay"]).await, "completed skipped");
-    let explained = domain::record::explained::explain_execution(&shop.record().await);
+    let explained = domain::record::explanation::explain_execution(&shop.record().await);
     assert!(
         explained[0]
             .text
@@ -654,7 +654,7 @@ async fn advice_after_refunding_a_repeated_payment_warns_against_a_third() {
         .await
         .unwrap();
     shop.approve("pay-undo", "grace").await.unwrap();
-    let explained = domain::record::explained::explain_execution(&shop.record().await);
+    let explained = domain::record::explanation::explain_execution(&shop.record().await);
     let advice = explained[0].next.as_deref().unwrap();
     assert!(
         advice.contains("check that none of them is still in effect"),

@@ -6,12 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{canonical::Digest, position::StreamId, subject::AggregateId};
 use domain::evidence::{
     checkpoint::{Checkpoint, Tree},
-    shown::{CompletenessClaim, EvidencePart},
+    completeness::{CompletenessClaim, EvidencePart},
     tree::IncrementalTree,
 };
-use replay::{Options, Proofs, Report, Selection, Source, export::Line, report::DifferenceKind};
-
 use journal::layout::StreamCount;
+use replay::{Options, Proofs, Report, Selection, Source, export::Line, report::DifferenceKind};
 
 use crate::{
     cases,

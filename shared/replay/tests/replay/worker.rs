@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use contracts::{events::executor::EffectOutcome, ids::StepId};
-use domain::execution::ending::{Failure, Outcome};
+use domain::execution::attempt_outcome::{Failure, Outcome};
 use serde_json::Value;
 
 /// The responses of a skill's worker, by step. The last response is repeated.

@@ -26,7 +26,7 @@ use domain::{
     catalogue::Catalogue,
     execution::{
         Execution, ExecutionState, StepState,
-        ending::{self, Outcome},
+        attempt_outcome::{self, Outcome},
         intake::{self, Ballot, Submission, SubmissionEndpoint},
         planning,
         running::{self, Context},
@@ -373,7 +373,7 @@ impl World {
             };
             let (step, attempt) = (&started.step_id, started.attempt);
             let now = self.instant(Service::Executor, &state);
-            if let Ok(end) = ending::finish_attempt(&state, step, attempt, &outcome, now) {
+            if let Ok(end) = attempt_outcome::finish_attempt(&state, step, attempt, &outcome, now) {
                 state = self
                     .store(&aggregate, state, vec![end], Service::Executor, now)
                     .await;

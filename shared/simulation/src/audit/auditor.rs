@@ -13,15 +13,15 @@ use contracts::{
 };
 
 use super::{
-    books::SharedState,
     catalogue::Catalogue,
     chains::Chains,
+    confirmation::Confirmation,
     dispatches::Dispatch,
     execution::Execution,
     holds::Holds,
-    promise::Confirmation,
     rule::{Check, CheckFailure, Rule, Violation, ensure, violated},
     schedules::Schedules,
+    shared_state::SharedState,
 };
 
 pub struct Auditor {

@@ -14,7 +14,7 @@ use contracts::{
 };
 
 use super::{
-    promise::Confirmation,
+    confirmation::Confirmation,
     rule::{Check, Rule, ensure},
     step::is_builtin,
 };

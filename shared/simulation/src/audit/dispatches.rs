@@ -71,7 +71,7 @@ impl Auditor {
                 },
             );
         }
-        // `services/README.md`, "Driving an execution": a sender's own `step.started` is stored before it
+        // `shared/docs/internals/executor.md`, "The executor": a sender's own `step.started` is stored before it
         // dispatches, and no other process receives its wake-up while it reports progress to the broker often
         // enough. If the broker redelivers the wake-up anyway, the sender learns of it from the log. It reads the
         // log if a second has passed since its decision, and cannot see events that were stored while the response

@@ -20,10 +20,10 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
-    books::SharedState,
-    decided::DecisionTime,
-    promise::Pauses,
+    confirmation::Pauses,
+    decision_time::DecisionTime,
     rule::{Check, Rule, ensure, violated},
+    shared_state::SharedState,
     step::{State, Step},
 };
 

@@ -12,10 +12,10 @@ use contracts::{
 };
 
 use super::{
-    books::SharedState,
+    confirmation::Confirmation,
     execution::Execution,
-    promise::Confirmation,
     rule::{Check, Rule, ensure},
+    shared_state::SharedState,
     step::Step,
 };
 

@@ -15,14 +15,14 @@ use contracts::{
 };
 
 use super::{
-    books::SharedState,
     execution::{Execution, ExecutionEnd, Plan, PlanVerdict, Stage},
     lists,
     rule::{Check, Rule, ensure, violated},
+    shared_state::SharedState,
     step::Step,
 };
 
-/// `services/README.md`, "States": at most five drafts are accepted.
+/// `shared/docs/internals/executions.md`, "The execution state machine": at most five drafts are accepted.
 const DRAFTS_MAX: u32 = 5;
 
 impl Execution {

@@ -5,34 +5,34 @@ use contracts::{ids::ExecutionId, time::Timestamp};
 /// An invariant that a history can violate. The display text states the invariant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Rule {
-    /// `services/README.md`, "Appending": the broker stores a version only if it does not exist yet.
+    /// `shared/docs/internals/event-log.md`, "Appending": the broker stores a version only if it does not exist yet.
     #[error("the versions of an aggregate must have no duplicates or gaps")]
     Versions,
-    /// `services/README.md`, "Envelope and hash": `ce-prevhash` is the hash of the previous version.
+    /// `shared/docs/internals/event-log.md`, "Envelope and hash": `ce-prevhash` is the hash of the previous version.
     #[error("every event must contain the hash of the previous version")]
     Chain,
-    /// `services/README.md`, "Envelope and hash": `ce-time` is the later of the clock and the time of the previous
+    /// `shared/docs/internals/event-log.md`, "Envelope and hash": `ce-time` is the later of the clock and the time of the previous
     /// event.
     #[error("the times of an aggregate's events must not decrease")]
     Times,
-    /// `services/README.md`, "Events": the table lists the writer of each event.
+    /// `shared/docs/internals/architecture.md`, "Events": the table lists the writer of each event.
     #[error("every event must be written by the service that owns it")]
     Writer,
-    /// `services/README.md`, "States": the states of an execution and its steps. At most five drafts are accepted.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": the states of an execution and its steps. At most five drafts are accepted.
     #[error("every event must be valid in the current state")]
     OutOfTurn,
-    /// `services/README.md`, "States": only a retry may follow a final event, and only for some codes.
-    /// `shared/skills/README.md`, "What happens when a call has no answer": a report that arrives after the
+    /// `shared/docs/internals/executions.md`, "The execution state machine": only a retry may follow a final event, and only for some codes.
+    /// `shared/docs/concepts/failures.md`, "Unknown outcomes": a report that arrives after the
     /// execution has finished is still recorded.
     #[error("only late results and permitted retries may follow the end of an execution")]
     AfterTheEnd,
-    /// `services/README.md`, "States": a stopping execution starts neither another step nor a takeover.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": a stopping execution starts neither another step nor a takeover.
     #[error("a stopping execution must not start new work")]
     AfterAStop,
-    /// `services/README.md`, "Undoing": steps are compensated one at a time, and only if they were performed.
+    /// `shared/docs/internals/executions.md`, "Compensation": steps are compensated one at a time, and only if they were performed.
     #[error("steps must be compensated in reverse order of completion")]
     UndoneOutOfOrder,
-    /// `services/README.md`, "Undoing": a run finishes when nothing is left to compensate.
+    /// `shared/docs/internals/executions.md`, "Compensation": a run finishes when nothing is left to compensate.
     #[error("a run must complete or abandon its compensations before it fails")]
     NotUndone,
     /// A paused run starts no steps. A running attempt may still be taken over.
@@ -41,7 +41,7 @@ pub enum Rule {
     /// A step that a hold covers is not started, proposed or blocked. Only covered steps wait for the hold.
     #[error("a step must wait for a hold if and only if the hold covers it")]
     WhileHeld,
-    /// `shared/policy/README.md`, "Limits over time".
+    /// `shared/docs/guides/budgets.md`, "Set budgets".
     #[error("the effects of workers must stay within their budget")]
     OverLimit,
     #[error(
@@ -63,7 +63,7 @@ pub enum Rule {
     /// A run has the ID `<executionId>:<n>`, and the events of a step refer to the active run.
     #[error("the events of a step must refer to the active run")]
     OtherRun,
-    /// `services/README.md`, "Plans": the hash covers the plan's bytes. The ID is derived from the execution and
+    /// `shared/docs/internals/executions.md`, "Plans": the hash covers the plan's bytes. The ID is derived from the execution and
     /// the hash.
     #[error("a plan must match its recorded hash and ID")]
     PlanHash,
@@ -76,27 +76,27 @@ pub enum Rule {
     /// A step has one attempt at a time, and starts after the steps that it needs.
     #[error("a step may start only when it has no running attempt and its dependencies are done")]
     StartUnready,
-    /// `services/README.md`, "States": the condition is evaluated before the step is proposed or blocked.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": the condition is evaluated before the step is proposed or blocked.
     #[error("a step must be skipped if its condition is false or a step that it needs was skipped")]
     StartNeedless,
-    /// `services/README.md`, "States": there are two reasons to skip a step.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": there are two reasons to skip a step.
     #[error(
         "a step may be skipped only if its condition is false or a step that it needs was skipped"
     )]
     SkippedWithoutReason,
-    /// `shared/skills/README.md`, "What an action says of its effect": a retry waits for its
+    /// `shared/docs/reference/manifest.md`, "Actions": a retry waits for its
     /// backoff.
     #[error("a step must not be retried before the time that its failure recorded")]
     StartEarly,
-    /// `services/README.md`, "Driving an execution": `step.started` refers to the wake-up that caused it. Otherwise
+    /// `shared/docs/internals/executor.md`, "The executor": `step.started` refers to the wake-up that caused it. Otherwise
     /// no other process could take the attempt over. Checked only if deliveries are reported to
     /// [`super::Auditor::delivered`].
     #[error("an attempt must refer to a wake-up that its owner received")]
     StartUncaused,
-    /// `services/README.md`, "Driving an execution": only a running attempt can be taken over.
+    /// `shared/docs/internals/executor.md`, "The executor": only a running attempt can be taken over.
     #[error("only a running attempt that a process owns may be taken over")]
     TakeoverOfNothing,
-    /// `services/README.md`, "Driving an execution": a process may take an attempt over if it received any delivery
+    /// `shared/docs/internals/executor.md`, "The executor": a process may take an attempt over if it received any delivery
     /// of the wake-up in the attempt's `causationid`. Checked only if deliveries are reported to
     /// [`super::Auditor::delivered`].
     #[error(
@@ -106,29 +106,29 @@ pub enum Rule {
     /// A process that is working on an attempt does not take it over from itself.
     #[error("a process must not take over an attempt that it dispatched itself")]
     TakeoverFromItself,
-    /// `services/README.md`, "Plans": the idempotency key is derived from the execution, step and generation.
+    /// `shared/docs/internals/executions.md`, "Plans": the idempotency key is derived from the execution, step and generation.
     #[error("the attempts of a step must share one idempotency key that no other step has")]
     IdempotencyKey,
-    /// `services/README.md`, "Plans": each step pins the exact content of a skill. Its inputs are checked against
+    /// `shared/docs/internals/executions.md`, "Plans": each step pins the exact content of a skill. Its inputs are checked against
     /// the plan.
     #[error("started and dispatched steps must match the plan")]
     OtherThanPlanned,
-    /// `services/README.md`, "States": a step is reevaluated before it starts if its inputs depend on outputs, or
+    /// `shared/docs/internals/executions.md`, "The execution state machine": a step is reevaluated before it starts if its inputs depend on outputs, or
     /// if its verdict is based on a different policy.
     #[error("a step may start only with a verdict on its inputs under the active policy")]
     Unjudged,
-    /// `services/README.md`, "States": only the response to the last proposal counts.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": only the response to the last proposal counts.
     #[error("a step's verdict must match its last proposal and that proposal's inputs")]
     JudgedUnasked,
     /// Policy decides whether the step may run automatically, and whether it may run with approval. A step is
     /// blocked if neither is allowed.
     #[error("a step that policy blocks must not start")]
     StartBlocked,
-    /// `services/README.md`, "States": a step needs a quorum of eligible approvers, all voting on the same rule,
+    /// `shared/docs/internals/executions.md`, "The execution state machine": a step needs a quorum of eligible approvers, all voting on the same rule,
     /// tier, inputs and plan.
     #[error("a step that requires approval may start only after a quorum approved that exact step")]
     StartUnapproved,
-    /// `services/README.md`, "Plans": this is enforced in code, and no policy can override it.
+    /// `shared/docs/internals/executions.md`, "Plans": this is enforced in code, and no policy can override it.
     #[error("a high-risk step must not be autonomous")]
     HighAlone,
     /// An action's declared effect and risk determine the minimum tier of its step.
@@ -140,59 +140,59 @@ pub enum Rule {
     /// A block specifies the approvers, inputs and expiry that the step's verdict requires.
     #[error("a block must match the requirements of the verdict")]
     BlockUnlikeVerdict,
-    /// `services/README.md`, "States": when a vote counts. This is decided under the optimistic concurrency check,
+    /// `shared/docs/internals/executions.md`, "The execution state machine": when a vote counts. This is decided under the optimistic concurrency check,
     /// so a race cannot store an invalid vote.
     #[error("only valid votes may be stored")]
     VoteCannotCount,
-    /// `services/README.md`, "States": the first success that is stored for a step's key counts, and no other
+    /// `shared/docs/internals/executions.md`, "The execution state machine": the first success that is stored for a step's key counts, and no other
     /// result may follow it.
     #[error("a step must complete at most once, and must not fail afterward")]
     OneEnd,
-    /// `shared/skills/README.md`, "What happens when a call has no answer": after an unknown outcome, the call is
+    /// `shared/docs/concepts/failures.md`, "Unknown outcomes": after an unknown outcome, the call is
     /// repeated only if the worker is known to deduplicate by key, the effect is reversible, or a person decides
     /// so.
     #[error(
         "an irreversible step with an unknown outcome may be repeated only by a person's decision"
     )]
     RepeatedInDoubt,
-    /// `services/README.md`, "States": a person resolves a step that failed or has an unknown outcome. The
+    /// `shared/docs/internals/executions.md`, "The execution state machine": a person resolves a step that failed or has an unknown outcome. The
     /// requester cannot resolve a step that requires approval, and an agent cannot resolve any step.
     #[error(
         "only a permitted person may resolve a step, and only if it failed or has an unknown outcome"
     )]
     ResolvedUnpermitted,
-    /// `services/README.md`, "States": the execution continues without calling the worker again.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": the execution continues without calling the worker again.
     #[error("a step that was resolved as done must not run again")]
     DoneByWord,
-    /// `schemas/plans.md`, "Signals": a step receives the first signal with its name.
+    /// `shared/docs/reference/plans.md`, "Signals": a step receives the first signal with its name.
     #[error("a signal must count once, and a step that waits for it must output that signal")]
     Signal,
     /// Every effect is recorded, however late it is reported.
     #[error("a reported success must be recorded, even after the execution has finished")]
     ReportLost,
-    /// `services/README.md`, "Rules for everything": the start of a step is stored before the step
+    /// `shared/docs/internals/architecture.md`, "Invariants": the start of a step is stored before the step
     /// is dispatched.
     #[error("an attempt must start before it finishes")]
     EndWithoutStart,
     /// Only the current attempt can fail.
     #[error("a superseded attempt must not fail")]
     SupersededFailure,
-    /// `shared/skills/README.md`, "What an action says of its effect", specifies the number of tries.
-    /// `services/README.md`, "Driving an execution": a takeover does not count as a try.
+    /// `shared/docs/reference/manifest.md`, "Actions", specifies the number of tries.
+    /// `shared/docs/internals/executor.md`, "The executor": a takeover does not count as a try.
     #[error(
         "a retryable failure must be retried if and only if tries remain, not counting takeovers"
     )]
     Tries,
-    /// `services/README.md`, "States": the codes of `execution.failed`.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": the codes of `execution.failed`.
     #[error("the reason for which an execution stops or fails must match its history")]
     Reason,
-    /// `services/README.md`, "States": a stopping execution waits for its running attempts to finish. In a
+    /// `shared/docs/internals/executions.md`, "The execution state machine": a stopping execution waits for its running attempts to finish. In a
     /// completed execution, every step is done.
     #[error(
         "an execution may finish only when no attempt is running, and complete only when all steps are done"
     )]
     EndedUnderWay,
-    /// `services/README.md`, "The loop": facts are confirmed after the message was received, or at
+    /// `shared/docs/internals/architecture.md`, "The processing loop": facts are confirmed after the message was received, or at
     /// most half a second before the decision.
     #[error("decisions must use a fresh catalog")]
     StaleFacts,
@@ -201,27 +201,27 @@ pub enum Rule {
     /// long as it reuses those facts.
     #[error("a decision must not use an older catalog than earlier events did")]
     FactsBackwards,
-    /// `services/README.md`, "The loop": the event contains the position of the facts that it is based on.
+    /// `shared/docs/internals/architecture.md`, "The processing loop": the event contains the position of the facts that it is based on.
     #[error("a verdict must specify the policy and trust that were active at its catalog position")]
     OtherPolicy,
     /// A plan is compiled only with skills that can run.
     #[error("plans may be compiled, and steps started, only with enabled skills")]
     SkillDisabled,
-    /// `services/README.md`, "The loop": when a step is dispatched, the facts of its start are still current, or
+    /// `shared/docs/internals/architecture.md`, "The processing loop": when a step is dispatched, the facts of its start are still current, or
     /// were a moment ago.
     #[error("a step must not be dispatched on a stale policy or skill")]
     StaleDispatch,
-    /// `services/README.md`, "Rules for everything": a process dispatches only after its own
+    /// `shared/docs/internals/architecture.md`, "Invariants": a process dispatches only after its own
     /// `step.started` is stored.
     #[error("an attempt must not be dispatched before its start is stored")]
     DispatchWithoutStart,
-    /// `services/README.md`, "Driving an execution": only the owner in `step.started` dispatches the attempt.
+    /// `shared/docs/internals/executor.md`, "The executor": only the owner in `step.started` dispatches the attempt.
     #[error("an attempt must not be dispatched after it finished or was taken over")]
     DispatchSuperseded,
     /// An attempt is dispatched again only if the worker responded that it is still busy.
     #[error("an attempt must be dispatched only once")]
     DispatchedTwice,
-    /// `services/README.md`, "Rules for everything": no effect without a stored event.
+    /// `shared/docs/internals/architecture.md`, "Invariants": no effect without a stored event.
     #[error("every effect must follow a dispatch")]
     EffectUnasked,
     /// An idempotency key has one effect, unless the outcome of an attempt was unknown.
@@ -229,7 +229,7 @@ pub enum Rule {
         "an effect must happen only once, unless the outcome of an earlier attempt was unknown"
     )]
     EffectTwice,
-    /// `services/README.md`, "States": the outcome is `not_done` only if the effect has definitely not happened.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": the outcome is `not_done` only if the effect has definitely not happened.
     #[error("an attempt that is recorded as not done must have had no effect")]
     DoneAfterAll,
     /// A step is recorded as completed only if its effect has happened.
@@ -238,13 +238,13 @@ pub enum Rule {
     /// A caller receives a success response only after the corresponding event is stored.
     #[error("every confirmed request must be in the log")]
     AnsweredUnstored,
-    /// `services/README.md`, "States": an accepted cancellation determines the final status.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": an accepted cancellation determines the final status.
     #[error("a cancelled execution must finish as cancelled")]
     CancelLost,
-    /// `services/README.md`, "Rules for everything": nothing is parked silently.
+    /// `shared/docs/internals/architecture.md`, "Invariants": nothing is parked silently.
     #[error("everything must finish after the faults have stopped")]
     NeverEnded,
-    /// `services/README.md`, "States": a deadline applies in every state that is not final.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": a deadline applies in every state that is not final.
     #[error("no work may start after the intent's deadline")]
     AfterTheDeadline,
     /// An attempt whose `timeoutAt` has passed fails, and is not taken over.
@@ -253,42 +253,42 @@ pub enum Rule {
     /// Applies only while all clocks are correct.
     #[error("nothing may expire before it is due")]
     GivenUpEarly,
-    /// `services/README.md`, "Rules for everything": a waiting execution always has a future wake-up.
+    /// `shared/docs/internals/architecture.md`, "Invariants": a waiting execution always has a future wake-up.
     #[error("a waiting execution must have a pending message or the timers that it waits for")]
     Parked,
-    /// `services/README.md`, "Driving an execution": the process that drives an execution writes
+    /// `shared/docs/internals/executor.md`, "The executor": the process that drives an execution writes
     /// nothing while another has its turn.
     #[error("a request must get its turn, however fast the execution's steps are")]
     KeptOut,
     /// The time limit starts when the faults have stopped.
     #[error("the system must become idle in time after the faults have stopped")]
     Stuck,
-    /// `schemas/plans.md`, "Lists": each item has its own step.
+    /// `shared/docs/reference/plans.md`, "Lists": each item has its own step.
     #[error("each item of a list must have exactly one step")]
     ItemOnce,
-    /// `schemas/schedules.md`: each scheduled time has one execution, even if processes crash.
+    /// `shared/docs/guides/schedules.md`: each scheduled time has one execution, even if processes crash.
     #[error("a schedule must run once at each scheduled time, and at no other time")]
     ScheduledOnce,
-    /// `schemas/schedules.md`: a missed run is caught up or reported in an incident.
+    /// `shared/docs/guides/schedules.md`: a missed run is caught up or reported in an incident.
     #[error("no scheduled time may be lost")]
     ScheduleForgets,
-    /// `schemas/schedules.md`: a run is skipped while an earlier one is active.
+    /// `shared/docs/guides/schedules.md`: a run is skipped while an earlier one is active.
     #[error("a schedule that skips overlapping runs must not have two active runs")]
     OneAtATime,
-    /// `schemas/README.md`, "HTTP": a different body with the same `Idempotency-Key` is a conflict.
+    /// `shared/docs/reference/api.md`, "HTTP": a different body with the same `Idempotency-Key` is a conflict.
     #[error("an idempotency key must always identify the same request")]
     KeyReused,
-    /// `services/README.md`, "Rules for everything": stored events stay readable.
+    /// `shared/docs/internals/architecture.md`, "Invariants": stored events stay readable.
     #[error("everything that is stored or sent must be readable")]
     Unreadable,
-    /// `services/README.md`, "Reading": `controlplane replay` derives every decision from the log again and
+    /// `shared/docs/internals/architecture.md`, "Queries": `controlplane replay` derives every decision from the log again and
     /// compares the results.
     #[error("replay must reproduce every decision")]
     Replay,
-    /// `services/README.md`, "Reading": the projector writes the SQL rows from the log.
+    /// `shared/docs/internals/architecture.md`, "Queries": the projector writes the SQL rows from the log.
     #[error("the read model must match the log")]
     ReadModel,
-    /// `services/README.md`, "The loop": an incident is raised for permanently unreadable data, and the simulation
+    /// `shared/docs/internals/architecture.md`, "The processing loop": an incident is raised for permanently unreadable data, and the simulation
     /// has none.
     #[error("no unexpected incident may be raised")]
     Incident,

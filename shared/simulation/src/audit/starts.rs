@@ -12,9 +12,9 @@ use contracts::{
 };
 
 use super::{
-    books::SharedState,
     execution::Execution,
     rule::{Check, Rule, ensure, violated},
+    shared_state::SharedState,
     step::{Attempt, State, Step},
 };
 

@@ -18,7 +18,7 @@ use ed25519_dalek::{
 };
 use rsa::{BoxedUint, pss, sha2::Sha256, signature::Verifier as _, traits::PublicKeyParts as _};
 
-use super::spelling::decode_key_text;
+use super::encoding::decode_key_text;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Algorithm {

@@ -8,7 +8,7 @@ use contracts::{
 };
 use semver::Version;
 
-use crate::fault::ManifestError;
+use crate::manifest_error::ManifestError;
 
 /// The versions and features of a control plane.
 #[derive(Debug, Clone, Copy)]

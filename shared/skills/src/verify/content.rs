@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{Request, Runtime};
 use crate::{
     entry_point::{self, is_reserved},
-    fault::ManifestError,
+    manifest_error::ManifestError,
 };
 
 const SCHEMA_VERSION: &str = "1.0.0";

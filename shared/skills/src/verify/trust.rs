@@ -7,8 +7,8 @@ use contracts::{
 };
 
 use crate::{
-    fault::ManifestError,
     key::{self, PublicKey},
+    manifest_error::ManifestError,
     signature,
 };
 

@@ -14,8 +14,8 @@ use serde::Deserialize;
 use serde_json::Value;
 use skills::{
     canonical::{AmbiguousOrder, canonical_bytes, compare, digest},
-    fault::Code,
     key::public_key_from_text,
+    manifest_error::Code,
     verify::{Request, Runtime, verify_on},
 };
 

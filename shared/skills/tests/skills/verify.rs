@@ -4,8 +4,8 @@ use compiler::skills::EntryPoint;
 use contracts::{manifest::SkillManifest, problem};
 use serde_json::json;
 use skills::{
-    fault::Code,
     key::keygen,
+    manifest_error::Code,
     signature::{Validity, sign},
     verify::{Request, Runtime, verify},
 };

@@ -7,9 +7,10 @@ use journal::jetstream::Server;
 use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use tokio::sync::Notify;
 
-use super::described::{MetricRegistry, Stream, labels};
+use super::registry::{MetricRegistry, Stream, labels};
 
 labels!(OfArchived { stream: Stream });
+
 labels!(
     /// The broker's servers, which the operator names. A permanently removed server is dropped.
     OfServer { server: String }

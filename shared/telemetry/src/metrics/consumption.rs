@@ -11,9 +11,10 @@ use std::{
 use journal::delivery::{Delivery, OutstandingCounter, Purpose};
 use prometheus_client::metrics::{counter::Counter, family::Family, gauge::Gauge};
 
-use super::described::{Counts, MetricRegistry, Stream, labels};
+use super::registry::{Counts, MetricRegistry, Stream, labels};
 
 labels!(OfConsumer { consumer: &'static str });
+
 labels!(OfStream {
     consumer: &'static str,
     stream: Stream

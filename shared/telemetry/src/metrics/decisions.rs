@@ -1,6 +1,6 @@
 //! Decision counts by input and outcome.
 
-use super::described::{Counts, MetricRegistry, labels};
+use super::registry::{Counts, MetricRegistry, labels};
 
 labels!(OfDecision {
     input: &'static str,

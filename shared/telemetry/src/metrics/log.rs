@@ -7,7 +7,7 @@ use journal::{append::AppendError, jetstream::CommitOutcome};
 use prometheus_client::metrics::{counter::Counter, histogram::Histogram};
 use tokio::time::Duration;
 
-use super::described::{Counts, Durations, MetricRegistry, Sizes, labels};
+use super::registry::{Counts, Durations, MetricRegistry, Sizes, labels};
 
 labels!(
     /// The outcome of an append.

@@ -1,6 +1,6 @@
 //! Metrics of the notifier.
 
-use super::described::{Counts, MetricRegistry, labels};
+use super::registry::{Counts, MetricRegistry, labels};
 
 labels!(
     /// The operator defines the destination names.

@@ -6,7 +6,7 @@ use contracts::registry::{FeedName, OperationName};
 use prometheus_client::metrics::{family::Family, gauge::Gauge, histogram::Histogram};
 use reqwest::StatusCode;
 
-use super::described::{Counts, Durations, MetricRegistry, labels};
+use super::registry::{Counts, Durations, MetricRegistry, labels};
 
 labels!(OfRequest {
     operation: &'static str,
@@ -14,6 +14,7 @@ labels!(OfRequest {
     status: &'static str
 });
 labels!(OfInterface { interface: &'static str });
+
 labels!(OfTurnedAway {
     interface: &'static str,
     reason: &'static str

@@ -2,7 +2,7 @@
 
 use prometheus_client::metrics::counter::Counter;
 
-use super::described::{Counts, MetricRegistry, labels};
+use super::registry::{Counts, MetricRegistry, labels};
 
 labels!(OfReason { reason: &'static str });
 

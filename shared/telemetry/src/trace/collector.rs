@@ -19,7 +19,7 @@ use prost::Message as _;
 use reqwest::{Client, StatusCode, Url};
 use tokio::runtime::Handle;
 
-use super::{export::StartError, lost::DropReporter};
+use super::{dropped::DropReporter, export::StartError};
 use crate::{metrics::spans::DropReason, trace::settings::Collector};
 
 /// The maximum response size that is read. A response contains the number of rejected spans and the reason.

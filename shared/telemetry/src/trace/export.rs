@@ -28,7 +28,7 @@ use tokio::runtime::Handle;
 
 use super::{
     collector::{CountingExporter, Http, LastReport},
-    lost::DropReporter,
+    dropped::DropReporter,
     span::Span,
 };
 use crate::{

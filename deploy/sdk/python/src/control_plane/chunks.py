@@ -1,4 +1,4 @@
-"""Chunked transfer of calls and replies too large for one message. `shared/skills/README.md` defines the protocol."""
+"""Chunked transfer of calls and replies too large for one message. `shared/docs/reference/worker-protocol.md` defines the protocol."""
 
 import contextlib
 import dataclasses

@@ -7,7 +7,7 @@ use std::{
 };
 
 use compiler::schema::join;
-use contracts::canonical::reading::text;
+use contracts::canonical::parsing::text;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 

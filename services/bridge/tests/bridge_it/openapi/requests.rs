@@ -349,7 +349,7 @@ async fn long_decimals_keep_every_digit() {
     let mut document = with_body("application/json", &json!({}));
     document["paths"]["/things"]["post"]["parameters"] = json!([{ "name": "rate", "in": "query" }]);
     let inputs = br#"{"rate": 0.12345678901234567891, "body": [0.12345678901234567891]}"#;
-    let inputs = contracts::canonical::reading::Reader::RESULT.value(inputs);
+    let inputs = contracts::canonical::parsing::Reader::RESULT.value(inputs);
     let sent = Attached::new(&document).await.sent(inputs.unwrap()).await;
     assert_eq!(sent.target, "POST /things?rate=0.12345678901234567891");
     assert_eq!(sent.body, "[0.12345678901234567891]");

@@ -23,7 +23,7 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::{Checkpoint, Verifier},
-    growth,
+    consistency,
 };
 use journal::stored::Entry;
 use policy::bounds;
@@ -179,7 +179,7 @@ fn check_extends(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> R
                 .to_owned(),
         ));
     }
-    let breaks = growth::find_inconsistencies(kept, now, &proofs);
+    let breaks = consistency::find_inconsistencies(kept, now, &proofs);
     if breaks.is_empty() {
         return Ok(());
     }

@@ -15,7 +15,7 @@ use bridge::{
 };
 use client::failure::Failure;
 use contracts::{
-    canonical::reading::Reader,
+    canonical::parsing::Reader,
     ids::{ActionName, SkillKey, SkillVersion},
     manifest::{Optional, SkillManifest},
 };

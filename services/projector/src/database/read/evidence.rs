@@ -15,7 +15,7 @@ use contracts::{
 };
 use domain::evidence::{
     checkpoint::{Checkpoint, Tree},
-    shown::CatalogueBound,
+    completeness::CatalogueBound,
     tree,
 };
 use futures::TryStreamExt as _;

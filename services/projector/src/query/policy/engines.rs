@@ -17,8 +17,8 @@ use contracts::{
 };
 use policy::{bounds, engine::Engine};
 
-use super::limited;
-use crate::turns::{Limits, QueryLimiter, QueryPermit};
+use super::budget_usage;
+use crate::limiter::{Limits, QueryLimiter, QueryPermit};
 
 /// The maximum number of concurrent evaluations. Each occupies a CPU, and other services on the machine need CPU
 /// too.
@@ -61,7 +61,7 @@ pub struct Engines {
     explanations: QueryLimiter,
     simulations: QueryLimiter,
     /// The budget usage of past steps under the most recently simulated bundle.
-    pub(super) budget_cache: Arc<limited::UsageCache>,
+    pub(super) budget_cache: Arc<budget_usage::UsageCache>,
 }
 
 /// An LRU cache of loaded bundles.

@@ -1,6 +1,6 @@
 //! Warnings shown to approvers before the policy's reasons.
 
-use compiler::{schema::misspelt, skills::InstalledSkill};
+use compiler::{schema::misspelled, skills::InstalledSkill};
 use contracts::{
     facts::{ApprovalRule, Eligible},
     wording::{count, sanitize_text},
@@ -31,7 +31,7 @@ pub(super) fn prepend_warnings(
     let action = skill.metadata.actions.get(&step.planned.action);
     let misspelt = action
         .into_iter()
-        .flat_map(|it| misspelt::fields(&it.input, &Value::Null, inputs));
+        .flat_map(|it| misspelled::fields(&it.input, &Value::Null, inputs));
     let misspelt = misspelt.take(MISSPELLED_MAX).map(|(path, name)| {
         let (path, name) = (sanitize_text(&path), sanitize_text(name));
         format!("the tool may ignore the unknown input `{path}`, which resembles `{name}`")

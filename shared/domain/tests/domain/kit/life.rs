@@ -8,7 +8,7 @@ use contracts::{
 };
 use domain::execution::{
     Stage, Step, StepState,
-    ending::{Failure, Outcome},
+    attempt_outcome::{Failure, Outcome},
     intake::{self, Ballot, ResolutionRequest, Retry, RetryChanges, Submission},
     waits,
 };

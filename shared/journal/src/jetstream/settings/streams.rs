@@ -9,12 +9,12 @@ use contracts::{
 };
 use serde_json::{Map, Value, json};
 
-use super::super::connect::{ConnectError, SettingMismatch};
 use crate::{
     archive::{PARTS_ROOT, SEALS_ROOT},
     inbox::inbox_filter,
+    jetstream::connect::{ConnectError, SettingMismatch},
     layout::{ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, inbox},
-    spent::LEGACY_BUDGETS_ROOT,
+    legacy_budgets::LEGACY_BUDGETS_ROOT,
 };
 
 /// The metadata key for the stream count. It enables a clear error if a service starts with a different count.

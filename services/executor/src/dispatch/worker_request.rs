@@ -1,0 +1,306 @@
+//! The request to a worker. It is resent with the same idempotency key until the attempt times out.
+//!
+//! * If the worker replies that it is still working, the request is resent after one second.
+//! * If this process or a worker for the skill lost its connection, the reply may have been lost. The request is
+//!   then resent immediately, provided that the call is repeatable and this process still owns the attempt.
+//!
+//! A successful reply to any of the requests counts, because one key identifies one effect.
+
+use std::{future::pending, pin::pin, time::Duration};
+
+use contracts::{
+    canonical::decimal,
+    events::executor::EffectOutcome,
+    manifest::{ActionDefinition, Effect},
+    subject::AggregateId,
+};
+use domain::execution::{Execution, Step, attempt_outcome::Failure};
+use futures::{StreamExt as _, stream::FuturesUnordered};
+use host::aggregate;
+use journal::request::{Request, RequestError, skill_subject};
+use serde_json::json;
+use telemetry::trace::span;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{
+    Call, CallSuccess, ReplyStatus, broker_unavailable,
+    chunks::{ExchangeError, exchange},
+    reply::parse_reply,
+    unreadable_reply,
+};
+
+/// The polling interval for a worker that is still working.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The options for sending a request.
+#[derive(Debug, Clone, Copy)]
+struct SendOptions {
+    /// True if the request uses a dedicated connection.
+    dedicated_connection: bool,
+    prior_requests: PriorRequests,
+}
+
+/// Earlier requests in this attempt, any of which may have caused the worker to start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum PriorRequests {
+    NotSent,
+    /// The attempt was taken over, and its previous owner may have sent a request.
+    ByPreviousOwner,
+    /// This process has sent a request.
+    ByThisProcess,
+    /// This process has sent a request, and the reply may have been lost.
+    ReplyLost,
+}
+
+impl Call {
+    /// Calls the worker until it returns a result or the attempt times out.
+    ///
+    /// A worker may still be handling another process's call. It is then polled with the same key, which counts as
+    /// neither a failure nor a new attempt.
+    pub(super) async fn call(&self, name: &str) -> Result<CallSuccess, Failure> {
+        // Use monotonic time, so that the timeout is unaffected by clock changes.
+        let left = self.started.timeout_at.since_ms(self.ambient.now());
+        let left = Duration::from_millis(left.min(self.step.timeout_ms));
+        let until = Instant::now() + left;
+        let mut how = SendOptions {
+            // A call that must not be sent twice always uses a dedicated connection, so that no other reply can
+            // break it.
+            dedicated_connection: self.step.ask_before_repeat,
+            prior_requests: if self.started.takeover {
+                PriorRequests::ByPreviousOwner
+            } else {
+                PriorRequests::NotSent
+            },
+        };
+        let mut asked = FuturesUnordered::new();
+        asked.push(self.send_request(name, until, how, Duration::ZERO));
+        let mut lost = pin!(self.wait_for_lost_reply(name));
+        loop {
+            tokio::select! {
+                biased;
+                Some(answered) = asked.next() => {
+                    let after = match answered.map_err(|failure| self.adjust_failure(failure, how.prior_requests))? {
+                        ReplyStatus::Succeeded(done) => return Ok(done),
+                        ReplyStatus::InProgress => POLL_INTERVAL,
+                        // The reply to another call may have closed the connection.
+                        ReplyStatus::ConnectionClosed => {
+                            how.dedicated_connection = true;
+                            Duration::ZERO
+                        }
+                    };
+                    if how.prior_requests != PriorRequests::ReplyLost {
+                        how.prior_requests = PriorRequests::ByThisProcess;
+                    }
+                    asked.push(self.send_request(name, until, how, after));
+                }
+                () = &mut lost => {
+                    tracing::info!(
+                        step = %self.started.step_id, attempt = self.started.attempt,
+                        "resending the request: the reply may have been lost when a connection closed"
+                    );
+                    how.prior_requests = PriorRequests::ReplyLost;
+                    asked.push(self.send_request(name, until, how, Duration::ZERO));
+                    lost.set(self.wait_for_lost_reply(name));
+                }
+            }
+        }
+    }
+
+    /// Marks the outcome as unknown if an earlier reply was lost. That request may have succeeded, and the tool may
+    /// have rejected the repeated request for exactly that reason.
+    fn adjust_failure(&self, failure: Failure, before: PriorRequests) -> Failure {
+        if before != PriorRequests::ReplyLost || self.is_read_only() {
+            return failure;
+        }
+        Failure {
+            outcome: EffectOutcome::Unknown,
+            unsent: false,
+            ..failure
+        }
+    }
+
+    /// Waits until the reply may have been lost and the call can be resent. Waits forever if the call must not be
+    /// repeated.
+    async fn wait_for_lost_reply(&self, name: &str) {
+        if !self.may_repeat {
+            return pending().await;
+        }
+        let subject = skill_subject(&self.workspace, name);
+        self.journal.response_lost(&subject).await;
+        if !self.is_in_flight().await {
+            pending::<()>().await;
+        }
+    }
+
+    /// Returns `true` if this attempt is still current, according to the leader. No further requests are sent after
+    /// another process takes over the attempt or the run is stopped.
+    async fn is_in_flight(&self) -> bool {
+        let id = self.started.execution_id;
+        let aggregate = AggregateId::execution(self.workspace.clone(), id);
+        loop {
+            let journal = self.journal.as_ref();
+            let Ok(execution) = aggregate::load_confirmed::<Execution>(journal, &aggregate).await
+            else {
+                sleep(POLL_INTERVAL).await;
+                continue;
+            };
+            let known = execution.valid_state().filter(|known| known.stop.is_none());
+            let run = known.and_then(|known| known.run());
+            let step = run.and_then(|run| run.steps.get(&self.started.step_id));
+            let attempt = step.and_then(Step::attempt);
+            return attempt.is_some_and(|attempt| attempt.number == self.started.attempt);
+        }
+    }
+
+    /// Sends one request, after a delay of `after`.
+    async fn send_request(
+        &self,
+        name: &str,
+        until: Instant,
+        how: SendOptions,
+        after: Duration,
+    ) -> Result<ReplyStatus, Failure> {
+        if !after.is_zero() {
+            // Even a zero-length sleep can take up to a millisecond.
+            sleep_until((Instant::now() + after).min(until)).await;
+        }
+        let SendOptions {
+            dedicated_connection: apart,
+            prior_requests: before,
+        } = how;
+        let timeout = until.saturating_duration_since(Instant::now());
+        if timeout.is_zero() {
+            return Err(Failure::timed_out());
+        }
+        let request = self.request(name, timeout, apart);
+        let asked = before != PriorRequests::NotSent;
+        match exchange(self.journal.as_ref(), request).await {
+            Ok(reply) => parse_reply(&reply).map_err(|failure| {
+                if failure.unsent {
+                    unsent_failure(failure, before)
+                } else {
+                    failure
+                }
+            }),
+            Err(ExchangeError::Request(error)) => interpret_no_reply(error, how),
+            Err(ExchangeError::Reply(failure)) => Err(failure),
+            Err(ExchangeError::NotDelivered(failure)) => Err(Failure {
+                outcome: if asked {
+                    EffectOutcome::Unknown
+                } else {
+                    EffectOutcome::NotDone
+                },
+                ..failure
+            }),
+        }
+    }
+
+    /// Returns whether the action is declared read-only in both the step's pinned version and the current version.
+    fn is_read_only(&self) -> bool {
+        let (workspace, pin, name) = (&self.workspace, &self.step.uses, &self.step.action);
+        let is_read = |action: &ActionDefinition| action.effect == Effect::Read;
+        let pinned = self.catalogue.action(workspace, pin, name);
+        let current = self.catalogue.successor(workspace, pin, name);
+        pinned.is_some_and(|(_, action)| is_read(action)) && current.is_none_or(is_read)
+    }
+
+    fn request(&self, name: &str, timeout: Duration, apart: bool) -> Request {
+        let body = json!({
+            "workspace": self.workspace,
+            "executionId": self.started.execution_id,
+            "runId": self.started.run_id,
+            "stepId": self.started.step_id,
+            "skill": self.step.uses.key,
+            "version": self.step.uses.version,
+            "action": self.step.action,
+            "attempt": self.started.attempt,
+            "idempotencyKey": self.started.idempotency_key,
+            "deadline": self.started.timeout_at,
+            "inputs": self.inputs,
+        });
+        let mut headers = vec![
+            (
+                "Idempotency-Key".to_owned(),
+                self.started.idempotency_key.to_string(),
+            ),
+            ("Cp-Attempt".to_owned(), self.started.attempt.to_string()),
+            (
+                "Cp-Execution".to_owned(),
+                self.started.execution_id.to_string(),
+            ),
+            ("Cp-Step".to_owned(), self.started.step_id.to_string()),
+            ("Cp-Accepts".to_owned(), "native, chunks".to_owned()),
+            ("Cp-Token".to_owned(), self.token.clone()),
+            ("Cp-Reads-Only".to_owned(), self.is_read_only().to_string()),
+        ];
+        let own = self.context().as_ref().map(span::traceparent);
+        let traceparent = own.or_else(|| self.traceparent.clone());
+        headers.extend(traceparent.map(|value| ("traceparent".to_owned(), value)));
+        let tracestate = self.tracestate.clone();
+        headers.extend(tracestate.map(|value| ("tracestate".to_owned(), value)));
+        Request {
+            subject: skill_subject(&self.workspace, name),
+            headers,
+            payload: decimal::untag_bytes(body.to_string().into_bytes()).into(),
+            timeout,
+            dedicated_connection: apart,
+        }
+    }
+}
+
+/// Returns the failure for a request that did not reach a worker or tool. An earlier request may have reached one.
+fn unsent_failure(failure: Failure, before: PriorRequests) -> Failure {
+    Failure {
+        outcome: if before == PriorRequests::NotSent {
+            EffectOutcome::NotDone
+        } else {
+            EffectOutcome::Unknown
+        },
+        unsent: matches!(
+            before,
+            PriorRequests::NotSent | PriorRequests::ByPreviousOwner
+        ),
+        ..failure
+    }
+}
+
+/// Interprets a request that received no reply.
+fn interpret_no_reply(
+    error: RequestError,
+    SendOptions {
+        dedicated_connection: apart,
+        prior_requests: before,
+    }: SendOptions,
+) -> Result<ReplyStatus, Failure> {
+    let asked = before != PriorRequests::NotSent;
+    match error {
+        // After a connection loss, the workers are also reconnecting, and one of them may still be handling the
+        // call.
+        RequestError::NoResponders { .. }
+        | RequestError::NotConnected { .. }
+        | RequestError::Unavailable(_)
+            if before == PriorRequests::ReplyLost =>
+        {
+            Ok(ReplyStatus::InProgress)
+        }
+        RequestError::NoResponders { subject } => {
+            let message = format!("no worker is connected for `{subject}`");
+            let failure = Failure {
+                retryable: true,
+                ..Failure::permanent("NO_WORKER", &message, EffectOutcome::NotDone)
+            };
+            Err(unsent_failure(failure, before))
+        }
+        // Treat this like a worker that is still working.
+        RequestError::NotConnected { .. } if asked => Ok(ReplyStatus::InProgress),
+        error @ RequestError::NotConnected { .. } => {
+            Err(broker_unavailable(&error, EffectOutcome::NotDone))
+        }
+        RequestError::Timeout { .. } => Err(Failure::timed_out()),
+        RequestError::ConnectionClosed { .. } if apart => Err(unreadable_reply()),
+        RequestError::ConnectionClosed { .. } => Ok(ReplyStatus::ConnectionClosed),
+        error @ RequestError::Unavailable(_) => {
+            Err(broker_unavailable(&error, EffectOutcome::Unknown))
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! The setup that is resolved before any process starts: the settings, the principals and the API address.
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    path::Path,
+    sync::Arc,
+};
+
+use auth::principals::Document;
+use client::{
+    context::{Identity, NatsTls},
+    failure::Failure,
+};
+use edge::http::tls::Tls;
+use journal::format_error_chain;
+use notifier::destinations::Destinations;
+use terminal::screen::Screen;
+use tokio::net::TcpListener;
+
+use super::{
+    addresses::{self, Component},
+    args::Args,
+    directory::{Directory, Settings},
+    identities,
+};
+
+/// The default address of a local control plane, if it is free.
+const DEFAULT_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
+
+pub struct LocalSetup<'a> {
+    pub directory: &'a Directory,
+    pub args: &'a Args,
+    pub screen: Screen,
+    pub settings: Settings,
+    pub nats_tls: NatsTls,
+    pub tls: Option<Arc<Tls>>,
+    pub listener: TcpListener,
+    pub identities: BTreeMap<String, Identity>,
+    /// All principals that the services and the broker must recognize.
+    pub principals: Document,
+}
+
+impl<'a> LocalSetup<'a> {
+    /// Resolves the setup, and reports invalid or missing arguments.
+    pub async fn resolve(
+        directory: &'a Directory,
+        args: &'a Args,
+        screen: Screen,
+    ) -> Result<Self, Failure> {
+        let (nats_tls, encryption) = (broker_tls_files(args)?, args.encryption.load(args.listen)?);
+        if let Some(notices) = &args.notices {
+            // Validate first, so that an invalid file is not saved in the settings.
+            check_destinations(notices.file()?.as_deref())?;
+        }
+        let settings = Settings::load_or_create(directory, args)?;
+        check_destinations(settings.notices.as_deref())?;
+        screen.note("data", &directory.root().display().to_string());
+        // The services inherit these settings.
+        let traces = edge::config::traces();
+        for ignored in &traces.ignored {
+            screen.note("traces", ignored);
+        }
+        if let Some(collector) = traces.collector {
+            let text = format!("all services export to {}", collector.origin());
+            screen.note("traces", &text);
+        }
+        let listener = listener(directory, args.listen, screen).await?;
+        let people = identities::load_or_create(directory, &settings.workspace)?;
+        let principals = Document::read(&directory.principals()).map_err(anyhow::Error::new)?;
+        Ok(Self {
+            directory,
+            args,
+            screen,
+            settings,
+            nats_tls,
+            tls: encryption,
+            listener,
+            identities: people,
+            principals,
+        })
+    }
+}
+
+fn check_destinations(file: Option<&Path>) -> Result<(), Failure> {
+    let checked = Destinations::open(file).map(drop);
+    checked.map_err(|error| {
+        let reason = format_error_chain(&error);
+        Failure::Usage(format!(
+            "{reason}\nfix the file, or disable notifications with `--notices off`"
+        ))
+    })
+}
+
+/// Returns the TLS files for an external broker (`--nats-url`).
+fn broker_tls_files(args: &Args) -> Result<NatsTls, Failure> {
+    let files = args.nats_tls.absolute()?;
+    if args.nats_url.is_none() && !files.is_default() {
+        return Err(Failure::Usage(
+            "`--nats-ca`, `--nats-cert` and `--nats-key` require `--nats-url`".to_owned(),
+        ));
+    }
+    Ok(files)
+}
+
+/// Listens on the requested address, or else on the previous one.
+async fn listener(
+    directory: &Directory,
+    asked: Option<SocketAddr>,
+    screen: Screen,
+) -> Result<TcpListener, Failure> {
+    let unusable = |address, error| {
+        Failure::Unsuccessful(format!(
+            "cannot listen on {address}: {error}\nspecify another address with `--listen`"
+        ))
+    };
+    let (ip, usual) = match asked {
+        Some(named) if named.port() != 0 => {
+            let bound = TcpListener::bind(named).await;
+            let bound = bound.map_err(|error| unusable(named.to_string(), error.to_string()))?;
+            addresses::save(directory, Component::Api, named)?;
+            return Ok(bound);
+        }
+        Some(any) => (any.ip(), None),
+        None => (DEFAULT_ADDRESS.ip(), Some(DEFAULT_ADDRESS)),
+    };
+    let listening = addresses::listen(directory, Component::Api, ip, usual, screen).await;
+    listening.map_err(|error| unusable(ip.to_string(), format!("{error:#}")))
+}

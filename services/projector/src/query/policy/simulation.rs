@@ -1,0 +1,328 @@
+//! `controlPlane.policy.simulate`: reevaluates recorded verdicts with a candidate bundle, without activating it.
+
+use std::{cmp::Ordering, collections::BTreeMap, sync::Arc, time::Duration};
+
+use auth::principals::Principal;
+use compiler::schema::findings::INVALID_VALUE;
+use contracts::{
+    bundle::BundleFinding,
+    canonical::Digest,
+    facts::{ApprovalRule, Deputy, FACTS_VERSION, StepFacts, StepVerdict},
+    ids::{ExecutionId, StepId},
+    operations::policy::{
+        Change, ChangedStep, ChangedVerdict, NotJudged, Ruling, SimulateInput, SimulateOutput,
+    },
+    plan::{RiskTier, Verdict},
+    problem::{Code, Problem},
+    record::RecordedEvent,
+    registry::OperationName,
+    time::Timestamp,
+};
+use journal::stored::Raw;
+use policy::{
+    engine::Engine,
+    evaluation::{evaluate_plan, evaluate_step},
+    limits::backtest::UsageByStep,
+};
+use tokio::time::Instant;
+
+use super::{
+    budget_usage::BudgetData, evaluated_at, last_verdict, latest_reevaluations, reevaluate,
+    step_start_times,
+};
+use crate::{
+    api::{Api, read_model_error},
+    database::read::{
+        executions::{ExecutionCursor, ExecutionFilter, TimeRange},
+        verdicts::{REEVALUATION_EVENTS, RecordedExecution},
+    },
+    query::{Findings, cursor::ListId, execution},
+};
+
+/// The time limit for one page, after which the remaining executions are left for the next request. A bundle may
+/// have a thousand policies, and a plan many steps.
+const PAGE_TIME_LIMIT: Duration = Duration::from_secs(2);
+
+/// The size limit for the changes in one page, so that a response fits in one NATS message.
+const BYTES_MAX: usize = 512 * 1024;
+
+pub async fn simulate(
+    api: &Api,
+    principal: &Principal,
+    input: SimulateInput,
+) -> Result<SimulateOutput, Problem> {
+    let mut findings = Findings::default();
+    let hash = input.bundle.hash();
+    if let Err(error) = &hash {
+        let path = format!("/bundle{}", error.path);
+        findings.add(&path, INVALID_VALUE, error.to_string());
+    }
+    let pages = ListId::of(OperationName::PolicySimulate, &principal.workspace, &input);
+    let limit = findings.limit(input.limit);
+    let after = pages.read(
+        input.cursor.as_deref(),
+        execution::parse_cursor,
+        &mut findings,
+    );
+    findings.finish()?;
+    let hash = hash.map_err(|_| Problem::of(Code::Internal))?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let wanted = ExecutionFilter {
+        ids: input.execution_id.into_iter().collect(),
+        skill: input.skill_key,
+        created: TimeRange {
+            from: input.created_from,
+            to: input.created_to,
+        },
+        ..ExecutionFilter::all(principal.workspace.clone())
+    };
+    let turn = api.engines.acquire_for_simulation(principal).await?;
+    let found = api
+        .reader
+        .verdicts(REEVALUATION_EVENTS, &wanted, after, limit)
+        .await;
+    let found = found.map_err(|error| read_model_error(&error))?;
+    let is_filtered = wanted.skill.is_some() || wanted.created != TimeRange::default();
+    if found.executions.is_empty() && !wanted.ids.is_empty() && !is_filtered && after.is_none() {
+        return Err(Problem::of(Code::ExecutionNotFound).with_position(found.position));
+    }
+    let (executions, more) = (found.executions, found.more);
+    let workspace = &principal.workspace;
+    let limited = BudgetData::load(api, hash, &input.bundle, workspace, &executions).await?;
+    let kept = Arc::clone(&api.engines.budget_cache);
+    let judge = move |engine: &Engine| {
+        let trial = CandidateBundle {
+            engine,
+            hash,
+            budget_usage: limited.usage(engine, hash, &kept),
+        };
+        Page::evaluate(&trial, &executions, more)
+    };
+    let judged = api
+        .engines
+        .evaluate_candidate(turn, hash, input.bundle, judge)
+        .await?;
+    let page = judged.map_err(invalid_bundle_error)?;
+    Ok(SimulateOutput {
+        hash,
+        judged: page.evaluated,
+        provisional: page.provisional,
+        changed: page.changed,
+        not_judged: page.not_evaluated,
+        next_cursor: page
+            .next_after
+            .map(|place| pages.cursor_after(&execution::key_of(place))),
+        position: Some(found.position),
+    })
+}
+
+fn invalid_bundle_error(findings: Vec<BundleFinding>) -> Problem {
+    let findings = findings.into_iter().map(Into::into);
+    Problem::of(Code::PolicyRefused).with_findings(findings.collect())
+}
+
+/// The bundle being simulated.
+struct CandidateBundle<'a> {
+    engine: &'a Engine,
+    hash: Digest,
+    /// The usage of its budgets at the time of each past step, or `None` if there was too much activity to compute
+    /// it.
+    budget_usage: Option<Arc<UsageByStep>>,
+}
+
+#[derive(Default)]
+struct Page {
+    evaluated: u32,
+    provisional: u32,
+    changed: Vec<ChangedVerdict>,
+    not_evaluated: Vec<NotJudged>,
+    /// The position after which the next page starts, or `None` if no executions remain.
+    next_after: Option<ExecutionCursor>,
+}
+
+impl Page {
+    fn evaluate(trial: &CandidateBundle<'_>, executions: &[RecordedExecution], more: bool) -> Self {
+        let (began, mut bytes) = (Instant::now(), 0);
+        let mut page = Self::default();
+        for (
+            at,
+            RecordedExecution {
+                cursor: place,
+                events,
+            },
+        ) in executions.iter().enumerate()
+        {
+            // Unreadable events are skipped.
+            let events: Vec<_> = events.iter().flat_map(Raw::decode).collect();
+            match trial.reevaluate(place.id, &events) {
+                None => {}
+                Some(Err(reason)) => page.not_evaluated.push(NotJudged {
+                    execution_id: place.id,
+                    reason: reason.to_owned(),
+                }),
+                Some(Ok(steps)) => {
+                    page.evaluated += 1;
+                    page.provisional += u32::from(steps.values().any(|step| step.now.dynamic));
+                    if let Some(changed) = find_changes(*place, steps) {
+                        bytes += serde_json::to_vec(&changed).map_or(0, |json| json.len());
+                        page.changed.push(changed);
+                    }
+                }
+            }
+            let is_last = at + 1 == executions.len();
+            if !is_last && (began.elapsed() > PAGE_TIME_LIMIT || bytes > BYTES_MAX) {
+                page.next_after = Some(*place);
+                return page;
+            }
+        }
+        let last = executions.last().filter(|_| more);
+        page.next_after = last.map(|last| last.cursor);
+        page
+    }
+}
+
+type Steps = BTreeMap<StepId, ChangedStep>;
+
+impl CandidateBundle<'_> {
+    /// Returns the last recorded verdict and the simulated verdict for each step, or `None` if the plan has no
+    /// verdict. The error explains why the plan cannot be reevaluated.
+    fn reevaluate(
+        &self,
+        execution: ExecutionId,
+        events: &[RecordedEvent],
+    ) -> Option<Result<Steps, &'static str>> {
+        let verified = last_verdict(events)?;
+        let Some(plan) =
+            reevaluate::plan_with_facts(reevaluate::plan_of(events, verified), verified)
+        else {
+            return Some(Err(
+                "the plan is unreadable or was rejected before policy evaluation",
+            ));
+        };
+        if verified.facts.version != FACTS_VERSION {
+            return Some(Err(
+                "the recorded facts have a different version than this build uses",
+            ));
+        }
+        let (second, started) = (latest_reevaluations(events), step_start_times(events));
+        let mut facts = verified.facts.clone();
+        let mut last = BTreeMap::new();
+        for (id, first) in &mut facts.steps {
+            let (step, at, policy) = match second.get(id) {
+                Some(second) => (&second.facts, second.judged_at, second.policy_version),
+                None => (&*first, verified.verified_at, verified.policy_version),
+            };
+            let at = evaluated_at(step, at, started.get(id).copied());
+            let Some(step) = self.historical_facts((execution, id), step.clone(), at, policy)
+            else {
+                return Some(Err(
+                    "too much activity in the budget's hour, day or month to reconstruct its usage",
+                ));
+            };
+            first.time = step.time;
+            first.limits.clone_from(&step.limits);
+            last.insert(id.clone(), step);
+        }
+        let steps = evaluate_plan(Some(self.engine), &facts, plan).steps;
+        let steps = steps.into_iter().filter_map(|(id, first)| {
+            let recorded = verified.steps.get(&id)?;
+            let second = second.get(&id);
+            let was = second.map_or(recorded, |second| &second.verdict).clone();
+            // This bundle would have reevaluated the step before it started.
+            let is_other = verified.policy_version != Some(self.hash);
+            let is_again = |step: &StepFacts| step.inputs_known && first.dynamic && is_other;
+            let step = last.get(&id);
+            let now = match step.filter(|step| second.is_some() || is_again(step)) {
+                Some(step) => evaluate_step(Some(self.engine), &facts, &id, step, &first),
+                None => first,
+            };
+            Some((id, ChangedStep { was, now }))
+        });
+        Some(Ok(steps.collect()))
+    }
+
+    /// Returns the facts that the bundle would have received for a step. If the bundle made the original decision,
+    /// these are the recorded facts.
+    fn historical_facts(
+        &self,
+        id: (ExecutionId, &StepId),
+        step: StepFacts,
+        at: Timestamp,
+        policy: Option<Digest>,
+    ) -> Option<StepFacts> {
+        if policy == Some(self.hash) {
+            return Some(step);
+        }
+        let standings = self.budget_usage.clone().unwrap_or_default();
+        self.engine.historical_facts(id, step, at, &standings)
+    }
+}
+
+/// Returns the changes, or `None` if every verdict is unchanged.
+fn find_changes(place: ExecutionCursor, mut steps: Steps) -> Option<ChangedVerdict> {
+    let was = strictest(steps.values().map(|step| &step.was));
+    let now = strictest(steps.values().map(|step| &step.now));
+    steps.retain(|_, step| classify_change(step).is_some());
+    let changes = steps.values().filter_map(classify_change);
+    Some(ChangedVerdict {
+        // A looser verdict on one step is not offset by a stricter verdict on another.
+        change: changes.min()?,
+        execution_id: place.id,
+        created_at: place.at,
+        was,
+        now,
+        steps,
+    })
+}
+
+/// Compares two verdicts. Different reasons or policies for the same verdict do not count as a change.
+fn classify_change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
+    let of = |order: Ordering| match order {
+        Ordering::Less => Some(Change::Looser),
+        Ordering::Equal => None,
+        Ordering::Greater => Some(Change::Stricter),
+    };
+    of(now.verdict.cmp(&was.verdict))
+        .or_else(|| match (&was.approval, &now.approval) {
+            (Some(was), Some(now)) if was != now && !is_as_strict(now, was) => Some(Change::Looser),
+            (Some(was), Some(now)) if was != now => Some(Change::Stricter),
+            (Some(_) | None, _) => None,
+        })
+        .or_else(|| of(now.tier.cmp(&was.tier)))
+}
+
+/// Returns true if every set of votes that satisfies the new rule would also have satisfied the old one.
+fn is_as_strict(now: &ApprovalRule, was: &ApprovalRule) -> bool {
+    // The same percentage of a shorter expiry elapses sooner.
+    let wait = |deputy: &Deputy, rule: &ApprovalRule| {
+        let percent = u64::from(deputy.after_percent.unwrap_or(0));
+        rule.expires_after_ms.saturating_mul(percent)
+    };
+    let could_vote = |new: &Deputy| {
+        was.eligible.contains(&new.who)
+            || was.deputies.iter().any(|old| {
+                old.who == new.who
+                    && old.from <= new.from
+                    && old
+                        .until
+                        .is_none_or(|end| new.until.is_some_and(|it| it <= end))
+                    && wait(old, was) <= wait(new, now)
+            })
+    };
+    now.quorum >= was.quorum
+        && now.eligible.is_subset(&was.eligible)
+        && now.deputies.iter().all(could_vote)
+        && now.expires_after_ms <= was.expires_after_ms
+        && now.plan_hash_required >= was.plan_hash_required
+}
+
+fn strictest<'a>(steps: impl Iterator<Item = &'a StepVerdict>) -> Ruling {
+    let least = Ruling {
+        verdict: Verdict::Autonomous,
+        risk_tier: RiskTier::Low,
+    };
+    steps.fold(least, |strictest, step| Ruling {
+        verdict: strictest.verdict.max(step.verdict),
+        risk_tier: strictest.risk_tier.max(step.tier),
+    })
+}

@@ -1,0 +1,114 @@
+//! The claims stored in a session. A session stores only the few claims that the provider's rules read, so a token
+//! of any length becomes a short cookie. The rules are applied on every request, so changes to the file also affect
+//! existing sessions.
+
+use contracts::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::{
+    Providers,
+    claims::{self, unix_seconds},
+    document::{Mapped, Provider},
+    token::Token,
+    token_error::InvalidToken,
+    verify_signature,
+};
+use crate::principals::Principal;
+
+/// The claims that are always stored, to identify the issuer and check for revocation.
+const ALWAYS_STORED_CLAIMS: [&str; 3] = ["iss", "sub", "jti"];
+
+/// The session of a user authenticated by a provider.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Session {
+    /// When the session expires, as a Unix time in seconds.
+    until: u64,
+    claims: Value,
+}
+
+impl Session {
+    pub(super) fn of(provider: &Provider, claims: &Value, until: u64) -> Self {
+        let mut kept = Value::Object(Map::new());
+        store_mapped_values(&mut kept, provider.roles.as_ref(), claims);
+        store_mapped_values(&mut kept, provider.grants.as_ref(), claims);
+        let rules = [&provider.workspace.claim, &provider.kind.claim];
+        let rules = rules.into_iter().flatten().chain([&provider.principal]);
+        for pointer in rules {
+            if let Some(value) = pointer.lookup(claims) {
+                insert_at_path(&mut kept, pointer.segments(), value.clone());
+            }
+        }
+        for name in ALWAYS_STORED_CLAIMS {
+            if let Some(value) = claims.get(name) {
+                insert_at_path(&mut kept, [name.to_owned()].into_iter(), value.clone());
+            }
+        }
+        Self {
+            until,
+            claims: kept,
+        }
+    }
+}
+
+/// Stores the claim values that have a mapping in the file.
+fn store_mapped_values<T>(kept: &mut Value, rule: Option<&Mapped<T>>, claims: &Value) {
+    let Some(rule) = rule else {
+        return;
+    };
+    let names = claims::claim_names(&rule.claim, claims);
+    let known = names.filter(|name| rule.values.contains_key(*name));
+    let mut known: Vec<Value> = known.map(Value::from).collect();
+    // Roles and grants may come from the same claim.
+    if let Some(Value::Array(others)) = rule.claim.lookup(kept) {
+        known.extend(others.iter().cloned());
+    }
+    insert_at_path(kept, rule.claim.segments(), Value::Array(known));
+}
+
+/// Writes a value at the path given by `names`.
+fn insert_at_path(into: &mut Value, names: impl Iterator<Item = String>, value: Value) {
+    let mut place = into;
+    for name in names {
+        if !place.is_object() {
+            *place = Value::Object(Map::new());
+        }
+        let Value::Object(members) = place else {
+            return;
+        };
+        place = members.entry(name).or_insert(Value::Null);
+    }
+    *place = value;
+}
+
+impl Providers {
+    /// Creates a session from a token. The session expires with the token.
+    pub async fn create_session(
+        &self,
+        text: &str,
+        now: Timestamp,
+    ) -> Result<Session, InvalidToken> {
+        let token = Token::parse(text)?;
+        let all = self.current();
+        let provider = &verify_signature(&all, &token).await?.provider;
+        claims::principal(provider, &token.claims, now)?;
+        let until = claims::expiry_seconds(provider, &token.claims)?;
+        Ok(Session::of(provider, &token.claims, until))
+    }
+
+    /// Returns the principal of a session.
+    pub fn resume_session(
+        &self,
+        session: &Session,
+        now: Timestamp,
+    ) -> Result<Principal, InvalidToken> {
+        if unix_seconds(now) >= session.until {
+            return Err(InvalidToken::Expired);
+        }
+        let issuer = session.claims.get("iss").and_then(Value::as_str);
+        let all = self.current();
+        let mut providers = all.iter().map(|trusted| &trusted.provider);
+        let provider = providers.find(|provider| Some(provider.issuer.as_str()) == issuer);
+        claims::map_principal(provider.ok_or(InvalidToken::Issuer)?, &session.claims)
+    }
+}

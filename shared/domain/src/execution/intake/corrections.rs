@@ -1,0 +1,355 @@
+//! Corrections: an approver or operator replaces a step's inputs, and completed steps can be rerun.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use compiler::{
+    binding::{self, Binding, LocatedBinding},
+    compile,
+    schema::{findings::INVALID_VALUE, join, misspelled},
+};
+use contracts::{
+    event::Event,
+    events::{
+        RULES_VERSION,
+        intake::{StepCorrected, StepReopened},
+    },
+    facts::{Actor, value_digest},
+    ids::{RunId, StepId},
+    manifest::Effect,
+    plan::{Finding, PlanStep},
+    time::Timestamp,
+};
+use serde_json::Value;
+
+use super::{
+    control::{self, Retry},
+    rejection::{Decision, Rejection},
+    votes::{Ballot, require_votable_block},
+};
+use crate::{
+    catalogue::Catalogue,
+    execution::{
+        effective::all_sources,
+        state::{ExecutionState, Run, Stage},
+        step::StepState,
+    },
+};
+
+/// Maximum number of findings reported for one correction. Large inputs may have many more errors.
+const FINDINGS_MAX: usize = 200;
+
+/// Replaces the inputs of a step that is awaiting approval. Policy re-evaluates the new inputs, and voting starts
+/// over.
+pub fn correct(
+    known: &ExecutionState,
+    ballot: &Ballot,
+    inputs: &Value,
+    reason: &str,
+    catalogue: &Catalogue,
+    now: Timestamp,
+) -> Decision {
+    let state = known.steps().and_then(|steps| steps.get(&ballot.step));
+    let earlier = state.and_then(|state| state.corrected.as_deref());
+    let is_repeated =
+        |earlier: &StepCorrected| earlier.by.id == ballot.by.id && is_same(&earlier.inputs, inputs);
+    if earlier.is_some_and(is_repeated) {
+        return Ok(Vec::new());
+    }
+    let (run, _) = require_votable_block(known, ballot, now)?;
+    // An earlier attempt may still take effect with its original inputs.
+    if state.is_some_and(|state| !state.unknown_outcomes.is_empty()) {
+        return Err(Rejection::NotCorrectable(ballot.step.clone()));
+    }
+    let step = find_plan_step(run, &ballot.step)?;
+    validate_inputs(known, step, inputs, catalogue)?;
+    let said = (&ballot.by, reason);
+    Ok(vec![corrected(known, run, &step.id, inputs, said, now)])
+}
+
+/// The changes to apply when a failed run is retried.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct RetryChanges {
+    /// The step to rerun, together with all finished steps that depend on it.
+    pub from: Option<StepId>,
+    /// Replacement inputs, by step.
+    pub inputs: BTreeMap<StepId, Value>,
+}
+
+/// Like [`control::retry`], but applies changes first. A completed step with side effects is repeated only if the
+/// caller confirms it.
+pub fn retry_with_changes(
+    known: &ExecutionState,
+    asked: &Retry<'_>,
+    changes: &RetryChanges,
+    catalogue: &Catalogue,
+    now: Timestamp,
+) -> Decision {
+    let mut requested = control::retry_from(known, asked, changes.from.as_ref(), now)?;
+    let Stage::Failed { run: Some(run), .. } = &known.stage else {
+        return Ok(requested);
+    };
+    if requested.is_empty() {
+        return Ok(requested);
+    }
+    let compensations = control::retried_compensations(known, changes.from.as_ref());
+    let again = match &changes.from {
+        Some(from) if compensations.is_empty() => finished_steps_from(run, from)?,
+        Some(_) | None => BTreeSet::new(),
+    };
+    if known.rules.keep_inputs_while_unknown() {
+        check_inputs_stable(run, &again)?;
+    }
+    let facts = &run.evaluated.verdict.facts.steps;
+    let changes_something = |id: &&&StepId| {
+        let is_done = run
+            .steps
+            .get(**id)
+            .is_some_and(|step| step.output().is_some());
+        is_done && facts.get(**id).is_none_or(|it| it.effect != Effect::Read)
+    };
+    let unconfirmed = again.iter().filter(|id| !asked.confirm.contains(id));
+    let unconfirmed: Vec<StepId> = (unconfirmed.filter(changes_something))
+        .map(|id| (*id).clone())
+        .collect();
+    if !unconfirmed.is_empty() {
+        return Err(Rejection::AlreadyCompleted(unconfirmed));
+    }
+    let mut events: Vec<Event> = (again.iter())
+        .map(|id| reopened(known, run, id, asked.by, now))
+        .collect();
+    for (id, inputs) in &changes.inputs {
+        let step = find_plan_step(run, id)?;
+        let state = run.steps.get(id);
+        let is_over = if compensations.is_empty() {
+            state.is_some_and(|state| state.result().is_some()) && !again.contains(id)
+        } else {
+            !compensations.contains(id)
+        };
+        if is_over || state.is_some_and(|state| !state.unknown_outcomes.is_empty()) {
+            return Err(Rejection::NotCorrectable(id.clone()));
+        }
+        let earlier = state.and_then(|state| state.corrected.as_deref());
+        if earlier.is_some_and(|earlier| is_same(&earlier.inputs, inputs)) {
+            continue;
+        }
+        validate_inputs(known, step, inputs, catalogue)?;
+        let said = (
+            asked.by,
+            asked.reason.unwrap_or("retried with other inputs"),
+        );
+        events.push(corrected(known, run, id, inputs, said, now));
+    }
+    events.append(&mut requested);
+    Ok(events)
+}
+
+/// Checks that no reopened step feeds a write with an unknown outcome, or that write's compensation. The write
+/// would be repeated with different inputs under the same idempotency key, and the compensation might not match
+/// what happened.
+fn check_inputs_stable(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
+    let (plan, facts) = (
+        &run.evaluated.compiled.plan,
+        &run.evaluated.verdict.facts.steps,
+    );
+    for step in &plan.steps {
+        let id = step.undoes.as_ref().unwrap_or(&step.id);
+        let is_unknown = run
+            .steps
+            .get(id)
+            .is_some_and(|it| !it.unknown_outcomes.is_empty());
+        let is_write = facts.get(id).is_none_or(|it| it.effect != Effect::Read);
+        let is_corrected = run
+            .steps
+            .get(&step.id)
+            .is_some_and(|it| it.corrected.is_some());
+        if !is_unknown || !is_write || is_corrected {
+            continue;
+        }
+        if let Some(source) = all_sources(plan, step)
+            .into_iter()
+            .find(|it| reopened.contains(it))
+        {
+            return Err(Rejection::FeedsUnknownOutcome {
+                input: source,
+                step: id.clone(),
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Re-derives one of the reopen events that precede a retry, for replay.
+pub fn reopen(
+    known: &ExecutionState,
+    run: RunId,
+    step: &StepId,
+    by: &Actor,
+    now: Timestamp,
+) -> Result<Event, Rejection> {
+    // Confirmations are recorded only in the retry request that follows, so assume that all steps are confirmed.
+    let confirm: Vec<StepId> = known
+        .steps()
+        .into_iter()
+        .flatten()
+        .map(|(id, _)| id.clone())
+        .collect();
+    let asked = Retry {
+        run,
+        confirm: &confirm,
+        by,
+        reason: None,
+    };
+    control::retry_from(known, &asked, None, now)?;
+    let last = known.run().ok_or(Rejection::RunNotFound(run))?;
+    find_plan_step(last, step)?;
+    Ok(reopened(known, last, step, by, now))
+}
+
+fn find_plan_step<'a>(run: &'a Run, id: &StepId) -> Result<&'a PlanStep, Rejection> {
+    let plan = &run.evaluated.compiled.plan;
+    plan.step(id)
+        .ok_or_else(|| Rejection::StepNotFound(id.clone()))
+}
+
+/// Returns the finished steps among `from` and its transitive dependents.
+fn finished_steps_from<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a StepId>, Rejection> {
+    let steps = &run.evaluated.compiled.plan.steps;
+    let first = find_plan_step(run, from)?;
+    if first.undoes.is_some() {
+        // An unfinished compensation would have been retried instead.
+        return Err(Rejection::StepNotFound(from.clone()));
+    }
+    let mut found = BTreeSet::from([&first.id]);
+    loop {
+        let before = found.len();
+        for step in steps.iter().filter(|step| step.undoes.is_none()) {
+            let mut earlier = step.needs.iter().chain(&step.after);
+            if earlier.any(|id| found.contains(id)) {
+                found.insert(&step.id);
+            }
+        }
+        if found.len() == before {
+            found.retain(|id| {
+                let state = run.steps.get(*id).map(|step| &step.state);
+                matches!(
+                    state,
+                    Some(StepState::Completed { .. } | StepState::Skipped { .. })
+                )
+            });
+            return Ok(found);
+        }
+    }
+}
+
+/// Validates user-supplied inputs. Every value except secrets must be a literal.
+fn validate_inputs(
+    known: &ExecutionState,
+    step: &PlanStep,
+    inputs: &Value,
+    catalogue: &Catalogue,
+) -> Result<(), Rejection> {
+    let base = join("/inputs", step.id.as_str());
+    let finding = |path: &str, message: String| Finding {
+        path: format!("{base}{path}"),
+        code: INVALID_VALUE.to_owned(),
+        message,
+    };
+    let refused = |findings| Err(Rejection::InputsInvalid(findings));
+    let limit = known.rules.sizes().bound_outputs;
+    if binding::json_size(inputs) > limit {
+        let message = format!("the inputs exceed {limit} bytes");
+        return refused(vec![finding("", message)]);
+    }
+    let (mut secrets, mut findings) = (Vec::new(), Vec::new());
+    let present = known.effective_for(step).inputs().ok();
+    for bound in binding::find(inputs) {
+        if let Ok(Binding::Secret(_)) = bound.binding {
+            secrets.push(bound.path);
+        } else if !(known.rules.dollar_fields_are_data()
+            && is_data(&bound, inputs, present.as_ref()))
+        {
+            let message = "bindings are not allowed in a correction: use a literal value";
+            findings.push(finding(&bound.path, message.to_owned()));
+        }
+    }
+    let skill = catalogue.skill(&known.workspace, &step.uses);
+    match skill.and_then(|skill| skill.metadata.actions.get(&step.action)) {
+        None => findings.push(finding(
+            "",
+            format!("skill `{}` is no longer in the catalog", step.uses),
+        )),
+        Some(action) => {
+            let secrets: Vec<&str> = secrets.iter().map(String::as_str).collect();
+            match compile::inputs::find_violations(&action.input, inputs, &secrets) {
+                Ok(faults) => {
+                    let faults = faults.into_iter();
+                    findings.extend(faults.map(|it| finding(&it.path, it.message)));
+                }
+                Err(error) => findings.push(finding("", error.to_string())),
+            }
+            if let Some(present) = present.filter(|_| known.rules.reject_misspelled_corrections()) {
+                let misspelt = misspelled::fields(&action.input, &present, inputs).into_iter();
+                findings.extend(misspelt.map(|(path, name)| {
+                    finding(&path, format!("unknown field: did you mean `{name}`?"))
+                }));
+            }
+        }
+    }
+    if findings.is_empty() {
+        Ok(())
+    } else {
+        findings.truncate(FINDINGS_MAX);
+        refused(findings)
+    }
+}
+
+/// Returns whether an object with a field starting with `$` is plain data. Corrections are never resolved, so a
+/// valid binding is a mistake unless the step's `present` inputs have the same fields at that path.
+fn is_data(bound: &LocatedBinding, inputs: &Value, present: Option<&Value>) -> bool {
+    let Some(object) = inputs.pointer(&bound.path) else {
+        return false;
+    };
+    let was_there = || {
+        let before = present?.pointer(&bound.path)?.as_object()?;
+        let mut names = object.as_object()?.keys();
+        Some(names.all(|name| before.contains_key(name)))
+    };
+    !binding::contains_secret(object) && (bound.binding.is_err() || was_there() == Some(true))
+}
+
+fn is_same(one: &Value, other: &Value) -> bool {
+    value_digest(one) == value_digest(other)
+}
+
+fn corrected(
+    known: &ExecutionState,
+    run: &Run,
+    step: &StepId,
+    inputs: &Value,
+    (by, reason): (&Actor, &str),
+    now: Timestamp,
+) -> Event {
+    StepCorrected {
+        execution_id: known.id,
+        run_id: run.id(known.id),
+        step_id: step.clone(),
+        inputs: inputs.clone(),
+        by: by.clone(),
+        reason: reason.to_owned(),
+        corrected_at: now,
+        rules: RULES_VERSION,
+    }
+    .into()
+}
+
+fn reopened(known: &ExecutionState, run: &Run, step: &StepId, by: &Actor, now: Timestamp) -> Event {
+    StepReopened {
+        execution_id: known.id,
+        run_id: run.id(known.id),
+        step_id: step.clone(),
+        by: by.clone(),
+        reopened_at: now,
+        rules: RULES_VERSION,
+    }
+    .into()
+}

@@ -1,0 +1,398 @@
+//! Explains an execution in sentences: what it is waiting for, since when, and what would unblock it. All such
+//! user-facing text is here and in [`outcome`].
+
+mod outcome;
+
+use contracts::{
+    facts::Eligible,
+    hold::{HeldSteps, HoldScope},
+    operations::{
+        execution::{ExecutionRecord, OpenApproval, StepStatus, StepSummary, WaitingFor},
+        explanation::{Explained, Pause, Standing},
+    },
+    plan::{Mode, Status, Verdict},
+    registry::OperationName,
+    time::Timestamp,
+    wording::{count, sanitize_text},
+};
+
+use self::outcome::{
+    explain_finished, explain_resolution, explain_stopping, explain_unfinished_compensation,
+    explain_unknown_outcome,
+};
+
+/// The error code of a step for which no worker is connected.
+const NO_WORKER: &str = "NO_WORKER";
+
+/// Explains the state of an execution, most urgent item first. Always returns at least one sentence.
+pub fn explain_execution(record: &ExecutionRecord) -> Vec<Explained> {
+    let steps = || record.steps.iter().flatten();
+    let mut all: Vec<Explained> = steps()
+        .filter_map(|step| explain_unknown_outcome(record, step))
+        .collect();
+    match record.status {
+        Status::Completed | Status::Failed | Status::Rejected | Status::Corrupt => {
+            all.push(explain_finished(record));
+            all.extend(steps().filter_map(|step| explain_unfinished_compensation(record, step)));
+        }
+        Status::Stopping => {
+            all.push(explain_stopping(record));
+            all.extend(record.held.iter().flatten().map(explain_hold));
+            all.extend(steps().filter_map(|step| explain_step_wait(record, step)));
+        }
+        Status::Received
+        | Status::AwaitingDraft
+        | Status::Drafted
+        | Status::Compiled
+        | Status::Verified
+        | Status::Running
+        | Status::Blocked
+        | Status::Paused => {
+            all.extend(record.paused.as_ref().map(explain_pause));
+            all.extend(record.held.iter().flatten().map(explain_hold));
+            all.extend(explain_execution_wait(record));
+            all.extend(steps().filter_map(|step| explain_step_wait(record, step)));
+            if all.iter().all(|it| it.kind == Standing::InDoubt) {
+                all.push(explain_next_action(record));
+            }
+        }
+    }
+    all.extend(steps().filter_map(explain_resolution));
+    all.sort_by_key(|it| it.kind);
+    all
+}
+
+fn build_explanation(kind: Standing, text: impl Into<String>) -> Explained {
+    Explained {
+        kind,
+        text: text.into(),
+        operations: Vec::new(),
+        step_id: None,
+        since: None,
+        until: None,
+        next: None,
+    }
+}
+
+/// Adds the recommended next action and the operations that perform it.
+fn with_next_action(
+    explained: Explained,
+    next: &str,
+    operations: impl IntoIterator<Item = OperationName>,
+) -> Explained {
+    let operations = operations.into_iter();
+    Explained {
+        next: Some(next.to_owned()),
+        operations: operations.map(|it| it.entry().key.to_owned()).collect(),
+        ..explained
+    }
+}
+
+/// Builds a sentence about a step, with the time at which the state began and the time at which it expires.
+fn explain_step(
+    kind: Standing,
+    step: &StepSummary,
+    what: &str,
+    since: Option<Timestamp>,
+    until: Option<Timestamp>,
+) -> Explained {
+    Explained {
+        step_id: Some(step.id.clone()),
+        ..explain_with_period(kind, &format!("Step `{}` {what}", step.id), since, until)
+    }
+}
+
+fn explain_with_period(
+    kind: Standing,
+    what: &str,
+    since: Option<Timestamp>,
+    until: Option<Timestamp>,
+) -> Explained {
+    let mut text = what.to_owned();
+    if let Some(since) = since {
+        text = format!("{text} since {since}");
+    }
+    if let Some(until) = until {
+        text = format!("{text} (until {until})");
+    }
+    Explained {
+        since,
+        until,
+        ..build_explanation(kind, format!("{text}."))
+    }
+}
+
+/// Strips any trailing period from a message.
+fn trim_period(message: &str) -> &str {
+    message.trim().trim_end_matches('.')
+}
+
+fn explain_pause(Pause { by, at, reason }: &Pause) -> Explained {
+    let why = reason
+        .as_deref()
+        .map(trim_period)
+        .filter(|why| !why.is_empty());
+    let why = why.map_or_else(String::new, |why| format!(": {why}"));
+    let explained = Explained {
+        since: Some(*at),
+        ..build_explanation(Standing::Paused, format!("Paused by `{by}` at {at}{why}."))
+    };
+    with_next_action(
+        explained,
+        "Resume the execution. Until then, no new steps start, but votes still count.",
+        [OperationName::ExecutionResume],
+    )
+}
+
+/// Explains the steps blocked by one hold.
+fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
+    let (by, at) = (&hold.placed_by, hold.placed_at);
+    let what = match &hold.scope {
+        HoldScope::All => "All new work".to_owned(),
+        HoldScope::Actor(id) => format!("All work requested by `{id}`"),
+        HoldScope::Publisher(id) => format!("Every skill published by `{}`", sanitize_text(id)),
+        HoldScope::Skill(key) => format!("Skill `{key}`"),
+    };
+    let why = hold
+        .reason
+        .as_deref()
+        .map(trim_period)
+        .filter(|why| !why.is_empty());
+    let why = why.map_or_else(String::new, |why| format!(": {why}"));
+    let explained = Explained {
+        since: Some(at),
+        step_id: steps.first().filter(|_| steps.len() == 1).cloned(),
+        ..build_explanation(
+            Standing::Held,
+            format!("{what} has been on hold since {at}, placed by `{by}`{why}."),
+        )
+    };
+    if hold.everywhere {
+        let advice = "The hold applies to all workspaces. An operator of the `global` workspace must lift it.";
+        return with_next_action(explained, advice, []);
+    }
+    with_next_action(
+        explained,
+        "Lift the hold. Until then, no new work starts, but votes, deadlines and expirations still apply.",
+        [OperationName::HoldLift],
+    )
+}
+
+/// Explains what the execution as a whole is waiting for.
+fn explain_execution_wait(record: &ExecutionRecord) -> Option<Explained> {
+    let waits = |kind| record.waiting_for.iter().flatten().any(|it| *it == kind);
+    let (since, until) = (Some(record.updated_at), record.due_at);
+    if waits(WaitingFor::Draft) {
+        let what = "The execution has been waiting for a draft from an external planner";
+        Some(with_next_action(
+            explain_with_period(Standing::Draft, what, since, until),
+            "Submit a draft.",
+            [OperationName::PlanCompile],
+        ))
+    } else if waits(WaitingFor::Start) {
+        let what = "The execution has been waiting for a manual start";
+        Some(with_next_action(
+            explain_with_period(Standing::Start, what, since, until),
+            "Start or cancel the execution.",
+            [
+                OperationName::ExecutionStart,
+                OperationName::ExecutionCancel,
+            ],
+        ))
+    } else if waits(WaitingFor::Resume) && record.paused.is_none() {
+        // Records of long histories stored by an earlier release do not include who paused them.
+        let explained = build_explanation(Standing::Paused, "The execution is paused.");
+        Some(with_next_action(
+            explained,
+            "Resume the execution.",
+            [OperationName::ExecutionResume],
+        ))
+    } else {
+        None
+    }
+}
+
+/// Explains what a step is waiting for.
+fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
+    match step.status {
+        StepStatus::Blocked => {
+            let approval = step.approval.as_ref()?;
+            let what = format!(
+                "has been waiting for {}",
+                describe_missing_approvals(approval)
+            );
+            let until = Some(approval.expires_at);
+            let asked = explain_step(Standing::Approval, step, &what, step.blocked_at, until);
+            let why = trim_period(&approval.reason);
+            let text = match why {
+                "" => asked.text,
+                why => format!("{}: {why}.", trim_period(&asked.text)),
+            };
+            let requester = record.actor.as_ref();
+            let next = requester.map_or_else(String::new, |actor| {
+                format!(" `{}` is the requester and cannot vote.", actor.id)
+            });
+            let authors = approval.excluded.iter().flatten();
+            let next = authors.fold(next, |next, id| {
+                format!("{next} `{id}` changed its inputs and cannot approve it.")
+            });
+            let too_few = if approval.excluded.is_some() {
+                " If too few approvers remain, add an approver, or reject the step and submit a new request \
+                 with the correct inputs."
+            } else {
+                ""
+            };
+            Some(with_next_action(
+                Explained { text, ..asked },
+                &format!("Approve or reject the step.{next}{too_few}"),
+                [
+                    OperationName::ExecutionApprove,
+                    OperationName::ExecutionReject,
+                ],
+            ))
+        }
+        StepStatus::RetryWait if is_held(record, step) => None,
+        StepStatus::RetryWait if step.error_code.as_deref() == Some(NO_WORKER) => {
+            let skill = &step.uses.key;
+            let what = format!("has been waiting for a `{skill}` worker to connect");
+            let explained = explain_step(Standing::Worker, step, &what, step.started_at, None);
+            let next = "Start the worker. If it is already running, check its log for broker authentication errors.";
+            Some(Explained {
+                until: step.next_attempt_at,
+                ..with_next_action(explained, next, [])
+            })
+        }
+        StepStatus::RetryWait if step.awaits_tool == Some(true) => {
+            let why = trim_period(step.error_message.as_deref().unwrap_or("it is unavailable"));
+            let text = format!("Step `{}` is waiting for its tool: {why}.", step.id);
+            Some(Explained {
+                step_id: Some(step.id.clone()),
+                until: step.next_attempt_at,
+                ..build_explanation(Standing::Worker, text)
+            })
+        }
+        StepStatus::RetryWait => {
+            let at = step.next_attempt_at?;
+            let code = step.error_code.as_deref().unwrap_or("FAILED");
+            let message = step.error_message.as_deref().map(trim_period);
+            let why = message.map_or_else(String::new, |message| format!(": {message}"));
+            let text = format!(
+                "Step `{}` will be retried at {at} after failing with `{code}`{why}.",
+                step.id
+            );
+            Some(Explained {
+                step_id: Some(step.id.clone()),
+                until: Some(at),
+                ..build_explanation(Standing::Retry, text)
+            })
+        }
+        StepStatus::Proposed => {
+            let what = "is being evaluated with its resolved inputs";
+            Some(explain_step(Standing::Working, step, what, None, None))
+        }
+        StepStatus::Started | StepStatus::Waiting => explain_in_flight(step),
+        StepStatus::Pending
+        | StepStatus::Permitted
+        | StepStatus::Completed
+        | StepStatus::Failed
+        | StepStatus::Skipped
+        | StepStatus::Compensated => None,
+    }
+}
+
+fn is_held(record: &ExecutionRecord, step: &StepSummary) -> bool {
+    let mut held = record.held.iter().flatten();
+    held.any(|held| held.steps.contains(&step.id))
+}
+
+/// Explains a step that is running or awaiting completion.
+fn explain_in_flight(step: &StepSummary) -> Option<Explained> {
+    let (since, until) = (step.started_at, step.due_at);
+    match step.status {
+        StepStatus::Waiting => Some(with_next_action(
+            explain_step(
+                Standing::Completion,
+                step,
+                "was accepted by its worker and has been waiting for its result",
+                since,
+                until,
+            ),
+            "The person or system doing the work must report the result.",
+            [OperationName::StepReport],
+        )),
+        StepStatus::Started if let Some(name) = &step.awaited_signal => Some(with_next_action(
+            explain_step(
+                Standing::Completion,
+                step,
+                &format!("has been waiting for the signal `{name}`"),
+                since,
+                until,
+            ),
+            "Send the signal.",
+            [OperationName::ExecutionSignal],
+        )),
+        StepStatus::Started if step.uses.key.as_str() == "core.wait" => {
+            let what = "has been waiting on a timer";
+            Some(explain_step(Standing::Time, step, what, since, until))
+        }
+        StepStatus::Started => {
+            let what = "has been running";
+            Some(explain_step(Standing::Working, step, what, since, until))
+        }
+        StepStatus::Pending
+        | StepStatus::Proposed
+        | StepStatus::Permitted
+        | StepStatus::Blocked
+        | StepStatus::RetryWait
+        | StepStatus::Completed
+        | StepStatus::Failed
+        | StepStatus::Skipped
+        | StepStatus::Compensated => None,
+    }
+}
+
+/// Describes the missing approvals and who may give them.
+fn describe_missing_approvals(approval: &OpenApproval) -> String {
+    let given = u32::try_from(approval.votes.len()).unwrap_or(u32::MAX);
+    let missing = approval.quorum.saturating_sub(given);
+    let missing = match (missing, given) {
+        (1, 0) => "one approval".to_owned(),
+        (1, _) => "one more approval".to_owned(),
+        (some, 0) => count(some.into(), "approval"),
+        (some, _) => format!("{some} more approvals"),
+    };
+    let name = |eligible: &Eligible| match eligible {
+        Eligible::Grant(grant) => format!("anyone with the `{grant}` grant"),
+        Eligible::Principal(id) => format!("`{id}`"),
+    };
+    let deputies = approval.deputies.iter().flatten();
+    let deputies =
+        deputies.map(|it| format!("{} (from {} until {})", name(&it.who), it.from, it.until));
+    let eligible = approval.eligible.iter().map(name).chain(deputies);
+    let eligible = eligible.collect::<Vec<_>>().join(" or ");
+    format!("{missing} from {eligible}")
+}
+
+/// Explains what the services will do next when no external input is needed.
+fn explain_next_action(record: &ExecutionRecord) -> Explained {
+    let text = match record.status {
+        Status::Received | Status::AwaitingDraft | Status::Drafted => "The plan is being compiled.",
+        Status::Compiled => "The plan is being evaluated.",
+        Status::Verified if record.verdict == Some(Verdict::Blocked) => {
+            "The plan is being rejected."
+        }
+        Status::Verified if record.mode == Some(Mode::Observe) => {
+            "The execution is about to finish."
+        }
+        Status::Verified => "The execution is about to start.",
+        Status::Running
+        | Status::Blocked
+        | Status::Paused
+        | Status::Stopping
+        | Status::Completed
+        | Status::Failed
+        | Status::Rejected
+        | Status::Corrupt => "The next step is about to start.",
+    };
+    build_explanation(Standing::Working, text)
+}

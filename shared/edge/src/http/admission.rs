@@ -1,0 +1,406 @@
+//! Admission control. Checks the credential first and then the per-principal and global limits, so that one caller
+//! cannot starve the others.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use auth::principals::{Principal, Principals, Unauthenticated};
+use axum::{
+    body::Body,
+    extract::FromRequestParts,
+    http::{Extensions, HeaderMap, Method, request::Parts},
+};
+use compiler::input;
+use contracts::{
+    canonical::parsing::Reader,
+    facts::Actor,
+    ids::{PrincipalId, WorkspaceId},
+    problem::{Code, Problem},
+    time::Timestamp,
+};
+use host::clock::Ambient;
+use serde_json::{Map, Value};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::Instant,
+};
+
+use super::{HttpRejection, body};
+use crate::session::csrf;
+
+/// Request limits.
+#[derive(Debug, Clone, Copy)]
+pub struct Limits {
+    /// Concurrent requests across all callers.
+    pub in_flight_max: usize,
+    /// Total body size of concurrent requests, in KiB.
+    pub bodies_kib_max: u32,
+    /// Total body size of one principal's concurrent requests, in KiB. Allows several bodies of the maximum size.
+    pub bodies_kib_per_principal_max: u32,
+    /// Concurrent requests per principal.
+    pub in_flight_per_principal_max: usize,
+    /// Sustained requests per second, per principal.
+    pub per_second_max: u32,
+    /// Requests that one principal may send in a burst after being idle.
+    pub burst_max: u32,
+}
+
+impl Default for Limits {
+    /// Returns limits far above the capacity of one log, so that only runaway callers are rejected.
+    fn default() -> Self {
+        Self {
+            in_flight_max: 512,
+            bodies_kib_max: 32 * 1024,
+            bodies_kib_per_principal_max: 8 * 1024,
+            in_flight_per_principal_max: 128,
+            per_second_max: 1000,
+            burst_max: 2000,
+        }
+    }
+}
+
+/// A service's authenticator and rate limiter.
+pub struct Authenticator {
+    principals: Principals,
+    limits: Limits,
+    ambient: Arc<dyn Ambient>,
+    usage: Mutex<UsageTable>,
+    /// The remaining capacity for request bodies, in KiB.
+    body_capacity: Arc<Semaphore>,
+    /// Free slots for large bodies.
+    large_body_slots: Arc<Semaphore>,
+}
+
+#[derive(Default)]
+struct UsageTable {
+    in_flight: usize,
+    by_principal: BTreeMap<Key, PrincipalUsage>,
+    /// The number of tracked principals that triggers eviction of idle ones.
+    sweep_threshold: usize,
+}
+
+/// The maximum number of large bodies in memory at once. Further bodies wait unread. Each one also reserves the
+/// capacity of the largest normal body, so one principal cannot occupy all slots with slow uploads.
+const LARGE_BODIES_MAX: usize = 12;
+
+type Key = (WorkspaceId, PrincipalId);
+
+/// The number of principals tracked before idle ones are evicted. Eviction is needed because identity providers can
+/// have any number of principals.
+const SWEEP_THRESHOLD_MIN: usize = 1024;
+
+impl UsageTable {
+    /// Evicts principals that have no requests in flight and a fully replenished rate allowance. Their state is the
+    /// same as that of a new principal.
+    fn sweep(&mut self, now: Instant) {
+        if self.by_principal.len() >= self.sweep_threshold.max(SWEEP_THRESHOLD_MIN) {
+            let is_used = |used: &PrincipalUsage| used.in_flight > 0 || used.replenished_at > now;
+            self.by_principal.retain(|_, used| is_used(used));
+            self.sweep_threshold = self.by_principal.len() * 2;
+        }
+    }
+}
+
+struct PrincipalUsage {
+    in_flight: usize,
+    bodies_kib: u32,
+    /// When the rate allowance will be fully replenished.
+    replenished_at: Instant,
+}
+
+/// The caller as presented by the request, before admission.
+pub struct Caller {
+    pub headers: HeaderMap,
+    method: Method,
+    preauthenticated: Option<Principal>,
+    admitted: AdmissionFlag,
+}
+
+/// A flag that is set when the request is admitted. Stored as a request extension so that middleware outside the
+/// handler can read it.
+#[derive(Debug, Clone, Default)]
+pub struct AdmissionFlag(Arc<AtomicBool>);
+
+impl AdmissionFlag {
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+/// A principal authenticated by a transport other than HTTP. HTTP clients cannot forge it, because it is a request
+/// extension that only this process can attach.
+#[derive(Clone)]
+pub struct Preauthenticated(pub Principal);
+
+/// Returns `true` if the request arrived over a transport other than HTTP.
+pub fn is_preauthenticated(extensions: &Extensions) -> bool {
+    extensions.get::<Preauthenticated>().is_some()
+}
+
+impl Caller {
+    pub fn of(parts: &Parts) -> Self {
+        let vouched = parts.extensions.get::<Preauthenticated>();
+        Self {
+            headers: parts.headers.clone(),
+            method: parts.method.clone(),
+            preauthenticated: vouched.map(|Preauthenticated(principal)| principal.clone()),
+            admitted: parts.extensions.get().cloned().unwrap_or_default(),
+        }
+    }
+
+    /// Creates a caller that needs no credential because another transport has already authenticated it.
+    pub fn preauthenticated(Preauthenticated(principal): Preauthenticated) -> Self {
+        Self {
+            headers: HeaderMap::new(),
+            method: Method::POST,
+            preauthenticated: Some(principal),
+            admitted: AdmissionFlag::default(),
+        }
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Caller {
+    type Rejection = std::convert::Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
+        Ok(Self::of(parts))
+    }
+}
+
+/// An admitted caller. Dropping it releases its concurrency slot.
+pub struct AdmittedCaller {
+    pub principal: Principal,
+    authenticator: Arc<Authenticator>,
+    body_permit: Option<OwnedSemaphorePermit>,
+    body_kib: u32,
+    large_body_permit: Option<OwnedSemaphorePermit>,
+}
+
+impl Authenticator {
+    pub fn new(principals: Principals, limits: Limits, ambient: Arc<dyn Ambient>) -> Arc<Self> {
+        Arc::new(Self {
+            principals,
+            body_capacity: Arc::new(Semaphore::new(limits.bodies_kib_max as usize)),
+            large_body_slots: Arc::new(Semaphore::new(LARGE_BODIES_MAX)),
+            limits,
+            ambient,
+            usage: Mutex::new(UsageTable::default()),
+        })
+    }
+
+    /// Authenticates the request's token at the current time and returns its principal.
+    pub async fn authenticate(&self, headers: &HeaderMap) -> Result<Principal, Unauthenticated> {
+        let now = self.ambient.now();
+        self.principals.authenticate(headers, now).await
+    }
+
+    /// Exchanges a valid token for a session value that a browser can store. See [`Principals::create_session`].
+    pub async fn create_session(&self, token: &str) -> Result<String, Unauthenticated> {
+        let (now, random) = (self.now(), self.random_bytes());
+        self.principals.create_session(token, now, random).await
+    }
+
+    pub fn principals(&self) -> &Principals {
+        &self.principals
+    }
+
+    pub fn now(&self) -> Timestamp {
+        self.ambient.now()
+    }
+
+    /// Returns the current Unix time in seconds.
+    pub fn unix_seconds(&self) -> u64 {
+        u64::try_from(self.now().as_millis()).unwrap_or(0) / 1000
+    }
+
+    pub fn random_bytes(&self) -> [u8; 32] {
+        self.ambient.random_bytes()
+    }
+
+    /// Returns the actor for `principal` acting as `named` at the current time. See [`Principals::resolve_actor`].
+    pub fn resolve_actor(
+        &self,
+        principal: &Principal,
+        named: Option<&PrincipalId>,
+    ) -> Result<Actor, Problem> {
+        self.principals
+            .resolve_actor(principal, named, self.ambient.now())
+    }
+
+    /// Looks up the principal for a broker identity at the current time. See [`Principals::find_by_identity`].
+    pub fn find_by_identity(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<Principal> {
+        self.principals
+            .find_by_identity(workspace, id, self.ambient.now())
+    }
+
+    /// Returns the workspaces that currently have principals who may have a broker identity.
+    pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
+        self.principals.workspaces()
+    }
+
+    pub async fn admit(self: &Arc<Self>, caller: &Caller) -> Result<AdmittedCaller, HttpRejection> {
+        let principal = if let Some(principal) = &caller.preauthenticated {
+            principal.clone()
+        } else {
+            csrf::check(&caller.method, &caller.headers)?;
+            self.authenticate(&caller.headers).await?
+        };
+        self.acquire_slot(&key(&principal))?;
+        caller.admitted.0.store(true, Ordering::Relaxed);
+        Ok(AdmittedCaller {
+            principal,
+            authenticator: Arc::clone(self),
+            body_permit: None,
+            body_kib: 0,
+            large_body_permit: None,
+        })
+    }
+
+    fn acquire_slot(&self, key: &Key) -> Result<(), HttpRejection> {
+        let Limits {
+            in_flight_max,
+            in_flight_per_principal_max: in_flight_of_one_max,
+            per_second_max,
+            burst_max,
+            // These two are checked when a body is read.
+            bodies_kib_max: _,
+            bodies_kib_per_principal_max: _,
+        } = self.limits;
+        let now = Instant::now();
+        let mut taken = self.usage();
+        if taken.in_flight >= in_flight_max {
+            return Err(busy(&format!(
+                "{in_flight_max} concurrent requests across all callers"
+            )));
+        }
+        taken.sweep(now);
+        let used = taken
+            .by_principal
+            .entry(key.clone())
+            .or_insert(PrincipalUsage {
+                in_flight: 0,
+                bodies_kib: 0,
+                replenished_at: now,
+            });
+        if used.in_flight >= in_flight_of_one_max {
+            return Err(busy(&format!(
+                "{in_flight_of_one_max} concurrent requests per principal"
+            )));
+        }
+        let each = Duration::from_secs(1) / per_second_max.max(1);
+        let whole_at = used.replenished_at.max(now) + each;
+        let ahead = whole_at
+            .duration_since(now)
+            .saturating_sub(each * burst_max.max(1));
+        if !ahead.is_zero() {
+            let limit = format!("{per_second_max} requests per second per principal");
+            return Err(busy(&limit).retry_after(ahead));
+        }
+        used.replenished_at = whole_at;
+        used.in_flight += 1;
+        taken.in_flight += 1;
+        Ok(())
+    }
+
+    fn usage(&self) -> MutexGuard<'_, UsageTable> {
+        // A panic cannot leave the counters partially updated, so a poisoned lock is safe to use.
+        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl AdmittedCaller {
+    /// Reads the body as a JSON object, if there is capacity for it. The capacity stays reserved until `self` is
+    /// dropped.
+    pub async fn read_object(
+        &mut self,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<Map<String, Value>, HttpRejection> {
+        let (_, value) = self.read_json(headers, body, &[body::JSON]).await?;
+        Ok(input::object(value)?)
+    }
+
+    /// Like [`Self::read_object`], but for a request that may contain a manifest, step inputs or step output.
+    pub async fn read_large_object(
+        &mut self,
+        headers: &HeaderMap,
+        body: Body,
+        reader: Reader,
+    ) -> Result<Map<String, Value>, HttpRejection> {
+        self.reserve(headers)?;
+        let (value, slot) =
+            body::large_json(headers, body, reader, &self.authenticator.large_body_slots).await?;
+        self.large_body_permit = slot;
+        Ok(input::object(value)?)
+    }
+
+    /// Reads any JSON value with one of the given media types, under the limits of [`Self::read_object`]. Also returns
+    /// the matched type.
+    pub async fn read_json(
+        &mut self,
+        headers: &HeaderMap,
+        body: Body,
+        kinds: &[&'static str],
+    ) -> Result<(&'static str, Value), HttpRejection> {
+        self.reserve(headers)?;
+        Ok(body::json(headers, body, kinds).await?)
+    }
+
+    fn reserve(&mut self, headers: &HeaderMap) -> Result<(), HttpRejection> {
+        let kib = body::size_upper_bound(headers).div_ceil(1024);
+        let kib = u32::try_from(kib).unwrap_or(u32::MAX);
+        self.reserve_capacity(kib)?;
+        let Ok(room) = Arc::clone(&self.authenticator.body_capacity).try_acquire_many_owned(kib)
+        else {
+            let limit = self.authenticator.limits.bodies_kib_max;
+            return Err(busy(&format!(
+                "{limit} KiB of concurrent request bodies across all callers"
+            )));
+        };
+        self.body_permit = Some(room);
+        Ok(())
+    }
+
+    /// Reserves capacity from the principal's share, so that a slow sender cannot exhaust the global capacity.
+    fn reserve_capacity(&mut self, kib: u32) -> Result<(), HttpRejection> {
+        let most = self.authenticator.limits.bodies_kib_per_principal_max;
+        let mut taken = self.authenticator.usage();
+        if let Some(used) = taken.by_principal.get_mut(&key(&self.principal)) {
+            let all = used.bodies_kib.saturating_add(kib);
+            if all > most {
+                return Err(busy(&format!(
+                    "{most} KiB of concurrent request bodies per principal"
+                )));
+            }
+            used.bodies_kib = all;
+            self.body_kib += kib;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for AdmittedCaller {
+    fn drop(&mut self) {
+        let mut taken = self.authenticator.usage();
+        taken.in_flight = taken.in_flight.saturating_sub(1);
+        if let Some(used) = taken.by_principal.get_mut(&key(&self.principal)) {
+            used.in_flight = used.in_flight.saturating_sub(1);
+            used.bodies_kib = used.bodies_kib.saturating_sub(self.body_kib);
+        }
+    }
+}
+
+fn key(principal: &Principal) -> Key {
+    (principal.workspace.clone(), principal.actor.id.clone())
+}
+
+fn busy(limit: &str) -> HttpRejection {
+    let detail = format!("reached the limit of {limit}: retry after the delay in `Retry-After`");
+    HttpRejection::from(Problem::new(Code::RateLimited, detail)).retry_after(Duration::from_secs(1))
+}

@@ -1,0 +1,141 @@
+//! Graceful service shutdown.
+//!
+//! After a stop signal, a service keeps serving briefly while reporting not ready, so that load balancers have time
+//! to stop routing to it. After a fatal error, it serves only health and metrics requests until its metrics have
+//! been scraped once more, because they show the cause and are lost when the process exits.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    extract::{Request, State},
+    http::{HeaderValue, header::CONNECTION},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use contracts::problem::{Code, Problem};
+use host::{health::UnreadyReason, process::Host};
+use tokio::{
+    signal::unix::{Signal, SignalKind, signal},
+    sync::watch,
+    time::{Instant, sleep, timeout},
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::http::{HttpRejection, rejection::RejectionContext};
+
+/// If the metrics were scraped within this interval, another scrape is expected.
+const SCRAPE_INTERVAL_MAX: Duration = Duration::from_mins(1);
+
+const TOPIC: &str = "process";
+const METRICS: &str = "/metrics";
+
+/// The signals that stop a service. A signal that arrives before it is awaited is not lost.
+pub struct Signals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+impl Signals {
+    pub fn listen() -> std::io::Result<Self> {
+        Ok(Self {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+        })
+    }
+
+    /// Waits for the next signal and returns its kind.
+    pub async fn next(&mut self) -> SignalKind {
+        tokio::select! {
+            _ = self.terminate.recv() => SignalKind::terminate(),
+            _ = self.interrupt.recv() => SignalKind::interrupt(),
+        }
+    }
+}
+
+/// The shutdown state of a service.
+pub struct ShutdownState {
+    host: Arc<Host>,
+    /// Cancelled once connections should be closed after their next response.
+    draining: CancellationToken,
+    /// When the metrics were last scraped.
+    scraped_at: watch::Sender<Option<Instant>>,
+}
+
+impl ShutdownState {
+    pub fn new(host: Arc<Host>) -> Self {
+        Self {
+            host,
+            draining: CancellationToken::new(),
+            scraped_at: watch::Sender::new(None),
+        }
+    }
+
+    /// Waits for a signal and starts the shutdown. After SIGTERM, waits for `grace` first. Ctrl-C or a second
+    /// signal starts the shutdown immediately.
+    pub async fn shut_down_on_signal(&self, mut signals: Signals, grace: Duration) {
+        if signals.next().await == SignalKind::terminate() && !grace.is_zero() {
+            let why = UnreadyReason::new("the process is shutting down");
+            self.host.health.unready(TOPIC, why);
+            self.draining.cancel();
+            tracing::info!(
+                grace_ms = grace.as_millis(),
+                "received SIGTERM: serving requests until load balancers have drained"
+            );
+            tokio::select! {
+                () = sleep(grace) => {}
+                _ = signals.next() => {}
+            }
+        }
+        self.host.shutdown.cancel();
+    }
+
+    /// After a fatal error, waits for a final scrape of the metrics, which show the cause. Returns immediately if
+    /// the metrics are not being scraped.
+    pub async fn wait_for_final_scrape(&self) {
+        if self.host.failure.get().is_none() {
+            return;
+        }
+        let why = UnreadyReason::new("the process failed and must be restarted: see its log");
+        self.host.health.unready(TOPIC, why);
+        let mut read_at = self.scraped_at.subscribe();
+        let is_read = read_at
+            .borrow_and_update()
+            .is_some_and(|at| at.elapsed() < SCRAPE_INTERVAL_MAX);
+        if is_read {
+            let _ = timeout(SCRAPE_INTERVAL_MAX, read_at.changed()).await;
+        }
+    }
+}
+
+/// Middleware that rejects requests after a fatal error and records metrics scrapes.
+pub async fn shutdown_middleware(
+    State(ending): State<Arc<ShutdownState>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let path = request.uri().path();
+    let reads_numbers = path == METRICS;
+    let is_about_the_process = reads_numbers || matches!(path, "/healthz" | "/readyz");
+    let has_failed = ending.host.failure.get().is_some();
+    let mut response = if has_failed && !is_about_the_process {
+        let problem = Problem::new(
+            Code::ServiceUnavailable,
+            format!(
+                "this process is shutting down: {}",
+                Code::ServiceUnavailable.advice()
+            ),
+        );
+        RejectionContext::of(&request)
+            .annotate_response(HttpRejection::from(problem).into_response())
+    } else {
+        next.run(request).await
+    };
+    if ending.draining.is_cancelled() || has_failed {
+        let close = HeaderValue::from_static("close");
+        response.headers_mut().insert(CONNECTION, close);
+    }
+    if reads_numbers {
+        ending.scraped_at.send_replace(Some(Instant::now()));
+    }
+    response
+}

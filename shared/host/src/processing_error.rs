@@ -1,0 +1,340 @@
+//! Message processing errors and how each is handled. This is the only place that classifies errors as transient,
+//! newer or poison.
+
+use std::time::Duration;
+
+use contracts::{
+    canonical::Digest,
+    ids::{EventId, WorkspaceId},
+    subject::AggregateId,
+    time::Timestamp,
+};
+use journal::{
+    append::AppendError,
+    delivery::{Delivery, Message},
+    format_error_chain,
+    history::{HistoryError, LoadError},
+    object::ObjectError,
+    timer::Timer,
+};
+
+use crate::{
+    catalogue::FollowError,
+    health::UnreadyReason,
+    incident::{self, Incident, RaiseError},
+    process::Host,
+    wake::Wake,
+    write::WriteError,
+};
+
+/// The redelivery delay after a transient error.
+pub const RETRY_AFTER: Duration = Duration::from_millis(500);
+
+/// The delay for a postponed message. It is long enough that many such messages are cheap, and jittered so that
+/// they are not retried together.
+const POSTPONE_MS_MIN: u64 = 1000;
+const POSTPONE_MS_JITTER: u64 = 4000;
+
+/// Why a message could not be processed.
+#[derive(Debug, thiserror::Error)]
+pub enum ProcessingError {
+    /// A transient error. The message is redelivered.
+    #[error("{0}")]
+    Transient(String),
+    /// Only a newer binary can handle the event.
+    #[error("event from a newer version: upgrade required ({0})")]
+    Newer(String),
+    /// An operator must intervene. The message is postponed until then.
+    #[error("{0}")]
+    Stuck(String),
+    /// A permanent error. An incident is raised, and then the message is acknowledged.
+    #[error("{cause}")]
+    Poison { code: &'static str, cause: String },
+    /// The process cannot continue. It exits, and a new one starts from scratch.
+    #[error("{0}")]
+    Fatal(String),
+}
+
+impl ProcessingError {
+    /// Returns the error kind, as a metric label.
+    pub const fn kind(&self) -> &'static str {
+        match self {
+            Self::Transient(_) => "transient",
+            Self::Newer(_) => "newer",
+            Self::Stuck(_) => "stuck",
+            Self::Poison { .. } => "poison",
+            Self::Fatal(_) => "fatal",
+        }
+    }
+}
+
+impl From<LoadError> for ProcessingError {
+    fn from(error: LoadError) -> Self {
+        match error {
+            LoadError::Corrupt { ref fault, .. } => Self::Poison {
+                code: match fault {
+                    HistoryError::Forked { .. } => "LOG_FORKED",
+                    HistoryError::VersionGap { .. } | HistoryError::BrokenChain { .. } => {
+                        "AGGREGATE_CORRUPT"
+                    }
+                },
+                cause: error.to_string(),
+            },
+            LoadError::Unreadable { .. } => Self::Poison {
+                code: "POISON_MESSAGE",
+                cause: format_error_chain(&error),
+            },
+            LoadError::Newer { subject } => Self::Newer(subject),
+            LoadError::Unavailable(unavailable) => unavailable.into(),
+        }
+    }
+}
+
+impl From<FollowError> for ProcessingError {
+    fn from(error: FollowError) -> Self {
+        match error {
+            FollowError::Newer(subject) => Self::Newer(subject),
+            FollowError::Unavailable(unavailable) => unavailable.into(),
+            FollowError::Unreadable { .. } => Self::Stuck(format_error_chain(&error)),
+            FollowError::LogTruncated { .. } => Self::Fatal(format_error_chain(&error)),
+        }
+    }
+}
+
+impl From<WriteError> for ProcessingError {
+    fn from(error: WriteError) -> Self {
+        match &error {
+            WriteError::Conflict { .. }
+            | WriteError::Append(
+                AppendError::Conflict { .. }
+                | AppendError::Unavailable { .. }
+                | AppendError::Payload {
+                    source: ObjectError::Unavailable(_),
+                    ..
+                },
+            ) => Self::Transient(format_error_chain(&error)),
+            WriteError::Append(
+                AppendError::Rejected { .. }
+                | AppendError::Payload {
+                    source: ObjectError::Missing(_) | ObjectError::Corrupt(_),
+                    ..
+                },
+            ) => Self::Stuck(format_error_chain(&error)),
+            // The decided event can never be stored.
+            WriteError::Encode(_)
+            | WriteError::Append(
+                AppendError::NotClaimChecked { .. }
+                | AppendError::DigestMismatch { .. }
+                | AppendError::Payload {
+                    source: ObjectError::TooLarge { .. },
+                    ..
+                },
+            ) => Self::Poison {
+                code: "EVENT_NOT_STORABLE",
+                cause: format_error_chain(&error),
+            },
+        }
+    }
+}
+
+impl From<RaiseError> for ProcessingError {
+    fn from(error: RaiseError) -> Self {
+        Self::Transient(format_error_chain(&error))
+    }
+}
+
+impl From<journal::Unavailable> for ProcessingError {
+    fn from(error: journal::Unavailable) -> Self {
+        if error.is_permanent() {
+            Self::Stuck(format_error_chain(&error))
+        } else {
+            Self::Transient(format_error_chain(&error))
+        }
+    }
+}
+
+/// What to do with the messages that hit an error.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ErrorAction {
+    /// Redeliver them shortly.
+    Retry,
+    /// Postpone them for a few seconds, because the error is persistent.
+    Postpone,
+    /// Acknowledge them, because an incident now records the failure.
+    Acknowledge,
+    /// Return them immediately, because this process is exiting.
+    Return,
+}
+
+impl ProcessingError {
+    /// Reports the error in logs, metrics and health. For a poison message, raises the incident that `about`
+    /// builds.
+    pub async fn report(
+        self,
+        host: &Host,
+        about: impl FnOnce(&'static str, String) -> Incident,
+    ) -> ErrorAction {
+        host.metrics.consumption.record_error(self.kind());
+        match self {
+            Self::Transient(reason) => {
+                tracing::warn!(reason, "transient error, will retry");
+                ErrorAction::Retry
+            }
+            Self::Newer(subject) => {
+                report_newer(host, &subject);
+                ErrorAction::Postpone
+            }
+            Self::Stuck(reason) => {
+                tracing::error!(reason, "operator action required");
+                let why = "work is blocked until an operator intervenes: see the process log";
+                host.health
+                    .unready_temporarily("stuck", UnreadyReason::new(why));
+                ErrorAction::Postpone
+            }
+            Self::Fatal(reason) => {
+                host.fail(reason);
+                ErrorAction::Return
+            }
+            Self::Poison { code, cause } => {
+                let Err(error) = incident::raise(host, &about(code, cause)).await else {
+                    return ErrorAction::Acknowledge;
+                };
+                tracing::error!(
+                    reason = format_error_chain(&error),
+                    "cannot raise an incident"
+                );
+                let why = "cannot store an incident: see the process log";
+                host.health
+                    .unready_temporarily("incidents", UnreadyReason::new(why));
+                ErrorAction::Postpone
+            }
+        }
+    }
+}
+
+/// Acknowledges a processed message, and returns or postpones one that failed.
+pub async fn settle_delivery(
+    host: &Host,
+    delivery: &Delivery,
+    outcome: Result<(), ProcessingError>,
+) {
+    let remedy = match outcome {
+        Ok(()) => ErrorAction::Acknowledge,
+        Err(trouble) => {
+            let about = |code, cause| build_incident(&delivery.message, code, cause);
+            trouble.report(host, about).await
+        }
+    };
+    let answered = match remedy {
+        ErrorAction::Acknowledge => delivery.handle.ack().await,
+        ErrorAction::Retry => delivery.handle.retry_later(RETRY_AFTER).await,
+        ErrorAction::Postpone => postpone(host, delivery).await,
+        ErrorAction::Return => delivery.handle.retry_later(Duration::ZERO).await,
+    };
+    if let Err(error) = answered {
+        // The broker will redeliver the message, which is harmless.
+        tracing::debug!(
+            reason = format_error_chain(&error),
+            "cannot send the acknowledgment"
+        );
+    }
+}
+
+/// Reports that an event requires a newer binary. The log output identifies the event. The public health report
+/// identifies only its stream.
+pub fn report_newer(host: &Host, subject: &str) {
+    let stream = host.journal.stream_count().stream_of_subject(subject);
+    let why = UnreadyReason::new("event from a newer version: upgrade required").within(stream);
+    // There may be thousands of such events, each retried repeatedly, so log only the first.
+    if host.health.unready_temporarily("upgrade", why) {
+        tracing::error!(subject, "event from a newer version: upgrade required");
+    }
+}
+
+/// Postpones a message by replacing it with a timer and acknowledging it. A message that is merely delayed still
+/// counts as unacknowledged, and a few thousand of those would stall the consumer.
+pub async fn postpone(host: &Host, delivery: &Delivery) -> Result<(), journal::Unavailable> {
+    let Some(wake) = Wake::of(&delivery.message, delivery.epoch) else {
+        return delivery.handle.retry_later(RETRY_AFTER * 10).await;
+    };
+    let timer = build_postpone_timer(host, &wake.aggregate, wake.id, wake.version, wake.time);
+    match host.journal.arm(&timer).await {
+        Ok(()) => delivery.handle.ack().await,
+        Err(_) => delivery.handle.retry_later(RETRY_AFTER).await,
+    }
+}
+
+/// Builds the timer that replaces a postponed message.
+///
+/// It keeps the message's ID, so that attempts started under that ID can still be taken over. `due` is the
+/// message's timestamp. Resulting decisions are dated no earlier, even if this process's clock is wrong. If the
+/// message was itself a timer, its key is lost, and the process that next settles the aggregate schedules that
+/// timer again.
+pub fn build_postpone_timer(
+    host: &Host,
+    aggregate: &AggregateId,
+    wake: EventId,
+    version: u64,
+    due: Timestamp,
+) -> Timer {
+    let [high, low, ..] = *Digest::of(wake.to_string().as_bytes()).bytes();
+    let spread = u64::from(u16::from_be_bytes([high, low])) % POSTPONE_MS_JITTER;
+    let after_ms = POSTPONE_MS_MIN + spread;
+    Timer {
+        service: host.service,
+        aggregate: aggregate.clone(),
+        key: format!("put-off-{wake}"),
+        version,
+        due,
+        after_ms,
+        wake: Some(wake),
+        keep_existing: false,
+    }
+}
+
+/// Builds an incident for a message.
+fn build_incident(message: &Message, code: &'static str, cause: String) -> Incident {
+    let (aggregate, event) = match message {
+        Message::Event { recorded, .. } => (&recorded.subject.aggregate, recorded.id()),
+        Message::Timer(timer) => (&timer.aggregate, timer.id()),
+        Message::Inbox { raw, .. } | Message::Unreadable { raw, .. } => {
+            let workspace = raw
+                .subject
+                .split('.')
+                .nth(1)
+                .and_then(|token| token.parse().ok());
+            return Incident {
+                workspace: workspace.unwrap_or_else(WorkspaceId::global),
+                subject_id: Digest::of(raw.subject.as_bytes()).to_string(),
+                code,
+                cause,
+                about: raw.subject.clone(),
+                event: None,
+            };
+        }
+    };
+    Incident {
+        workspace: aggregate.workspace().clone(),
+        subject_id: aggregate.id().to_owned(),
+        code,
+        cause,
+        about: aggregate.to_string(),
+        event: Some(event),
+    }
+}
+
+/// Classifies an unreadable message as poison or as an event from a newer version.
+pub fn classify_unreadable(message: &Message) -> ProcessingError {
+    match message {
+        Message::Unreadable { raw, error, .. } if error.is_newer() => {
+            ProcessingError::Newer(raw.subject.clone())
+        }
+        Message::Unreadable { error, .. } => ProcessingError::Poison {
+            code: "POISON_MESSAGE",
+            cause: format_error_chain(error),
+        },
+        Message::Event { .. } | Message::Timer(_) | Message::Inbox { .. } => {
+            ProcessingError::Transient("try again".to_owned())
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Group commit for a client that has its own connection, such as the raw traffic mode of `bench`. The client
+//! itself sends any appends that cannot be grouped.
+
+use async_nats::HeaderMap;
+use bytes::Bytes;
+use contracts::subject::AggregateId;
+
+use super::{
+    append_start::AppendStart,
+    connect::{ConnectError, open},
+    group::{CommitGuard, GroupCommitter, GroupOutcome, PreparedEvent},
+    link::Link,
+    options::ConnectOptions,
+};
+use crate::layout::StreamCount;
+
+/// Groups the appends of concurrent callers into few commits.
+pub struct GroupCommitClient {
+    link: Link,
+    groups: GroupCommitter,
+    count: StreamCount,
+}
+
+/// The result of a grouped append.
+pub enum GroupAppendOutcome {
+    Stored,
+    /// The event must be sent individually. If there is a turn, the next commit waits until it is dropped.
+    Ungrouped(Option<CommitGuard>),
+}
+
+impl GroupCommitClient {
+    /// Connects to a broker whose servers all run the same version.
+    pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
+        let link = open(options).await?;
+        let count = options.streams;
+        let groups = GroupCommitter::start(&link, count.streams(), true);
+        Ok(Self {
+            link,
+            groups,
+            count,
+        })
+    }
+
+    /// Adds an event to the next commit and waits for the result. `headers` must include the optimistic concurrency
+    /// check.
+    pub async fn append(
+        &self,
+        aggregate: &AggregateId,
+        subject: String,
+        headers: HeaderMap,
+        payload: Bytes,
+    ) -> GroupAppendOutcome {
+        let event = PreparedEvent {
+            aggregate: aggregate.clone(),
+            subject,
+            headers,
+            bytes: payload.len(),
+            payload,
+        };
+        let stream = self.count.stream_of(aggregate);
+        let begun = AppendStart::now(&self.link);
+        match self.groups.join(stream, vec![event], begun).await {
+            GroupOutcome::Stored(_) => GroupAppendOutcome::Stored,
+            GroupOutcome::Ungrouped(turn) => GroupAppendOutcome::Ungrouped(turn),
+        }
+    }
+}

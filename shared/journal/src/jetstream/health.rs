@@ -1,0 +1,108 @@
+//! Checks with the broker whether the log is usable.
+
+use std::time::Duration;
+
+use async_nats::HeaderMap;
+use bytes::Bytes;
+use contracts::{event::EventName, position::StreamId, subject::ROOT};
+use futures::future::{join, join_all};
+use serde::{Deserialize, de::IgnoredAny};
+use serde_json::Value;
+use tokio::time::timeout;
+
+use super::{
+    call::{CallError, parse_response},
+    journal::JetStreamJournal,
+};
+use crate::{
+    health::HealthError,
+    layout::{ARCHIVE, OBJECTS, TIMERS},
+};
+
+/// The timeout for the broker's responses. A Kubernetes probe waits one second.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(800);
+
+impl JetStreamJournal {
+    pub(super) async fn probe_health(&self) -> Option<HealthError> {
+        if !self.link.is_connected() {
+            return Some(HealthError::Unreachable);
+        }
+        let streams = self.count.streams().into_iter();
+        let of_log = join_all(streams.map(async |stream| {
+            let name = stream.name();
+            match join(self.has_quorum(&name), self.can_store(stream)).await {
+                (true, Some(true)) => None,
+                (true, Some(false)) => Some(HealthError::Full(stream)),
+                (false, _) | (_, None) => Some(HealthError::Down(Some(stream))),
+            }
+        }));
+        let beside = join_all([ARCHIVE, OBJECTS, TIMERS].map(|name| self.has_quorum(name)));
+        let (of_log, beside) = join(of_log, beside).await;
+        if let Some(fault) = of_log.into_iter().flatten().next() {
+            Some(fault)
+        } else if !beside.into_iter().all(|is_led| is_led) {
+            Some(HealthError::Down(None))
+        } else {
+            self.missing_consumers
+                .has_any()
+                .then_some(HealthError::ConsumerMissing)
+        }
+    }
+
+    /// Returns `true` if a stream has a leader and enough online replicas to store a message.
+    async fn has_quorum(&self, stream: &str) -> bool {
+        #[derive(Deserialize)]
+        struct Info {
+            cluster: Option<Cluster>,
+        }
+        #[derive(Deserialize)]
+        struct Cluster {
+            /// Absent if there is no leader and another server responded.
+            leader: Option<String>,
+            #[serde(default)]
+            replicas: Vec<Replica>,
+        }
+        #[derive(Deserialize)]
+        struct Replica {
+            #[serde(default)]
+            offline: bool,
+        }
+        let operation = format!("STREAM.INFO.{stream}");
+        let asking = self.link.api::<Info>(&operation, &Value::Null);
+        let Ok(Ok(info)) = timeout(RESPONSE_TIMEOUT, asking).await else {
+            return false;
+        };
+        info.cluster.is_none_or(|Cluster { leader, replicas }| {
+            // The list contains only the followers.
+            let away = replicas.iter().filter(|other| other.offline).count();
+            leader.is_some_and(|leader| !leader.is_empty()) && away * 2 <= replicas.len()
+        })
+    }
+
+    /// Returns whether a stream can store an event, or `None` if it does not respond. The probe is a batch whose ID
+    /// is too long: the broker checks for free space before it rejects the ID, and stores nothing.
+    async fn can_store(&self, stream: StreamId) -> Option<bool> {
+        /// A batch ID longer than the broker accepts.
+        const NAME: &str = "this-name-is-too-long-for-a-batch-so-that-nothing-is-ever-stored-x";
+        /// "atomic publish batch ID is invalid"
+        const TOO_LONG: u16 = 10179;
+        // Every service may write incidents. The catalog has no event type that every service may write.
+        let Some(shard) = self.count.shard_in(stream) else {
+            return Some(true);
+        };
+        let event = EventName::IncidentRaised;
+        let kind = event.aggregate().as_str();
+        let subject = format!("{ROOT}.global.{kind}.{shard}.readiness.0.{event}");
+        let mut headers = HeaderMap::new();
+        headers.insert("Nats-Batch-Id", NAME);
+        headers.insert("Nats-Batch-Sequence", "1");
+        let asking = self.link.call(&subject, Some(headers), Bytes::new());
+        let answer = match timeout(RESPONSE_TIMEOUT, asking).await {
+            Ok(Ok(answer)) => parse_response::<IgnoredAny>(&answer.payload),
+            // A read-only process needs no free space.
+            Ok(Err(CallError::Forbidden(_))) => return Some(true),
+            Ok(Err(_)) | Err(_) => return None,
+        };
+        Some(answer.is_err_and(|error| error.api_code() == Some(TOO_LONG)))
+    }
+}

@@ -1,0 +1,342 @@
+//! Verdicts on plans and steps.
+//!
+//! Some rules are hard-coded and override every policy:
+//!
+//! * Tier `high` is never autonomous, and tier `blocked` is always blocked.
+//! * In mode `assist`, every step requires approval.
+//! * A skill runs only while the active bundle trusts its publisher.
+//! * Text with hidden content cannot be approved.
+//! * If a policy depends on an amount or limit that cannot be determined, an approver cannot override it.
+//! * If the policies, facts and plan are inconsistent, the step is blocked.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    facts::{Amount, FACTS_VERSION, Facts, StepFacts, StepVerdict},
+    ids::StepId,
+    plan::{Mode, Plan, PlanStep, RiskTier, Verdict},
+};
+use serde::Serialize;
+
+use crate::{
+    approval,
+    dependencies::InputFact,
+    engine::{Engine, Ruling},
+    flow,
+    limits::describe,
+    reason_text, tier,
+};
+
+/// The verdict on a plan, which is that of its strictest step.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PlanEvaluation {
+    pub verdict: Verdict,
+    pub requires_approval: bool,
+    pub risk_tier: RiskTier,
+    pub steps: BTreeMap<StepId, StepVerdict>,
+}
+
+/// Evaluates a plan before any step runs. `engine` is `None` if no policy is active, in which case everything is
+/// blocked. A plan without steps is also blocked.
+pub fn evaluate_plan(engine: Option<&Engine>, facts: &Facts, plan: &Plan) -> PlanEvaluation {
+    evaluate_remaining(engine, facts, plan, BTreeMap::new())
+}
+
+/// Like [`evaluate_plan`], where `steps` already contains the verdicts of [`initial_verdict`] for some steps.
+pub(crate) fn evaluate_remaining(
+    engine: Option<&Engine>,
+    facts: &Facts,
+    plan: &Plan,
+    mut steps: BTreeMap<StepId, StepVerdict>,
+) -> PlanEvaluation {
+    for step in &plan.steps {
+        let verdict = steps.entry(step.id.clone());
+        verdict.or_insert_with(|| initial_verdict(engine, facts, step));
+    }
+    let verdict = steps
+        .values()
+        .map(|step| step.verdict)
+        .max()
+        .unwrap_or(Verdict::Blocked);
+    PlanEvaluation {
+        verdict,
+        requires_approval: verdict == Verdict::Assist,
+        risk_tier: steps
+            .values()
+            .map(|step| step.tier)
+            .max()
+            .unwrap_or(RiskTier::Low),
+        steps,
+    }
+}
+
+/// Re-evaluates a step once all its inputs are known. The result replaces the `provisional` verdict, but never
+/// unblocks a step.
+pub fn evaluate_step(
+    engine: Option<&Engine>,
+    plan_facts: &Facts,
+    step_id: &StepId,
+    step: &StepFacts,
+    provisional: &StepVerdict,
+) -> StepVerdict {
+    let Some(planned) = plan_facts.steps.get(step_id) else {
+        return blocked(
+            step,
+            vec![format!("the facts of the plan have no step `{step_id}`")],
+        );
+    };
+    if planned.uses != step.uses || planned.action != step.action {
+        let reason = format!("the facts do not match the plan's step `{step_id}`");
+        return blocked(step, vec![reason]);
+    }
+    let mut verdict = evaluate_cached(engine, plan_facts, step_id, step, false);
+    // The effect is fixed by the pin. A catalog that now reports a weaker effect must not lower the tier.
+    let floor =
+        tier::for_effect(planned.effect).max(tier::for_declared_risk(planned.declared_risk));
+    if verdict.tier < floor {
+        return blocked(
+            planned,
+            vec![
+                "the catalog reports a different effect for this pinned skill than when the plan was evaluated"
+                    .to_owned(),
+            ],
+        );
+    }
+    if provisional.verdict == Verdict::Blocked && verdict.verdict != Verdict::Blocked {
+        verdict.verdict = Verdict::Blocked;
+        verdict.approval = None;
+        verdict.reasons.push(
+            "the step was already blocked; only a new plan can get a different verdict".to_owned(),
+        );
+    }
+    verdict
+}
+
+/// Evaluates a step whose facts are all known, ignoring any earlier verdict.
+pub(crate) fn evaluate_resolved(
+    engine: &Engine,
+    plan_facts: &Facts,
+    step_id: &StepId,
+    step: &StepFacts,
+) -> StepVerdict {
+    evaluate_cached(Some(engine), plan_facts, step_id, step, false)
+}
+
+pub(crate) fn initial_verdict(
+    engine: Option<&Engine>,
+    facts: &Facts,
+    planned: &PlanStep,
+) -> StepVerdict {
+    let Some(step) = facts.steps.get(&planned.id) else {
+        return StepVerdict {
+            verdict: Verdict::Blocked,
+            tier: RiskTier::Blocked,
+            reasons: vec!["there are no facts for this step".to_owned()],
+            policy_ids: Vec::new(),
+            approval: None,
+            dynamic: false,
+        };
+    };
+    if step.uses != planned.uses || step.action != planned.action {
+        return blocked(
+            step,
+            vec!["the step's facts refer to a different action than the plan does".to_owned()],
+        );
+    }
+    let dynamic = !step.inputs_known
+        || planned.has_bindings()
+        || engine.is_some_and(|engine| engine.is_time_dependent(step));
+    evaluate_cached(engine, facts, &planned.id, step, dynamic)
+}
+
+fn evaluate_cached(
+    engine: Option<&Engine>,
+    facts: &Facts,
+    id: &StepId,
+    step: &StepFacts,
+    dynamic: bool,
+) -> StepVerdict {
+    let Some(engine) = engine else {
+        let reason = "no policy is active; activate a bundle with `policy activate`";
+        return StepVerdict {
+            dynamic,
+            ..blocked(step, vec![reason.to_owned()])
+        };
+    };
+    let moved = flow::total_amount(facts, id, step);
+    let judge = || evaluate_uncached(engine, facts, moved.as_ref(), step, dynamic);
+    engine
+        .verdict_cache
+        .get_or_evaluate(facts, moved.as_ref(), step, dynamic, judge)
+}
+
+fn evaluate_uncached(
+    engine: &Engine,
+    facts: &Facts,
+    moved: Option<&Amount>,
+    step: &StepFacts,
+    dynamic: bool,
+) -> StepVerdict {
+    if facts.version != FACTS_VERSION {
+        let reason = format!(
+            "the facts have version {}, but this release supports version {FACTS_VERSION}",
+            facts.version
+        );
+        return blocked(step, vec![reason]);
+    }
+    if !engine.trusts(step) {
+        let reason = format!(
+            "publisher `{}` is not trusted by the active bundle; add it to the bundle's trusted publishers, \
+             or use another skill",
+            step.publisher
+        );
+        return StepVerdict {
+            dynamic,
+            ..blocked(step, vec![reason])
+        };
+    }
+    match engine.evaluate_policies(facts, moved, step, dynamic) {
+        Ok(ruling) => verdict_from_ruling(engine, facts, step, dynamic, &ruling),
+        Err(error) => StepVerdict {
+            dynamic,
+            ..blocked(step, vec![error.to_string()])
+        },
+    }
+}
+
+/// Turns the policies' ruling into a verdict, tightening it where the tier, mode or approval rule requires.
+fn verdict_from_ruling(
+    engine: &Engine,
+    facts: &Facts,
+    step: &StepFacts,
+    dynamic: bool,
+    ruling: &Ruling,
+) -> StepVerdict {
+    let blind = engine.undeterminable_totals(step);
+    let mut causes = tier::causes_from_facts(facts, step);
+    causes.extend(tier::cause_from_limits(&blind));
+    causes.extend(tier::causes_from_policies(engine, ruling));
+    let tier = tier::highest(&causes);
+
+    let mut verdict = ruling.verdict;
+    let mut reasons = policy_reasons(engine, ruling);
+    reasons.extend(ruling.reasons.iter().cloned());
+    reasons.extend(describe::step_usage(engine, &facts.actor, step));
+    reasons.extend(tier::text_signals(facts, step).map(reason_text::describe_signal));
+    if tier == RiskTier::Blocked {
+        verdict = Verdict::Blocked;
+    }
+    if !step.unread_amount.is_empty() {
+        let amount = BTreeSet::from([InputFact::Amount]);
+        let by = engine.find_dependent_policy(&amount, step, ruling);
+        reasons.push(reason_text::describe_unreadable_amount(
+            &step.unread_amount,
+            by,
+        ));
+        if by.is_some() {
+            verdict = Verdict::Blocked;
+        }
+    }
+    if !blind.is_empty() {
+        let by = engine.find_dependent_policy(&blind, step, ruling);
+        reasons.extend(describe::unknown_totals(
+            engine,
+            &facts.actor,
+            step,
+            &blind,
+            ruling,
+        ));
+        if by.is_some() {
+            verdict = Verdict::Blocked;
+        }
+    }
+    if verdict == Verdict::Autonomous && tier == RiskTier::High {
+        verdict = Verdict::Assist;
+        let because = causes.iter().filter(|cause| cause.tier == tier);
+        reasons
+            .extend(because.map(|cause| {
+                format!("high-risk steps always require approval: {}", cause.because)
+            }));
+    }
+    if verdict == Verdict::Autonomous && facts.mode == Mode::Assist {
+        verdict = Verdict::Assist;
+        reasons.push("the execution's mode is `assist`".to_owned());
+    }
+    if step.requires_approval {
+        verdict = verdict.max(Verdict::Assist);
+    }
+    let mut approval = None;
+    if verdict == Verdict::Assist {
+        match approval_rule(engine, facts, ruling, tier) {
+            Ok(rule) => approval = Some(rule),
+            Err(impossible) => {
+                verdict = Verdict::Blocked;
+                reasons.push(impossible.to_string());
+            }
+        }
+    }
+    StepVerdict {
+        verdict,
+        tier,
+        reasons,
+        policy_ids: ruling
+            .definite
+            .union(&ruling.provisional)
+            .cloned()
+            .collect(),
+        approval,
+        dynamic,
+    }
+}
+
+/// Returns the approval rule. Requirements of policies that depend on unknown facts must not block the step, so if
+/// they conflict with the others, they are ignored until the step is re-evaluated.
+fn approval_rule(
+    engine: &Engine,
+    facts: &Facts,
+    ruling: &Ruling,
+    tier: RiskTier,
+) -> Result<contracts::facts::ApprovalRule, approval::UnsatisfiableApproval> {
+    let settled = || ruling.definite.iter();
+    let said = |id: &String| engine.policies.get(id).map(|policy| &policy.annotations);
+    let all = settled().chain(&ruling.provisional).filter_map(said);
+    approval::strictest(all, tier, &facts.actor).or_else(|impossible| {
+        if ruling.provisional.is_empty() {
+            return Err(impossible);
+        }
+        approval::strictest(settled().filter_map(said), tier, &facts.actor)
+    })
+}
+
+fn policy_reasons(engine: &Engine, ruling: &Ruling) -> Vec<String> {
+    let mut reasons = Vec::new();
+    for id in ruling.definite.union(&ruling.provisional) {
+        let Some(policy) = engine.policies.get(id) else {
+            continue;
+        };
+        let reason = policy.annotations.reason.clone().unwrap_or_else(|| {
+            let does = match policy.effect {
+                cedar_policy::Effect::Permit => "permits",
+                cedar_policy::Effect::Forbid => "forbids",
+            };
+            format!("policy `{id}` {does} it")
+        });
+        if !reasons.contains(&reason) {
+            reasons.push(reason);
+        }
+    }
+    reasons
+}
+
+/// Returns a blocked verdict that does not come from any policy.
+fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
+    StepVerdict {
+        verdict: Verdict::Blocked,
+        tier: tier::for_effect(step.effect).max(tier::for_declared_risk(step.declared_risk)),
+        reasons,
+        policy_ids: Vec::new(),
+        approval: None,
+        dynamic: false,
+    }
+}

@@ -1,0 +1,171 @@
+//! Evaluates past steps against the limits of a bundle that did not decide them.
+//!
+//! A limit's usage depends on every step that counted earlier, which in turn depends on the bundle. The steps are
+//! therefore processed in their original evaluation order, and each counts if the bundle would have allowed it to
+//! start.
+//!
+//! Only the last verdict on each step is available here, which omits repetitions. A budget that the active bundle
+//! also had therefore keeps its recorded totals until the new bundle would have counted a step differently.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use contracts::{
+    bundle::Bundle,
+    canonical::Digest,
+    facts::{Facts, StepFacts},
+    ids::{ExecutionId, StepId},
+    limit::{LimitStanding, Window},
+    plan::{Mode, Verdict},
+    time::Timestamp,
+};
+use domain::execution::steps::Authorizer;
+
+use super::window;
+use crate::{
+    engine::Engine,
+    evaluation,
+    verifier::{forecast::Forecast, ledger::counts_toward},
+};
+
+/// A recorded step.
+#[derive(Debug, Clone)]
+pub struct PastStep {
+    pub execution: ExecutionId,
+    pub id: StepId,
+    pub plan: Arc<Facts>,
+    /// The facts and time of the last verdict.
+    pub facts: StepFacts,
+    pub at: Timestamp,
+    pub recorded_verdict: Verdict,
+    pub has_started: bool,
+    /// The budgets in which its last verdict made a reservation.
+    pub reserved_budgets: BTreeSet<String>,
+}
+
+impl PastStep {
+    /// Returns who would have authorized the step under this verdict. Approvers are assumed to vote as they did,
+    /// and a step that only policy prevented from starting is assumed to start.
+    fn authorization(&self, verdict: Verdict) -> Option<Authorizer> {
+        let was_prevented =
+            self.recorded_verdict > Verdict::Autonomous && self.plan.mode != Mode::Observe;
+        match verdict {
+            Verdict::Autonomous if self.has_started || was_prevented => Some(Authorizer::Policy),
+            Verdict::Assist if self.has_started => Some(Authorizer::Approvers),
+            Verdict::Autonomous | Verdict::Assist | Verdict::Blocked => None,
+        }
+    }
+}
+
+/// Each step's simulated usage of the limits that cover it.
+pub type UsageByStep = BTreeMap<(ExecutionId, StepId), BTreeMap<String, LimitStanding>>;
+
+/// Returns the time range whose steps are needed to compute a bundle's limit usage between `from` and `to`. The
+/// range is aligned to window boundaries.
+pub fn required_time_range(
+    bundle: &Bundle,
+    from: Timestamp,
+    to: Timestamp,
+) -> Option<(Timestamp, Timestamp)> {
+    let longest = bundle.limits.values().map(|limit| limit.per).max()?;
+    let longest = longest.max(Window::Day);
+    let zone = &window::bundle_zone(bundle);
+    let next = window::start_at(zone, longest, to).plus_ms(window::longest_ms(longest));
+    let begin = |at| window::start_at(zone, longest, at);
+    Some((begin(from), begin(next)))
+}
+
+/// Simulates the steps in order and returns the limit usage for each.
+pub fn simulate_usage(engine: &Engine, mut steps: Vec<PastStep>) -> UsageByStep {
+    steps.retain(|step| engine.covering_limits(&step.facts).next().is_some());
+    steps.sort_by(|a, b| (a.at, a.execution, &a.id).cmp(&(b.at, b.execution, &b.id)));
+    order_by_reservation(&mut steps);
+    let recorded = steps.iter().flat_map(|step| step.facts.limits.values());
+    let mut unchanged: BTreeSet<Digest> = recorded.filter_map(|it| Some(it.source?.id)).collect();
+    let mut forecast = Forecast::default();
+    let mut standings = UsageByStep::new();
+    for step in steps {
+        let PastStep { plan, at, .. } = &step;
+        // The recorded totals are those of the bundle that was active.
+        let unlimited = StepFacts {
+            limits: BTreeMap::new(),
+            ..step.facts.clone()
+        };
+        let mut facts = forecast.predict(engine, &plan.actor, unlimited, *at);
+        let slots: Vec<_> = engine.counters(&plan.actor, &step.facts, *at).collect();
+        for (slot, _) in &slots {
+            let recorded = step.facts.limits.get(&slot.name);
+            let recorded = recorded.filter(|it| {
+                it.window == slot.window && it.source.is_none_or(|it| it.id == slot.digest)
+            });
+            if let Some(recorded) = recorded.filter(|_| unchanged.contains(&slot.digest)) {
+                facts.limits.insert(slot.name.clone(), recorded.clone());
+            }
+        }
+        let verdict = evaluation::evaluate_resolved(engine, plan, &step.id, &facts);
+        let leave = step.authorization(verdict.verdict);
+        for (slot, limit) in &slots {
+            let counts = leave.is_some_and(|it| counts_toward(limit, it));
+            let did_count = step.reserved_budgets.contains(&slot.name);
+            // The limit's definition decides whether it covers the step, and whether approved steps count.
+            let was_covered = step.facts.limits.contains_key(&slot.name);
+            let is_same_verdict =
+                verdict.verdict == step.recorded_verdict && leave != Some(Authorizer::Approvers);
+            if !(was_covered && is_same_verdict) && counts != did_count {
+                unchanged.remove(&slot.digest);
+            }
+        }
+        if let Some(leave) = leave {
+            forecast.assume_started(engine, &plan.actor, &facts, *at, leave);
+        }
+        standings.insert((step.execution, step.id), facts.limits);
+    }
+    standings
+}
+
+/// Reorders the steps within each budget by the budget version that their verdicts reference.
+fn order_by_reservation(steps: &mut [PastStep]) {
+    let mut budgets: BTreeMap<Digest, Vec<(usize, u64, PastStep)>> = BTreeMap::new();
+    for (position, step) in steps.iter().enumerate() {
+        if let Some(source) = step.facts.limits.values().find_map(|it| it.source) {
+            let budget = budgets.entry(source.id).or_default();
+            budget.push((position, source.version, step.clone()));
+        }
+    }
+    for mut budget in budgets.into_values() {
+        let positions: Vec<usize> = budget.iter().map(|it| it.0).collect();
+        // A step that reserved nothing references the version of the preceding reservation.
+        budget.sort_by_key(|(_, version, step)| (*version, step.reserved_budgets.is_empty()));
+        for (position, (.., step)) in positions.into_iter().zip(budget) {
+            if let Some(place) = steps.get_mut(position) {
+                *place = step;
+            }
+        }
+    }
+}
+
+impl Engine {
+    /// Returns the facts of a past step as this bundle would have seen them, or `None` if its usage of a limit is
+    /// unknown.
+    pub fn historical_facts(
+        &self,
+        (execution, id): (ExecutionId, &StepId),
+        step: StepFacts,
+        at: Timestamp,
+        standings: &UsageByStep,
+    ) -> Option<StepFacts> {
+        let is_covered = self.covering_limits(&step).next().is_some();
+        let limits = match standings.get(&(execution, id.clone())) {
+            Some(limits) => limits.clone(),
+            None if is_covered => return None,
+            None => BTreeMap::new(),
+        };
+        Some(StepFacts {
+            time: self.local_time_for(&step, at),
+            limits,
+            ..step
+        })
+    }
+}

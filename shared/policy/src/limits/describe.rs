@@ -1,0 +1,137 @@
+//! Human-readable descriptions of budgets.
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    bundle::Bundle,
+    facts::{Actor, StepFacts},
+    limit::{Limit, LimitStanding, Window},
+    wording::{count, format_money, quote_value, sanitize_text},
+};
+
+use super::{ACTOR, CURRENCY, SKILL};
+use crate::{
+    dependencies::{self, InputFact},
+    engine::{Engine, Ruling},
+};
+
+/// Describes what each budget of a bundle counts.
+pub fn bundle_budgets(bundle: &Bundle) -> Vec<String> {
+    let zone = bundle.time_zone.as_deref().unwrap_or("UTC");
+    let told = |(name, limit): (&String, &Limit)| {
+        let by = limit.by.iter().map(|by| match by.as_str() {
+            ACTOR => " per actor".to_owned(),
+            SKILL => " per skill".to_owned(),
+            CURRENCY => " per currency".to_owned(),
+            input => format!(" per `{}`", sanitize_text(input)),
+        });
+        let of = limit.of.iter().map(|of| format!("`{}`", sanitize_text(of)));
+        let of = of.collect::<Vec<_>>().join(" and ");
+        let per = match limit.per {
+            Window::Hour => "hour",
+            Window::Day => "day",
+            Window::Month => "month",
+        };
+        let alone = if limit.autonomous {
+            " (automatic steps only)"
+        } else {
+            ""
+        };
+        let by = by.collect::<String>();
+        format!(
+            "`{}` counts {of}{alone}{by} per {per} ({zone})",
+            sanitize_text(name)
+        )
+    };
+    bundle.limits.iter().map(told).collect()
+}
+
+/// Describes a step's usage of each budget that covers it.
+pub(crate) fn step_usage(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec<String> {
+    let limits = engine.covering_limits(step);
+    let told = limits.filter_map(|(name, limit)| {
+        let standing = step.limits.get(name)?;
+        Some(self::describe_usage(
+            engine,
+            (name, limit),
+            actor,
+            step,
+            standing,
+        ))
+    });
+    told.collect()
+}
+
+/// Describes the total that a step would result in: “budget `refunds` of `bot` on 2026-03-02 would reach 3 steps
+/// and 480.00 EUR”.
+fn describe_usage(
+    engine: &Engine,
+    (name, limit): (&str, &Limit),
+    actor: &Actor,
+    step: &StepFacts,
+    LimitStanding { window, tally, .. }: &LimitStanding,
+) -> String {
+    let condition = if limit.autonomous {
+        " if this step runs automatically"
+    } else {
+        ""
+    };
+    let by = limit.by.iter().filter_map(|by| {
+        let value = sanitize_text(&engine.key_value(by, actor, step)?);
+        Some(match by.as_str() {
+            ACTOR => format!(" of `{value}`"),
+            SKILL => format!(" with `{value}`"),
+            CURRENCY => format!(" in {value}"),
+            input => format!(" for {input} {}", quote_value(&value)),
+        })
+    });
+    let by: String = by.collect();
+    let when = describe_window(limit.per, window);
+    let sum = tally.amount.as_ref().map(format_money);
+    let sum = sum.map_or_else(String::new, |sum| format!(" and {sum}"));
+    let steps = count(tally.count.into(), "step");
+    format!(
+        "budget `{}`{by} {when} would reach {steps}{sum}{condition}",
+        sanitize_text(name)
+    )
+}
+
+/// Lists the budgets whose totals are unknown, each with the cause and a policy that depends on it.
+pub(crate) fn unknown_totals(
+    engine: &Engine,
+    actor: &Actor,
+    step: &StepFacts,
+    unknown: &BTreeSet<InputFact>,
+    ruling: &Ruling,
+) -> Vec<String> {
+    let told = |(name, limit): (&String, &Limit)| {
+        let mut facts = BTreeSet::from(dependencies::limit_facts(name));
+        facts.retain(|fact| unknown.contains(fact));
+        let policy = engine.find_dependent_policy(&facts, step, ruling);
+        let policy = policy.map_or_else(String::new, |id| {
+            format!(", and policy `{id}` depends on it")
+        });
+        let missing = |by: &&String| engine.key_value(by, actor, step).is_none();
+        let why = match limit.by.iter().find(missing) {
+            Some(missing) => format!("the step has no readable `{missing}`"),
+            None if step.amount.is_none() || limit.by.iter().any(|by| by == CURRENCY) => "an amount could not be read".to_owned(),
+            None => "an amount could not be read, or there are several currencies; add `currency` to the budget's \
+                     `by` to count each one separately".to_owned(),
+        };
+        (!facts.is_empty())
+            .then(|| format!("the total of budget `{name}` is unknown{policy}: {why}"))
+    };
+    engine.covering_limits(step).filter_map(told).collect()
+}
+
+fn describe_window(per: Window, window: &str) -> String {
+    match per {
+        Window::Hour => {
+            let (day, hour) = window.split_once('T').unwrap_or((window, ""));
+            let hour = hour.get(..2).unwrap_or(hour);
+            format!("on {day} from {hour}:00")
+        }
+        Window::Day => format!("on {window}"),
+        Window::Month => format!("in {window}"),
+    }
+}

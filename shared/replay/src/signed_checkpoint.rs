@@ -1,0 +1,140 @@
+//! Checks that the log matches a signed checkpoint, and that the evidence exported from it was complete.
+
+use std::collections::BTreeMap;
+
+use contracts::{
+    canonical::Digest,
+    position::{Position, StreamId},
+    record::RecordedEvent,
+    subject::Subject,
+    time::Timestamp,
+};
+use domain::evidence::{
+    checkpoint::{Checkpoint, Tree},
+    completeness::{CatalogueBound, CompletenessClaim, EvidencePart},
+    tree::IncrementalTree,
+};
+use journal::stored::Entry;
+
+/// The signed state of the log, and the part of it that has been read so far.
+pub struct CheckpointVerifier {
+    trees: BTreeMap<StreamId, (Tree, IncrementalTree)>,
+    /// Present if the checkpoint was created for an execution's evidence.
+    evidence: Option<EvidenceVerifier>,
+}
+
+/// The events that complete evidence must contain.
+struct EvidenceVerifier {
+    shown: CompletenessClaim,
+    decided_on: CatalogueBound,
+    catalogue: Vec<(u64, Option<Timestamp>, Digest)>,
+    execution: Vec<Digest>,
+}
+
+impl CheckpointVerifier {
+    pub fn new(checkpoint: &Checkpoint) -> Self {
+        let trees = checkpoint.trees.iter();
+        Self {
+            trees: trees
+                .map(|(stream, tree)| (*stream, (*tree, IncrementalTree::default())))
+                .collect(),
+            evidence: checkpoint.claim.clone().map(|shown| EvidenceVerifier {
+                shown,
+                decided_on: CatalogueBound::empty(),
+                catalogue: Vec::new(),
+                execution: Vec::new(),
+            }),
+        }
+    }
+
+    /// Processes the next event of a stream. Events after the checkpoint are ignored.
+    pub fn observe(&mut self, entry: &Entry) {
+        let Some((tree, growing)) = self.trees.get_mut(&entry.position.stream) else {
+            return;
+        };
+        if entry.position.sequence > tree.size {
+            return;
+        }
+        let recorded = entry.recorded.as_ref().ok();
+        let hash = recorded.map_or_else(|| entry.raw.hash(), |recorded| recorded.hash);
+        growing.add(&hash);
+        if let Some(evidence) = &mut self.evidence {
+            evidence.observe(entry, recorded, hash);
+        }
+    }
+
+    /// Returns the differences from the checkpoint, with their positions.
+    pub fn finish(self) -> impl Iterator<Item = (Position, String)> {
+        let otherwise = self.evidence.and_then(EvidenceVerifier::finish);
+        let streams = self.trees.into_iter().filter_map(|(stream, (tree, growing))| {
+            let (found, signed, name) = (growing.size(), tree.size, stream.name());
+            let why = if found < signed {
+                format!(
+                    "`{name}` contains only {found} of the {signed} events in the checkpoint; if this is an \
+                     export, it may predate the checkpoint"
+                )
+            } else if growing.root() == tree.root {
+                return None;
+            } else {
+                format!("the first {signed} events of `{name}` do not match the checkpoint")
+            };
+            let sequence = found.min(signed);
+            Some((Position { stream, sequence }, why))
+        });
+        streams.chain(otherwise)
+    }
+}
+
+impl EvidenceVerifier {
+    fn observe(&mut self, entry: &Entry, recorded: Option<&RecordedEvent>, hash: Digest) {
+        let subject = match recorded {
+            Some(recorded) => Some(recorded.subject.aggregate.clone()),
+            None => entry
+                .raw
+                .subject
+                .parse()
+                .ok()
+                .map(|it: Subject| it.aggregate),
+        };
+        let (workspace, execution) = (&self.shown.workspace, self.shown.execution);
+        match subject.and_then(|it| EvidencePart::of(workspace, execution, &it)) {
+            Some(EvidencePart::Catalogue) => {
+                let time = recorded.map(RecordedEvent::time);
+                self.catalogue.push((entry.position.sequence, time, hash));
+            }
+            Some(EvidencePart::Execution) => {
+                if let Some(recorded) = recorded {
+                    self.decided_on.add(recorded);
+                }
+                self.execution.push(hash);
+            }
+            None => {}
+        }
+    }
+
+    fn finish(self) -> Option<(Position, String)> {
+        let CompletenessClaim {
+            workspace,
+            execution,
+            events,
+            ..
+        } = self.shown.clone();
+        let catalogue = self.catalogue.into_iter();
+        let decided_on =
+            catalogue.filter(|(sequence, time, _)| self.decided_on.includes(*sequence, *time));
+        let mut all: Vec<Digest> = decided_on.map(|(_, _, hash)| hash).collect();
+        all.extend(self.execution);
+        let found = all.len();
+        (CompletenessClaim::new(workspace, execution, &all) != self.shown).then(|| {
+            let place = Position {
+                stream: StreamId::Catalogue,
+                sequence: 0,
+            };
+            let why = format!(
+                "the evidence for {execution} does not match the log: it lists {events} events as complete, \
+                 and the log contains {found}"
+            );
+            (place, why)
+        })
+    }
+}

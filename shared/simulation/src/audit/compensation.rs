@@ -1,0 +1,247 @@
+//! Checks for the rollback of a stopping run: the order of compensations, and the reasons to abandon one.
+
+use contracts::{
+    event::Event,
+    events::{
+        executor::{StepCompensated, StepSkipped},
+        intake::RetryRequested,
+    },
+    ids::StepId,
+    plan::Verdict,
+    record::RecordedEvent,
+};
+
+use super::{
+    execution::{Execution, ExecutionEnd, Stage},
+    rule::{Check, Rule, ensure, violated},
+    shared_state::SharedState,
+    step::{State, Step},
+};
+
+fn may_have_effect(step: &Step) -> bool {
+    let had_effect = !step.earlier_outputs.is_empty() && !step.is_read;
+    step.state == State::Completed || !step.possible_effects.is_empty() || had_effect
+}
+
+impl Execution {
+    /// Returns the next step to compensate: the one that finished last, among those that succeeded or have an
+    /// unknown outcome.
+    pub(super) fn next_to_compensate(&self) -> Option<&StepId> {
+        let started = self.compensating.as_ref().filter(|id| {
+            let mut steps = self.steps.values();
+            let undoing = steps.find(|step| step.compensates.as_ref() == Some(id));
+            undoing.is_some_and(|it| !matches!(it.state, State::Failed | State::Skipped))
+                && self.steps.get(*id).is_some_and(|it| !it.is_compensated)
+        });
+        let open = self.steps.values().filter_map(|undoing| {
+            let id = undoing.compensates.as_ref()?;
+            let step = self.steps.get(id)?;
+            let was_done = may_have_effect(step);
+            let is_open = !matches!(undoing.state, State::Failed | State::Skipped);
+            let is_earlier = step.state != State::Completed && step.possible_effects.is_empty();
+            let at = if is_earlier {
+                step.earlier_finished_version
+            } else {
+                step.finished_version
+            };
+            (was_done && is_open && !step.is_compensated).then_some(((is_earlier, at), id))
+        });
+        started.or(open.max().map(|(_, id)| id))
+    }
+
+    /// Returns whether a compensation step has an effect left to reverse.
+    pub(super) fn has_effect_to_reverse(&self, undoing: &StepId) -> bool {
+        let undone = self
+            .steps
+            .get(undoing)
+            .and_then(|it| self.steps.get(it.compensates.as_ref()?));
+        undone.is_some_and(|it| !it.is_compensated && may_have_effect(it))
+    }
+
+    /// Withdraws the pending proposals and blocks of compensations that have not started. If the execution has
+    /// finished, a compensation that turns out to have succeeded marks its step as compensated.
+    pub(super) fn withdraw_pending_compensations(&mut self, id: &StepId) {
+        let started = &self.compensating;
+        for step in self
+            .steps
+            .values_mut()
+            .filter(|it| it.compensates.is_some() && it.compensates != *started)
+        {
+            step.proposal = None;
+            step.is_held = false;
+            if step.open_block().is_some() {
+                step.block = None;
+            }
+        }
+        let is_done = |step: &Step| step.compensates.is_none() && step.state == State::Completed;
+        if self.steps.get(id).is_some_and(is_done) {
+            for step in self.steps.values_mut() {
+                let is_other = step.compensates.as_ref().is_some_and(|it| it != id);
+                let is_given_up = matches!(step.state, State::Failed | State::Skipped);
+                let is_unused = step.state != State::Completed
+                    && (step.compensates != self.compensating || is_given_up);
+                if step
+                    .block
+                    .take_if(|it| is_other && is_unused && it.has_quorum())
+                    .is_some()
+                {
+                    step.keeps_approval = true;
+                }
+            }
+        }
+        let has_output = self
+            .steps
+            .get(id)
+            .is_some_and(|it| it.possible_effects.is_empty() && may_have_effect(it));
+        if has_output && self.is_unfinished() {
+            let reference = format!("/steps/{id}/");
+            for step in self
+                .steps
+                .values_mut()
+                .filter(|it| it.compensates.is_some())
+            {
+                let was_unbound = step.state == State::Skipped
+                    && step.block.is_none()
+                    && step.attempts.is_empty();
+                if was_unbound && step.with.to_string().contains(&reference) {
+                    step.state = State::Waiting;
+                }
+            }
+        }
+        let completed = self
+            .steps
+            .get(id)
+            .filter(|it| !self.is_unfinished() && it.state == State::Completed);
+        if let Some(undone) = completed
+            .and_then(|it| it.compensates.clone())
+            .and_then(|it| self.steps.get_mut(&it))
+        {
+            undone.is_compensated = true;
+            undone.possible_effects.clear();
+        }
+    }
+
+    /// Starts a run that only retries compensations.
+    pub(super) fn on_rollback_resumed(&mut self, event: &RetryRequested) -> Check {
+        let Stage::Ended(ExecutionEnd::Failed(code)) = self.stage else {
+            return violated(
+                Rule::AfterTheEnd,
+                format!("a retry follows {:?}", self.stage),
+            );
+        };
+        for id in &event.compensations {
+            ensure(
+                self.has_effect_to_reverse(id),
+                Rule::UndoneOutOfOrder,
+                || format!("`{id}` is retried although it has nothing to compensate"),
+            )?;
+            self.step(id)?.reset_for_retry(event.confirmed.contains(id));
+        }
+        self.retries.insert(event.run_id.number);
+        self.runs += 1;
+        (self.stage, self.stop, self.compensating) = (Stage::Running, Some(code), None);
+        Ok(())
+    }
+
+    /// Returns whether `undone` is the step to compensate now.
+    pub(super) fn is_next_to_compensate(&self, undone: &StepId) -> bool {
+        let is_at_rest = (self.steps.values())
+            .filter(|step| step.compensates.is_none())
+            .all(|step| step.in_flight().is_none());
+        self.stop.is_some() && is_at_rest && self.next_to_compensate() == Some(undone)
+    }
+
+    /// Returns whether the step to compensate or another write has an unknown outcome.
+    pub(super) fn compensates_unknown_outcome(&self, step: &Step) -> bool {
+        let undone = step.compensates.as_ref().and_then(|id| self.steps.get(id));
+        let is_unknown_write = |other: &Step| {
+            other.compensates != step.compensates
+                && !other.is_read
+                && !other.possible_effects.is_empty()
+        };
+        undone.is_some_and(|undone| {
+            !undone.possible_effects.is_empty() || self.steps.values().any(is_unknown_write)
+        })
+    }
+
+    /// Checks that an event in a stopping execution refers only to compensation steps.
+    pub(super) fn check_only_compensations(&self, recorded: &RecordedEvent) -> Check {
+        let name = recorded.event.name();
+        let steps = steps_of(&recorded.event);
+        let mut undoing = steps.iter().map(|id| self.steps.get(*id));
+        let undoes = undoing.all(|step| step.is_some_and(|step| step.compensates.is_some()));
+        ensure(undoes && !steps.is_empty(), Rule::AfterAStop, || {
+            let code = self.stop.map_or("", |code| code.as_str());
+            format!(
+                "`{name}` at version {} follows a stop with {code}",
+                recorded.version()
+            )
+        })
+    }
+
+    pub(super) fn on_step_compensated(&mut self, event: &StepCompensated) -> Check {
+        let id = &event.step_id;
+        let is_turn = self.is_next_to_compensate(id);
+        let mut steps = self.steps.values();
+        let undoing = steps.find(|step| step.compensates.as_ref() == Some(id));
+        let is_done = undoing.is_some_and(|step| step.state == State::Completed);
+        ensure(is_turn && is_done, Rule::UndoneOutOfOrder, || {
+            format!("step `{id}` is recorded as compensated (next in order: {is_turn})")
+        })?;
+        let step = self.step(id)?;
+        step.is_compensated = true;
+        step.possible_effects.clear();
+        Ok(())
+    }
+
+    /// Checks that there is a reason to abandon a compensation.
+    pub(super) fn on_compensation_abandoned(
+        &mut self,
+        recorded: &RecordedEvent,
+        event: &StepSkipped,
+        books: &SharedState,
+    ) -> Check {
+        let (id, time) = (&event.step_id, recorded.time());
+        let Some(step) = self.steps.get(id) else {
+            return Ok(());
+        };
+        let is_turn = step
+            .compensates
+            .as_ref()
+            .is_some_and(|it| self.is_next_to_compensate(it));
+        let expired = step.open_block().is_some_and(|it| time >= it.expires_at);
+        let verdict = self.verdict_on(id, step);
+        let is_blocked = verdict.is_none_or(|it| it.verdict == Verdict::Blocked);
+        let workspace = self.aggregate.workspace();
+        let is_gone = event
+            .catalogue
+            .is_some_and(|at| !books.catalogue.enabled(workspace, &step.uses, at));
+        let has_reason = expired || is_blocked || is_gone || step.is_bound;
+        let holds = is_turn && has_reason && step.state == State::Waiting;
+        ensure(holds, Rule::SkippedWithoutReason, || {
+            format!("compensation step `{id}` was abandoned (next in order: {is_turn})")
+        })?;
+        self.step(id)?.state = State::Skipped;
+        Ok(())
+    }
+}
+
+/// Returns the steps that an event advances.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no other event advances a step"
+)]
+fn steps_of(event: &Event) -> Vec<&StepId> {
+    match event {
+        Event::ExecutionHeld(event) => event.held.iter().flat_map(|it| &it.steps).collect(),
+        Event::StepProposed(event) => vec![&event.step_id],
+        Event::StepJudged(event) => vec![&event.step_id],
+        Event::StepBlocked(event) => vec![&event.step_id],
+        Event::StepStarted(event) => vec![&event.step_id],
+        Event::StepSkipped(event) => vec![&event.step_id],
+        Event::ExecutionApproved(event) => vec![&event.step_id],
+        Event::ExecutionRejected(event) => vec![&event.step_id],
+        Event::StepCorrected(event) => vec![&event.step_id],
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,190 @@
+//! Checks for the policy evaluation and the approval request that precede a step's start.
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    events::{
+        executor::{StepBlocked, StepProposed},
+        verifier::StepJudged,
+    },
+    facts::{StepVerdict, value_digest},
+    ids::StepId,
+    plan::{Mode, RiskTier, Verdict},
+};
+
+use super::{
+    execution::Execution,
+    planning::check_minimum_tier,
+    rule::{Check, Rule, ensure, violated},
+    shared_state::SharedState,
+    step::{Block, Proposal, State, StepEvaluation},
+};
+
+impl Execution {
+    pub(super) fn on_step_proposed(
+        &mut self,
+        version: u64,
+        event: &StepProposed,
+        books: &SharedState,
+    ) -> Check {
+        self.check_can_proceed(&event.step_id, event.catalogue, books)?;
+        let digest = value_digest(&event.inputs);
+        ensure(
+            digest == event.inputs_digest,
+            Rule::OtherThanPlanned,
+            || {
+                format!(
+                    "the proposed inputs have the digest {digest}, not {}",
+                    event.inputs_digest
+                )
+            },
+        )?;
+        if let Some(step) = self.steps.get(&event.step_id) {
+            self.check_inputs(step, &event.step_id, digest)?;
+        }
+        self.step(&event.step_id)?.proposal = Some(Proposal {
+            version,
+            inputs_digest: digest,
+            min_catalogue: books.min_catalogue(),
+        });
+        Ok(())
+    }
+
+    /// Checks that a step is waiting, that its dependencies are done, and that the facts of the decision are fresh.
+    pub(super) fn check_can_proceed(
+        &mut self,
+        id: &StepId,
+        catalogue: u64,
+        books: &SharedState,
+    ) -> Check {
+        let least = books
+            .catalogue
+            .last_sequence_before(self.decision_time.facts_since());
+        let what = || format!("the decision on step `{id}`");
+        books.catalogue.check_fresh(catalogue, least, what)?;
+        let step = self.step(id)?;
+        let (waits, state) = (step.is_waiting(), step.state);
+        ensure(waits, Rule::OutOfTurn, || {
+            format!("step `{id}` is proposed or blocked while it is not waiting: {state:?}")
+        })?;
+        let step = self.steps.get(id);
+        let ready = step.is_some_and(|step| self.are_dependencies_done(step));
+        ensure(ready, Rule::StartUnready, || {
+            format!("step `{id}` is proposed, blocked or held before its dependencies are done")
+        })?;
+        let needless = step.is_some_and(|step| self.must_skip(step));
+        ensure(!needless, Rule::StartNeedless, || {
+            format!("step `{id}` is proposed, blocked or held")
+        })
+    }
+
+    pub(super) fn on_step_evaluated(&mut self, event: &StepJudged, books: &SharedState) -> Check {
+        let workspace = self.aggregate.workspace().clone();
+        let id = &event.step_id;
+        let step = self.step(id)?;
+        let Some(proposal) = step.proposal.take() else {
+            return violated(Rule::JudgedUnasked, format!("step `{id}` was not proposed"));
+        };
+        let answers =
+            event.answers == proposal.version && event.inputs_digest == proposal.inputs_digest;
+        ensure(answers, Rule::JudgedUnasked, || {
+            format!(
+                "the verdict answers version {} of step `{id}`, expected {} with inputs {}",
+                event.answers, proposal.version, proposal.inputs_digest
+            )
+        })?;
+        books
+            .catalogue
+            .check_fresh(event.catalogue, proposal.min_catalogue, || {
+                format!("`execution.step.judged` on step `{id}`")
+            })?;
+        let policy = event.policy_version;
+        books
+            .catalogue
+            .check_policy(&workspace, event.catalogue, policy)?;
+        let least = books
+            .catalogue
+            .declared_tier(&workspace, &step.uses, &step.action)?;
+        check_minimum_tier(&event.verdict, least)?;
+        let step = self.step(id)?;
+        step.evaluation = Some(StepEvaluation {
+            inputs_digest: event.inputs_digest,
+            policy,
+            verdict: event.verdict.clone(),
+        });
+        Ok(())
+    }
+
+    pub(super) fn on_step_blocked(&mut self, event: &StepBlocked, books: &SharedState) -> Check {
+        let id = &event.step_id;
+        self.check_can_proceed(id, event.catalogue, books)?;
+        let plan_hash = self.plan.as_ref().map(|plan| plan.hash);
+        ensure(
+            plan_hash == Some(event.plan_hash),
+            Rule::OtherThanPlanned,
+            || {
+                format!(
+                    "step `{id}` is blocked for plan {}, not {plan_hash:?}",
+                    event.plan_hash
+                )
+            },
+        )?;
+        self.check_evaluated(id, event.inputs_digest, event.catalogue, books)?;
+        let step = self.steps.get(id);
+        let Some(verdict) = step.and_then(|step| self.verdict_on(id, step)) else {
+            return violated(
+                Rule::Unjudged,
+                format!("step `{id}` is blocked without a verdict"),
+            );
+        };
+        // A compensation, or a step that required approval before, can be blocked even if policy does not require
+        // it.
+        let in_doubt = step.is_some_and(|step| {
+            step.was_blocked || step.is_correction_outdated || step.compensates.is_some()
+        });
+        self.check_approval_request(event, verdict, in_doubt)?;
+        let tier = verdict.tier;
+        self.step(id)?.was_blocked = true;
+        let block = Block {
+            id: event.block_id,
+            rule: event.approval.clone(),
+            plan_hash: event.plan_hash,
+            inputs_digest: event.inputs_digest,
+            tier,
+            expires_at: event.expires_at,
+            approved: BTreeSet::new(),
+        };
+        let step = self.step(id)?;
+        step.state = State::Waiting;
+        step.block = Some(block);
+        Ok(())
+    }
+
+    fn check_approval_request(
+        &self,
+        event: &StepBlocked,
+        verdict: &StepVerdict,
+        in_doubt: bool,
+    ) -> Check {
+        let (id, rule, tier) = (&event.step_id, &event.approval, verdict.tier);
+        let asks = match verdict.verdict {
+            Verdict::Assist => true,
+            Verdict::Autonomous => self.run_mode == Mode::Assist || in_doubt,
+            Verdict::Blocked => false,
+        };
+        let same = verdict.approval.as_ref().is_none_or(|asked| asked == rule);
+        let enough = rule.quorum > 0 && !rule.eligible.is_empty();
+        let sees_plan = rule.plan_hash_required || tier < RiskTier::High;
+        let so_long = event.expires_at == event.blocked_at.plus_ms(rule.expires_after_ms);
+        ensure(
+            asks && same && enough && sees_plan && so_long,
+            Rule::BlockUnlikeVerdict,
+            || {
+                format!(
+                    "step `{id}`, {:?} at tier {tier:?}, waits until {} for {rule:?}; the verdict requires {:?}",
+                    verdict.verdict, event.expires_at, verdict.approval
+                )
+            },
+        )
+    }
+}

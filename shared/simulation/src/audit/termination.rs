@@ -1,0 +1,248 @@
+//! Checks for stopping, finishing and retrying an execution.
+
+use contracts::{
+    events::{
+        executor::{
+            CompletionOutcome, ExecutionCompleted, ExecutionFailed, ExecutionStopping, FailureCode,
+        },
+        intake::RetryRequested,
+    },
+    ids::{RunId, StepId},
+    plan::{Mode, Start, Verdict},
+    record::RecordedEvent,
+    time::Timestamp,
+};
+
+use super::{
+    execution::{Execution, ExecutionEnd, Stage},
+    rule::{Check, Rule, ensure},
+    shared_state::SharedState,
+    step::Step,
+};
+
+/// `shared/docs/internals/executions.md`, "The execution state machine": a manual start expires after seven days.
+const START_EXPIRES_AFTER_MS: u64 = 7 * 24 * 60 * 60 * 1000;
+
+/// The reason that the executor gives for stopping an execution.
+struct StopReason<'a> {
+    code: FailureCode,
+    step: Option<&'a StepId>,
+    catalogue: Option<u64>,
+    time: Timestamp,
+}
+
+impl Execution {
+    pub(super) fn on_stopping(
+        &mut self,
+        recorded: &RecordedEvent,
+        event: &ExecutionStopping,
+        books: &SharedState,
+    ) -> Check {
+        let of_run = self.stage == Stage::Running && event.run_id == Some(self.run());
+        let has_cause = self.is_in_flight() || self.next_to_compensate().is_some();
+        ensure(of_run && has_cause, Rule::OutOfTurn, || {
+            format!(
+                "it stopped in stage {:?}, for run {:?}",
+                self.stage, event.run_id
+            )
+        })?;
+        let reason = StopReason {
+            code: event.code,
+            step: event.step_id.as_ref(),
+            catalogue: event.catalogue,
+            time: recorded.time(),
+        };
+        self.check_stop_reason(&reason, books)?;
+        self.stop = Some(event.code);
+        Ok(())
+    }
+
+    pub(super) fn on_completed(&mut self, event: &ExecutionCompleted) -> Check {
+        let observed = event.outcome == Some(CompletionOutcome::Observed);
+        let run = RunId {
+            execution: self.id,
+            number: self.runs + u32::from(observed),
+        };
+        ensure(event.run_id == run, Rule::OtherRun, || {
+            format!(
+                "run {} completed while the active run is {run}",
+                event.run_id
+            )
+        })?;
+        let permitted = if observed {
+            let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
+            self.stage == Stage::Verified
+                && self.next_mode.unwrap_or(self.mode) == Mode::Observe
+                && verdict.is_some_and(|verdict| verdict != Verdict::Blocked)
+        } else {
+            self.stage == Stage::Running
+        };
+        ensure(permitted, Rule::OutOfTurn, || {
+            format!("run {} completed in stage {:?}", event.run_id, self.stage)
+        })?;
+        let mut steps = self
+            .steps
+            .iter()
+            .filter(|(_, step)| step.compensates.is_none());
+        let open = steps.find(|(_, step)| !step.is_done());
+        ensure(observed || open.is_none(), Rule::EndedUnderWay, || {
+            let id = open.map(|(id, _)| id.as_str()).unwrap_or_default();
+            format!("it completed while step `{id}` is unfinished")
+        })?;
+        self.stage = Stage::Ended(ExecutionEnd::Completed);
+        Ok(())
+    }
+
+    pub(super) fn on_failed(
+        &mut self,
+        recorded: &RecordedEvent,
+        event: &ExecutionFailed,
+        books: &SharedState,
+    ) -> Check {
+        let running = self.stage == Stage::Running;
+        let run = running.then(|| self.run());
+        ensure(event.run_id == run, Rule::OtherRun, || {
+            format!(
+                "run {:?} failed while the active run is {run:?}",
+                event.run_id
+            )
+        })?;
+        ensure(!self.is_in_flight(), Rule::EndedUnderWay, || {
+            "it failed while an attempt is running".to_owned()
+        })?;
+        ensure(self.next_to_compensate().is_none(), Rule::NotUndone, || {
+            format!(
+                "it failed while step `{:?}` needs compensation",
+                self.next_to_compensate()
+            )
+        })?;
+        let code = event.error_code;
+        if let Some(stop) = self.stop {
+            ensure(code == stop, Rule::Reason, || {
+                format!(
+                    "it failed with {} after stopping with {}",
+                    code.as_str(),
+                    stop.as_str()
+                )
+            })?;
+        } else {
+            let reason = StopReason {
+                code,
+                step: event.step_id.as_ref(),
+                catalogue: event.catalogue,
+                time: recorded.time(),
+            };
+            self.check_stop_reason(&reason, books)?;
+        }
+        self.stage = Stage::Ended(ExecutionEnd::Failed(code));
+        Ok(())
+    }
+
+    fn is_in_flight(&self) -> bool {
+        self.steps.values().any(|step| step.in_flight().is_some())
+    }
+
+    /// Checks that the stored events justify the reason for which the executor stops an execution.
+    fn check_stop_reason(&self, reason: &StopReason<'_>, books: &SharedState) -> Check {
+        if let Some(named) = reason.catalogue {
+            let least = books
+                .catalogue
+                .last_sequence_before(self.decision_time.facts_since());
+            let what = || format!("a stop with {}", reason.code.as_str());
+            books.catalogue.check_fresh(named, least, what)?;
+        }
+        let id = reason.step;
+        let step = id.and_then(|id| self.steps.get(id));
+        let holds = match reason.code {
+            // The first two are decisions by people, whose own event stops the execution. No simulated history
+            // reaches the size limit.
+            FailureCode::Cancelled | FailureCode::ApprovalRejected | FailureCode::HistoryFull => {
+                false
+            }
+            FailureCode::ApprovalExpired => step
+                .and_then(Step::open_block)
+                .is_some_and(|block| reason.time >= block.expires_at),
+            FailureCode::PolicyBlocked => id.zip(step).is_some_and(|(id, step)| {
+                let verdict = self.verdict_on(id, step);
+                verdict.is_none_or(|verdict| verdict.verdict == Verdict::Blocked)
+            }),
+            // A permanently failed step stops the execution with its own event. The only remaining case is a step
+            // whose inputs cannot be resolved.
+            FailureCode::StepFailed => step.is_some_and(|step| step.is_bound && step.is_waiting()),
+            FailureCode::SkillUnavailable => {
+                step.zip(reason.catalogue).is_some_and(|(step, sequence)| {
+                    let workspace = self.aggregate.workspace();
+                    !books.catalogue.enabled(workspace, &step.uses, sequence)
+                })
+            }
+            // A reported result is recorded before the deadline takes effect.
+            FailureCode::DeadlineExceeded => {
+                let is_reported = self.steps.values().any(|step| step.is_reported);
+                !is_reported && self.deadlines().any(|due| reason.time >= due)
+            }
+        };
+        let due = match reason.code {
+            FailureCode::ApprovalExpired => step
+                .and_then(Step::open_block)
+                .map(|block| block.expires_at),
+            FailureCode::DeadlineExceeded => self.deadlines().min(),
+            FailureCode::Cancelled
+            | FailureCode::ApprovalRejected
+            | FailureCode::PolicyBlocked
+            | FailureCode::StepFailed
+            | FailureCode::SkillUnavailable
+            | FailureCode::HistoryFull => None,
+        };
+        books.check_due(due)?;
+        ensure(holds, Rule::Reason, || {
+            let (code, time) = (reason.code.as_str(), reason.time);
+            let step = id.map(StepId::as_str).unwrap_or_default();
+            format!("no event justifies stopping with {code} at {time}, step `{step}`")
+        })
+    }
+
+    fn deadlines(&self) -> impl Iterator<Item = Timestamp> {
+        let by_hand = self.stage == Stage::Verified
+            && self.start == Start::Manual
+            && self.next_mode.is_none();
+        let verdict = self.verdict.as_ref().filter(|_| by_hand);
+        let start = verdict.map(|verdict| verdict.verified_at.plus_ms(START_EXPIRES_AFTER_MS));
+        self.deadline.into_iter().chain(start)
+    }
+
+    /// Prepares the next run. Completed effects are kept, all other steps are reset, and attempt numbers keep
+    /// increasing.
+    pub(super) fn on_retry_requested(
+        &mut self,
+        recorded: &RecordedEvent,
+        event: &RetryRequested,
+    ) -> Check {
+        if !event.compensations.is_empty() {
+            return self.on_rollback_resumed(event);
+        }
+        let permitted = if let Stage::Ended(ExecutionEnd::Failed(code)) = self.stage {
+            code.may_retry() && self.runs > 0
+        } else {
+            false
+        };
+        let mut undoing = self
+            .steps
+            .values()
+            .filter(|step| step.compensates.is_some());
+        let goes_on = undoing.all(|step| step.attempts.is_empty());
+        ensure(permitted && goes_on, Rule::AfterTheEnd, || {
+            format!("a retry follows {:?} after {} runs", self.stage, self.runs)
+        })?;
+        for (id, step) in &mut self.steps {
+            step.reset_for_retry(event.confirmed.contains(id));
+        }
+        // A retry that is requested after the deadline removes the deadline.
+        self.deadline = self.deadline.filter(|at| recorded.time() < *at);
+        self.next_mode = Some(self.run_mode);
+        self.stop = None;
+        self.paused = false;
+        self.retries.insert(event.run_id.number);
+        self.stage = Stage::Verified;
+        Ok(())
+    }
+}

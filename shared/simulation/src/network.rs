@@ -1,0 +1,247 @@
+//! The network conditions that all processes share: time, latency, and leader changes of the broker.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Mutex, MutexGuard, OnceLock, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use contracts::{
+    event::Service,
+    ids::{EventId, Incarnation},
+    subject::AggregateId,
+    time::Timestamp,
+};
+use tokio::time::{Duration, Instant};
+
+use crate::{
+    rng::SeededRng,
+    script::{self, Instance, Script},
+};
+
+/// The start time of every simulation.
+pub const START_TIME: &str = "2026-03-02T08:00:00Z";
+
+/// The maximum time after a pause until a message that it delayed arrives, in milliseconds.
+const WAKE_MS: u64 = 3000;
+
+/// The maximum message latency, in milliseconds.
+const LATENCY_MS_MAX: u64 = 3000;
+
+/// A listener for each message that a process receives.
+type DeliveryListener = Box<dyn Fn(Incarnation, EventId) + Send + Sync>;
+
+/// The maximum number of consecutive races that an intake may lose for one execution. Two are typical, because the
+/// driver learns of a turn while it is writing. Without turns, fast steps would win dozens.
+const LOST_RACES_MAX: u32 = 8;
+
+/// The maximum number of calls by all processes within one millisecond. Hundreds are typical, and thousands
+/// indicate a loop.
+const CALLS_MAX: u64 = 20_000;
+
+pub struct Network {
+    pub seed: u64,
+    latency_profile: script::LatencyProfile,
+    start_time: Timestamp,
+    started: Instant,
+    conditions: Mutex<NetworkConditions>,
+    /// The number of calls in the latest millisecond, and that millisecond.
+    calls: Mutex<(u64, u64)>,
+    spinning: AtomicBool,
+    /// The number of consecutive races that each process has lost, by aggregate.
+    lost_races: Mutex<BTreeMap<(Instance, AggregateId), u32>>,
+    starved: OnceLock<(Instance, AggregateId)>,
+    listener: OnceLock<DeliveryListener>,
+}
+
+struct NetworkConditions {
+    /// The broker does not respond before this time.
+    outage_until: Instant,
+    /// The broker stores nothing before this time.
+    full_until: Instant,
+    /// True if messages have no latency, regardless of the script.
+    zero_latency: bool,
+    /// The last time at which the whole system was paused.
+    last_paused: Option<Instant>,
+}
+
+impl Network {
+    pub fn new(script: &Script, beginning: Timestamp) -> Self {
+        let now = Instant::now();
+        Self {
+            seed: script.seed,
+            latency_profile: script.latency,
+            start_time: beginning,
+            started: now,
+            conditions: Mutex::new(NetworkConditions {
+                outage_until: now,
+                full_until: now,
+                // True until every process has started, because startup is not under test.
+                zero_latency: true,
+                last_paused: None,
+            }),
+            calls: Mutex::new((0, 0)),
+            spinning: AtomicBool::new(false),
+            lost_races: Mutex::default(),
+            starved: OnceLock::new(),
+            listener: OnceLock::new(),
+        }
+    }
+
+    /// Applies the script's latency from now on.
+    pub fn enable_latency(&self) {
+        self.conditions().zero_latency = false;
+    }
+
+    fn conditions(&self) -> MutexGuard<'_, NetworkConditions> {
+        self.conditions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the true time.
+    pub fn now(&self) -> Timestamp {
+        self.start_time.plus_ms(self.elapsed_ms())
+    }
+
+    pub fn elapsed_ms(&self) -> u64 {
+        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+
+    /// Converts a simulated timestamp to an `Instant` of the runtime's clock.
+    pub fn instant_of(&self, at: Timestamp) -> Instant {
+        self.started + Duration::from_millis(at.since_ms(self.start_time))
+    }
+
+    pub fn after_ms(&self, ms: u64) -> Instant {
+        self.started + Duration::from_millis(ms)
+    }
+
+    pub fn start_outage(&self, ms: u64) {
+        let mut weather = self.conditions();
+        let until = Instant::now() + Duration::from_millis(ms);
+        weather.outage_until = weather.outage_until.max(until);
+    }
+
+    pub fn is_in_outage(&self) -> bool {
+        self.conditions().outage_until > Instant::now()
+    }
+
+    pub fn outage_until(&self) -> Instant {
+        self.conditions().outage_until
+    }
+
+    pub fn fill_storage(&self, ms: u64) {
+        let mut weather = self.conditions();
+        let until = Instant::now() + Duration::from_millis(ms);
+        weather.full_until = weather.full_until.max(until);
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.conditions().full_until > Instant::now()
+    }
+
+    pub fn stop_faults(&self) {
+        let mut weather = self.conditions();
+        weather.full_until = Instant::now();
+        weather.zero_latency = true;
+        weather.outage_until = Instant::now();
+    }
+
+    pub fn record_pause(&self) {
+        self.conditions().last_paused = Some(Instant::now());
+    }
+
+    /// Returns whether the whole system was paused so recently that an old message may still arrive.
+    pub fn was_recently_paused(&self) -> bool {
+        let weather = self.conditions();
+        weather
+            .last_paused
+            .is_some_and(|at| at.elapsed() < Duration::from_millis(WAKE_MS))
+    }
+
+    pub fn set_listener(&self, ear: impl Fn(Incarnation, EventId) + Send + Sync + 'static) {
+        let _ = self.listener.set(Box::new(ear));
+    }
+
+    /// Reports that a process has received a wake-up.
+    pub fn notify_delivered(&self, by: Incarnation, wake: EventId) {
+        if let Some(ear) = self.listener.get() {
+            ear(by, wake);
+        }
+    }
+
+    /// Returns the maximum message latency, in milliseconds.
+    pub fn latency_ms_max(&self) -> u64 {
+        match self.latency_profile {
+            script::LatencyProfile::Prompt => 0,
+            script::LatencyProfile::Noisy => LATENCY_MS_MAX,
+        }
+    }
+
+    /// Counts a race that an intake won or lost against another writer. Nothing is counted if messages have
+    /// latency, because the driver may then learn of a turn too late.
+    pub fn record_race(&self, who: Instance, aggregate: &AggregateId, has_won: bool) {
+        if self.latency_ms_max() > 0 || who.service != Service::Intake {
+            return;
+        }
+        let mut lost = self
+            .lost_races
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let key = (who, aggregate.clone());
+        if has_won {
+            lost.remove(&key);
+            return;
+        }
+        let count = lost.entry(key.clone()).or_default();
+        *count += 1;
+        if *count > LOST_RACES_MAX {
+            let _ = self.starved.set(key);
+        }
+    }
+
+    /// Returns the process that never got its turn, and the aggregate that it tried to write to.
+    pub fn starved(&self) -> Option<&(Instance, AggregateId)> {
+        self.starved.get()
+    }
+
+    /// Returns whether processes are in a busy loop that keeps time from advancing. From then on no call gets a
+    /// response, so that the simulation ends.
+    pub fn is_spinning(&self) -> bool {
+        self.spinning.load(Ordering::Relaxed)
+    }
+
+    /// Counts a call. Returns false if the number of calls in one millisecond indicates an endless loop.
+    pub fn admit_call(&self) -> bool {
+        let now = self.elapsed_ms();
+        let mut calls = self.calls.lock().unwrap_or_else(PoisonError::into_inner);
+        if calls.1 != now {
+            *calls = (0, now);
+        }
+        calls.0 += 1;
+        if calls.0 > CALLS_MAX {
+            self.spinning.store(true, Ordering::Relaxed);
+        }
+        !self.is_spinning()
+    }
+
+    /// Returns the latency of a message.
+    pub fn latency(&self, place: [u64; 3]) -> Duration {
+        if self.latency_profile == script::LatencyProfile::Prompt || self.conditions().zero_latency
+        {
+            return Duration::ZERO;
+        }
+        let mut chance = SeededRng::at(self.seed, place);
+        let ms = match chance.below(1000) {
+            0..700 => 0,
+            700..930 => chance.between(1, 4),
+            930..990 => chance.between(5, 60),
+            990..998 => chance.between(60, 700),
+            _ => chance.between(700, LATENCY_MS_MAX),
+        };
+        Duration::from_millis(ms)
+    }
+}
