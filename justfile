@@ -1,46 +1,64 @@
-# Each recipe is no more than the commands it names; nobody needs `just` to work here.
+# Shortcuts. Each recipe only runs the commands shown, so `just` is optional.
 
-# What a change must pass
+# Run everything that a change must pass
 check:
     .ci/run
 
+# Run the tests that need no broker
+quick:
+    cargo test --workspace --features failpoints --test contracts --test domain --test policy --test skills
+
+# Run all Rust tests
 test *args:
     cargo build --workspace --bins --features failpoints
     cargo test --workspace --features failpoints {{args}}
 
-# What is published against what answers; `just published --long` takes hours
+# Run the long campaigns: simulation, mutation testing and chaos
+soak:
+    cargo build --workspace --bins --features failpoints
+    target/debug/simulation --seeds 10000 --no-holes
+    python3 deploy/chaos/chaos.py --seed 1
+    python3 shared/simulation/planted.py
+
+# Check responses against the published API documents; `just published --long` takes hours
 published *args:
     cargo build --workspace --bins
     python3 deploy/check/published.py {{args}}
 
-# The demo: five services and a worker on this machine
+# Run the demo
 demo *args:
-    cargo build --workspace --bins
     cargo run --bin controlplane -- demo {{args}}
 
 fmt:
     cargo fmt --all
 
-# Writes the generated schemas anew
+# Rewrite the generated schemas
 schemas:
     UPDATE_EXPECT=1 cargo test --test contracts schemas
 
-# What people install, around one small binary
+# Rewrite all snapshots and generated files
+generate:
+    cargo build --workspace --bins --features failpoints
+    UPDATE_EXPECT=1 cargo test --workspace --features failpoints
+    python3 deploy/sdk/generate.py
+    cd deploy/sdk/typescript && npm ci && npm run build
+
+# Build the binary that is packaged
 dist:
     cargo build --profile dist --bin controlplane
 
-# A Python wheel, for `pip install` and `uv tool install`
+# Build a Python wheel for `pip install` and `uv tool install`
 wheel *args:
     deploy/packages/wheel/build.py {{args}}
 
-# Debian packages: the services for systemd, and a broker that is new enough
+# Build Debian packages: the services for systemd, and a recent broker
 deb *args:
     deploy/packages/debian/build.py {{args}}
 
-# Container images around a binary that is there; `docker compose build` compiles one itself
+# Build container images from an existing binary; `docker compose build` compiles its own
 image *args:
     deploy/packages/image/build.py {{args}}
 
-# The Helm chart as one file
+# Package the Helm chart
 chart *args:
     deploy/packages/chart.py {{args}}

@@ -100,6 +100,7 @@ def search(arguments: list[str]) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--write", action="store_true", help="update the patch from the bugs in the copy")
+    parser.add_argument("--check", action="store_true", help="only check that the patch applies")
     options, rest = parser.parse_known_args()
     try:
         if options.write:
@@ -107,6 +108,8 @@ def main() -> int:
             return 0
         copy()
         plant()
+        if options.check:
+            return 0
         rename()
         return search(rest)
     except Impossible as reason:

@@ -10,7 +10,7 @@ use contracts::{
 };
 use serde_json::{Value, json};
 
-use self::refusals::refused;
+use self::rejections::refused;
 use crate::{
     causes::yearly,
     conformance::check_answer,

@@ -1,4 +1,7 @@
-"""Chunked transfer of calls and replies too large for one message. `shared/docs/reference/worker-protocol.md` defines the protocol."""
+"""Calls and replies that are too large for one message.
+
+`shared/docs/reference/worker-protocol.md` defines the protocol.
+"""
 
 import contextlib
 import dataclasses
