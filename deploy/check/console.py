@@ -22,6 +22,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 CONSOLE = ROOT / "services" / "console"
+# The console imports these generated types by relative path, so the copy keeps the repository layout.
+API_TYPES = ROOT / "deploy" / "sdk" / "typescript" / "src" / "operations.ts"
 sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
 sys.dont_write_bytecode = True
 
@@ -67,7 +69,7 @@ BANK = {
 class Check:
     def __init__(self, binaries: Path, pictures: Path | None, root: Path) -> None:
         self.root = root
-        self.copy = root / "ui"
+        self.copy = root / CONSOLE.relative_to(ROOT)
         self.pictures = pictures or root / "pictures"
         self.processes = Processes()
         self.env = environment(binaries, root)
@@ -80,6 +82,9 @@ class Check:
 
     def install(self) -> None:
         shutil.copytree(CONSOLE, self.copy, ignore=shutil.ignore_patterns("node_modules"))
+        types = self.root / API_TYPES.relative_to(ROOT)
+        types.parent.mkdir(parents=True)
+        shutil.copyfile(API_TYPES, types)
         self.run("npm", "ci", "--no-audit", "--no-fund", "--loglevel=error")
 
     def source(self) -> None:

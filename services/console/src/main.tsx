@@ -2,7 +2,6 @@ import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
 import './style.css';
 import { errorMessage, get, me } from './api/client';
-import type { Me } from './api/types';
 import { Approvals } from './pages/approvals';
 import { Execution } from './pages/execution';
 import { Executions } from './pages/executions';
@@ -26,7 +25,7 @@ function Console() {
   const who = useStore(me);
   const isSignIn = url.pathname === '/sign-in';
   const { error, reload } = useLoad(isSignIn ? 'sign-in' : 'me', async () => {
-    if (!isSignIn && !me.value) me.set(await get<Me>('/v1/me'));
+    if (!isSignIn && !me.value) me.set(await get<'service.me'>('/v1/me'));
   });
   useEffect(() => {
     if (who !== null || isSignIn) return;

@@ -4,8 +4,8 @@ import { appliesTo, narrowFilter } from '../src/model/bulk-actions';
 test('an action applies only to executions in a suitable status', () => {
   expect(appliesTo('retry', { status: 'failed', errorCode: 'STEP_FAILED' })).toBe(true);
   expect(appliesTo('retry', { status: 'failed', errorCode: 'CANCELLED' })).toBe(false);
-  expect(appliesTo('cancel', { status: 'completed', errorCode: null })).toBe(false);
-  expect(appliesTo('pause', { status: 'blocked', errorCode: null })).toBe(true);
+  expect(appliesTo('cancel', { status: 'completed' })).toBe(false);
+  expect(appliesTo('pause', { status: 'blocked' })).toBe(true);
 });
 
 test('a filter is narrowed to applicable executions so that they can be counted', () => {

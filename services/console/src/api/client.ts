@@ -1,6 +1,6 @@
 import { Store } from '../store';
 import { type Json, parseJson } from './json';
-import type { Finding, Me } from './types';
+import type { Finding, Me, Operation, Output } from './types';
 
 /** A request that was rejected or got no response. `code` is stable; `UNREACHABLE` means no response. */
 export class ApiError extends Error {
@@ -41,13 +41,22 @@ export function address(path: string, query: Query = {}): string {
   return text ? `${path}?${text}` : path;
 }
 
-export function get<T>(path: string, query?: Query, signal?: AbortSignal): Promise<T> {
-  return request<T>('GET', address(path, query), undefined, signal);
+/** Sends a query. `Name` is the operation that `path` serves, and determines the response type. */
+export function get<Name extends Operation>(
+  path: string,
+  query?: Query,
+  signal?: AbortSignal,
+): Promise<Output<Name>> {
+  return request<Name>('GET', address(path, query), undefined, signal);
 }
 
 /** Sends a command. Requests with the same idempotency `key` are executed once. */
-export function post<T>(path: string, body: object, key?: string): Promise<T> {
-  return request<T>('POST', path, body, undefined, key);
+export function post<Name extends Operation>(
+  path: string,
+  body: object,
+  key?: string,
+): Promise<Output<Name>> {
+  return request<Name>('POST', path, body, undefined, key);
 }
 
 /** Returns a UUID. `crypto.randomUUID` is available only in secure contexts. */
@@ -57,16 +66,16 @@ export function randomId(): string {
   return `${text.slice(0, 8)}-${text.slice(8, 12)}-4${text.slice(13, 16)}-a${text.slice(17, 20)}-${text.slice(20)}`;
 }
 
-export async function request<T>(
+export async function request<Name extends Operation>(
   method: string,
   path: string,
   /** An object, or serialized JSON. */
   body?: object | string,
   signal?: AbortSignal,
   key?: string,
-): Promise<T> {
+): Promise<Output<Name>> {
   const text = await requestText(method, path, body, signal, key);
-  return (text ? parseJson(text) : undefined) as T;
+  return (text ? parseJson(text) : undefined) as Output<Name>;
 }
 
 /** Saves a response to a file, byte for byte. */

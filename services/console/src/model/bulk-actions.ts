@@ -1,6 +1,6 @@
 /** Applies one action to many executions, in as few requests as the server allows. */
 import { ApiError, errorMessage, get, me, post, randomId } from '../api/client';
-import type { ExecutionRecord, ExecutionSummary, Page, Status } from '../api/types';
+import type { ExecutionSummary, Outcome, Status } from '../api/types';
 
 export type BulkAction = 'cancel' | 'pause' | 'resume' | 'retry';
 export type Filter = Record<string, string | string[] | null>;
@@ -58,22 +58,15 @@ export interface Progress {
   failure?: string;
 }
 
-interface Outcome {
-  executionId: string;
-  result: 'done' | 'refused' | 'unknown';
-  code?: string;
-  detail?: string;
-}
-
 /** Yields rows in batches. For a filter, later pages are fetched as earlier ones are processed. */
 export async function* batchesOf(source: ExecutionSummary[] | Filter): AsyncGenerator<ExecutionSummary[]> {
   if (Array.isArray(source)) {
     for (let at = 0; at < source.length; at += BATCH_SIZE) yield source.slice(at, at + BATCH_SIZE);
     return;
   }
-  let cursor: string | null | undefined;
+  let cursor: string | undefined;
   do {
-    const page: Page<ExecutionSummary> = await get('/v1/executions', {
+    const page = await get<'execution.list'>('/v1/executions', {
       ...source,
       limit: BATCH_SIZE,
       cursor: cursor ?? null,
@@ -134,7 +127,7 @@ async function runBatch(
     let outcomes: Outcome[];
     try {
       const path = `/v1/execution.${action}.many`;
-      ({ outcomes } = await post<{ outcomes: Outcome[] }>(path, { executionIds, ...why }, key));
+      ({ outcomes } = await post<`execution.${BulkAction}.many`>(path, { executionIds, ...why }, key));
     } catch (error) {
       if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;
       // Older servers accept only one execution per request.
@@ -189,7 +182,7 @@ export async function perform(
   const by = me.value?.id;
   const why = reason.trim() ? { reason: reason.trim() } : {};
   if (action === 'cancel') return post(`/v1/executions/${executionId}/cancel`, { cancelledBy: by, ...why });
-  const { execution } = await get<{ execution: ExecutionRecord }>(`/v1/executions/${executionId}`);
+  const { execution } = await get<'execution.get'>(`/v1/executions/${executionId}`);
   const run = `/v1/runs/${encodeURIComponent(execution.runId ?? `${executionId}:1`)}`;
   if (action === 'pause') return post(`${run}/pause`, { pausedBy: by, ...why });
   if (action === 'resume') return post(`${run}/resume`, { resumedBy: by });

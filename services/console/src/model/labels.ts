@@ -118,8 +118,8 @@ export function stateLabel(state: State): StatusLabel {
   return statusLabel({
     status: state.status,
     waitingFor,
-    errorCode: state.failure?.code ?? null,
-    mode: state.isObserved ? 'observe' : null,
+    errorCode: state.failure?.code,
+    mode: state.isObserved ? 'observe' : undefined,
   });
 }
 

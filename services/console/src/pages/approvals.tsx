@@ -1,7 +1,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { get, me } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { ApprovalSummary, FeedEvent, Page } from '../api/types';
+import type { ApprovalSummary, FeedEvent } from '../api/types';
 import { permissions } from '../model/approval';
 import { actionName } from '../model/labels';
 import type { ApprovalOutcome, Choice } from '../model/votes';
@@ -27,7 +27,7 @@ export function Approvals() {
   const [count, setCount] = useState(PAGE);
   const query = { all: all || null, executionId: execution, limit: count };
   const { value, error, isLoading, reload } = useLoad(JSON.stringify(query), (signal) =>
-    get<Page<ApprovalSummary>>('/v1/approvals', { ...query, atLeast: feedPosition() }, signal),
+    get<'approval.list'>('/v1/approvals', { ...query, atLeast: feedPosition() }, signal),
   );
   const [items, setItems] = useState<ApprovalSummary[]>();
   const [outcomes, setOutcomes] = useState<ReadonlyMap<string, ApprovalOutcome>>(new Map());

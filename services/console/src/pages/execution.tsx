@@ -1,7 +1,6 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
 import { ApiError, download, get, may } from '../api/client';
 import { feedPosition } from '../api/shared-feed';
-import type { ExecutionResponse } from '../api/types';
 import { type HistoryEvent, hasEnded, type State, stateAt, stateOfRecord } from '../model/history';
 import { describeEvent, sentence, stateLabel } from '../model/labels';
 import { withRecord } from '../model/record';
@@ -27,7 +26,7 @@ export function Execution({ id }: { id: string }) {
   const now = useNow();
   const path = `/v1/executions/${id}`;
   const response = useLoad(`record ${id}`, (signal) =>
-    get<ExecutionResponse>(path, { atLeast: feedPosition() }, signal),
+    get<'execution.get'>(path, { atLeast: feedPosition() }, signal),
   );
   const record = { ...response, value: response.value?.execution };
   const trace = useHistory(id, response.reload);

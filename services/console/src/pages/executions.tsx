@@ -2,7 +2,7 @@ import { memo } from 'preact/compat';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { get, may } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { ExecutionRecord, ExecutionSummary, Page } from '../api/types';
+import type { ExecutionSummary } from '../api/types';
 import type { BulkAction } from '../model/bulk-actions';
 import { statusLabel } from '../model/labels';
 import { Bulk } from '../parts/bulk';
@@ -43,7 +43,7 @@ export function Executions() {
   };
 
   const first = useLoad(key, (signal) =>
-    get<Page<ExecutionSummary>>('/v1/executions', { ...filter, limit: PAGE }, signal),
+    get<'execution.list'>('/v1/executions', { ...filter, limit: PAGE }, signal),
   );
   useEffect(() => {
     if (!first.value) return;
@@ -64,7 +64,7 @@ export function Executions() {
   // Reloads the first page and updates each row in place. New rows are held back until the user chooses to
   // show them.
   const refresh = useCallback(async () => {
-    const page = await get<Page<ExecutionSummary>>('/v1/executions', {
+    const page = await get<'execution.list'>('/v1/executions', {
       ...JSON.parse(key),
       limit: PAGE,
       atLeast: feedPosition(),
@@ -111,7 +111,7 @@ export function Executions() {
   });
 
   const more = async () => {
-    const page = await get<Page<ExecutionSummary>>('/v1/executions', {
+    const page = await get<'execution.list'>('/v1/executions', {
       ...filter,
       limit: PAGE,
       cursor: next ?? null,
@@ -282,13 +282,13 @@ async function latestOf(rows: ExecutionSummary[]): Promise<ExecutionSummary[]> {
   if (rows.length === 0) return [];
   const executionId = rows.map((row) => row.executionId);
   try {
-    return (await get<Page<ExecutionSummary>>('/v1/executions', { executionId, limit: OTHERS })).items;
+    return (await get<'execution.list'>('/v1/executions', { executionId, limit: OTHERS })).items;
   } catch {
     // Older servers do not support this filter, so fetch each execution separately.
     const requests = rows.slice(0, 10).map(async (row) => {
-      const { execution } = await get<{ execution: ExecutionRecord }>(`/v1/executions/${row.executionId}`);
+      const { execution } = await get<'execution.get'>(`/v1/executions/${row.executionId}`);
       const { status, waitingFor = [], updatedAt, failure } = execution;
-      return { ...row, status, waitingFor, updatedAt, errorCode: failure?.code ?? null };
+      return { ...row, status, waitingFor, updatedAt, errorCode: failure?.code };
     });
     return (await Promise.allSettled(requests)).flatMap((one) =>
       one.status === 'fulfilled' ? one.value : [],

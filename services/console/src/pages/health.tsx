@@ -23,7 +23,7 @@ const LAG = 1000;
 
 export function Health() {
   const { value, error, isLoading, reload } = useLoad('health', (signal) =>
-    get<{ services: ServiceHealth[] }>('/v1/health', {}, signal),
+    get<'health.get'>('/v1/health', {}, signal),
   );
   const [round, setRound] = useState(0);
   useEffect(() => {

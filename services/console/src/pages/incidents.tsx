@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { ApiError, errorMessage, get, may, post } from '../api/client';
 import { eventOf, follow } from '../api/feed';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { FeedEvent, Incident, Page } from '../api/types';
+import type { FeedEvent, Incident, Output } from '../api/types';
 import { sentenceCase } from '../model/labels';
 import { Dialog, FormFooter } from '../parts/dialog';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
@@ -11,9 +11,7 @@ import { Age, Timestamp } from '../parts/time';
 import { Message, UntrustedText } from '../parts/untrusted-text';
 import { useLocation, withQuery } from '../router';
 
-interface List extends Page<Incident> {
-  open?: number;
-}
+type List = Output<'incident.list'>;
 
 const PAGE = 100;
 const REFRESH_MS = 500;
@@ -27,7 +25,7 @@ export function Incidents() {
   const { value, error, isLoading, reload } = useLoad(`${status} ${count}`, async (signal): Promise<List> => {
     try {
       const query = { status, limit: Math.min(count, 500), atLeast: feedPosition() };
-      return await get<List>('/v1/incidents', query, signal);
+      return await get<'incident.list'>('/v1/incidents', query, signal);
     } catch (error) {
       if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;
       // Older servers have no list endpoint, but their log contains every incident.
@@ -203,11 +201,12 @@ function folded(before: Incident | undefined, { type, data, time, correlationid 
       code: String(data.code ?? 'unknown'),
       cause: String(data.cause ?? ''),
       about: String(data.about ?? ''),
+      advice: '',
       service: String(data.service ?? ''),
       raisedAt: time,
     };
   }
   const by = (data.by as { id?: string } | undefined)?.id ?? '';
-  const reason = data.reason === undefined ? null : String(data.reason);
+  const reason = data.reason === undefined ? undefined : String(data.reason);
   return { ...before, status: 'resolved', resolvedAt: time, resolvedBy: by, reason };
 }

@@ -1,6 +1,6 @@
 import { get } from '../api/client';
-import { type Json, printJson } from '../api/json';
-import type { Bundle, BundleSummary, Finding, Page } from '../api/types';
+import { printJson } from '../api/json';
+import type { Bundle, BundleSummary } from '../api/types';
 import { changesOf, type Line } from '../model/diff';
 import type { Tone } from '../model/labels';
 import { Cedar } from '../parts/cedar';
@@ -19,22 +19,14 @@ const STATES: Record<BundleSummary['status'], { tone: Tone; label: string }> = {
 /** The `file` value of the changes tab. It cannot collide with a file name. */
 const CHANGES = '*';
 
-interface BundleResponse {
-  bundle: Bundle;
-  summary: BundleSummary;
-  findings: Finding[];
-}
-
 export function Policies() {
   const url = useLocation();
-  const list = useLoad('policies', (signal) =>
-    get<Page<BundleSummary>>('/v1/policies', { limit: 100 }, signal),
-  );
+  const list = useLoad('policies', (signal) => get<'policy.list'>('/v1/policies', { limit: 100 }, signal));
   const requestedHash = url.searchParams.get('bundle');
   const active = list.value?.items.find(({ status }) => status === 'active');
   const hash = requestedHash ?? active?.hash ?? list.value?.items[0]?.hash;
   const text = useLoad(`policy ${hash}`, async (signal) =>
-    hash ? get<BundleResponse>(`/v1/policies/${hash}`, {}, signal) : undefined,
+    hash ? get<'policy.get'>(`/v1/policies/${hash}`, {}, signal) : undefined,
   );
   const files = Object.entries(text.value?.bundle.policies ?? {});
   const chosen = url.searchParams.get('file');
@@ -133,7 +125,7 @@ export function Policies() {
 /** The diff between a bundle and its predecessor. */
 function Changes({ now, previous }: { now: Bundle; previous: string }) {
   const { value, error, reload } = useLoad(`policy ${previous}`, (signal) =>
-    get<BundleResponse>(`/v1/policies/${previous}`, {}, signal),
+    get<'policy.get'>(`/v1/policies/${previous}`, {}, signal),
   );
   if (error) return <ErrorState error={error} retry={reload} />;
   if (!value) return <Skeleton />;
@@ -162,7 +154,7 @@ const SIGNS = { same: ' ', added: '+', removed: '−', skipped: '⋯' };
 /** Returns the diff of each policy file, and of the bundle's other content. */
 function textsOf(now: Bundle, before: Bundle): Record<string, Line[]> {
   const rest = ({ policies: _, schema = '', ...others }: Bundle) => ({
-    'thresholds and trust': printJson(others as unknown as Json),
+    'thresholds and trust': printJson(others),
     schema,
   });
   const texts = (bundle: Bundle): Record<string, string> => ({ ...bundle.policies, ...rest(bundle) });

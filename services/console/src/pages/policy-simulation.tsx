@@ -1,6 +1,6 @@
 import { useRef, useState } from 'preact/hooks';
 import { ApiError, errorMessage, get, request } from '../api/client';
-import { type Json, printJson } from '../api/json';
+import { printJson } from '../api/json';
 import type { Bundle, ChangedVerdict, Finding, Simulation, StepVerdict } from '../api/types';
 import { RISK } from '../model/labels';
 import { highlighted } from '../parts/cedar';
@@ -31,7 +31,7 @@ export function PolicySimulation() {
   const url = useLocation();
   const hash = url.searchParams.get('bundle');
   const { value, error, reload } = useLoad(`what if ${hash}`, (signal) =>
-    get<{ bundle: Bundle }>(hash ? `/v1/policies/${hash}` : '/v1/policy.get', {}, signal),
+    get<'policy.get'>(hash ? `/v1/policies/${hash}` : '/v1/policy.get', {}, signal),
   );
   if (error) return <ErrorState error={error} retry={reload} />;
   return (
@@ -72,14 +72,14 @@ function Simulator({ bundle }: { bundle: Bundle }) {
     const numbers = Object.entries(thresholds).map(
       ([name, value]) => `${JSON.stringify(name)}:${value || 0}`,
     );
-    const rest = printJson({ ...bundle, policies, thresholds: null } as unknown as Json);
+    const rest = printJson({ ...bundle, policies, thresholds: null });
     const candidate = rest.replace('"thresholds": null', `"thresholds": {${numbers.join()}}`);
     try {
       let cursor: string | null | undefined;
       do {
         const more = cursor ? `,"cursor":${JSON.stringify(cursor)}` : '';
         const body = `{"limit":${PAGE}${more},"bundle":${candidate}}`;
-        const page = await request<Simulation>('POST', '/v1/policy.simulate', body, control.signal);
+        const page = await request<'policy.simulate'>('POST', '/v1/policy.simulate', body, control.signal);
         sum = {
           judged: sum.judged + page.judged,
           provisional: sum.provisional + page.provisional,

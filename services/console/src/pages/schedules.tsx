@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { ApiError, errorMessage, get, may, post } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { Page, Schedule } from '../api/types';
+import type { Schedule } from '../api/types';
 import { statusLabel } from '../model/labels';
 import { Dialog, FormFooter } from '../parts/dialog';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
@@ -21,7 +21,7 @@ export function Schedules() {
   const { value, error, isLoading, reload } = useLoad(`schedules ${isAll}`, async (signal) => {
     try {
       const query = { includeDisabled: isAll || null, limit: COUNT_MAX, atLeast: feedPosition() };
-      return await get<Page<Schedule>>('/v1/schedule.list', query, signal);
+      return await get<'schedule.list'>('/v1/schedule.list', query, signal);
     } catch (error) {
       // Older servers have no schedules.
       if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;

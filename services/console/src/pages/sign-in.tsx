@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { ApiError, errorMessage, get, me, request } from '../api/client';
-import type { Me } from '../api/types';
+import type { SignInOptions } from '../api/types';
 import { Logo } from '../parts/shell';
 import { go, useLocation } from '../router';
 
@@ -19,15 +19,6 @@ const SIGN_IN_ERRORS: Record<string, string> = {
     'Your identity was verified, but you do not have access to this control plane. Contact an operator for access.',
 };
 
-/** The available sign-in methods. */
-interface SignInOptions {
-  methods: string[];
-  /** The names of identity providers. */
-  providers?: string[];
-  /** Why the last sign-in at a provider failed. */
-  failure?: string;
-}
-
 export function SignIn() {
   const url = useLocation();
   const [token, setToken] = useState('');
@@ -40,7 +31,7 @@ export function SignIn() {
     setErrorText('');
     try {
       await request('POST', '/session', credential);
-      me.set(await get<Me>('/v1/me'));
+      me.set(await get<'service.me'>('/v1/me'));
       go(nextPage(url), 'replace');
     } catch (error) {
       const isUnknown = error instanceof ApiError && error.status === 401 && 'token' in credential;
@@ -59,7 +50,7 @@ export function SignIn() {
     redeem();
     // Opening a sign-in link while this page is open does not reload it.
     window.addEventListener('hashchange', redeem);
-    get<SignInOptions>('/session').then(setOptions, () => setOptions({ methods: ['token'] }));
+    get<'service.session.ways'>('/session').then(setOptions, () => setOptions({ methods: ['token'] }));
     return () => window.removeEventListener('hashchange', redeem);
   }, []);
 

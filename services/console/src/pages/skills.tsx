@@ -1,7 +1,7 @@
 import { useMemo } from 'preact/hooks';
 import { get } from '../api/client';
 import { type Json, type JsonObject, printJson } from '../api/json';
-import type { ActionSummary, Page, SkillSummary } from '../api/types';
+import type { ActionSummary, Output, SkillSummary } from '../api/types';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { Risk } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
@@ -18,15 +18,15 @@ const EFFECTS: Record<ActionSummary['effect'], string> = {
 };
 
 /** Fetches every page. The catalog is small, and search needs all of it. */
-async function all<T>(
+async function all<Name extends 'skill.list' | 'action.list'>(
   path: string,
   query: Record<string, boolean | null>,
   signal: AbortSignal,
-): Promise<T[]> {
-  const items: T[] = [];
+): Promise<Output<Name>['items'][number][]> {
+  const items: Output<Name>['items'][number][] = [];
   let cursor: string | null | undefined = null;
   do {
-    const page: Page<T> = await get(path, { ...query, limit: 200, cursor }, signal);
+    const page: Output<Name> = await get<Name>(path, { ...query, limit: 200, cursor }, signal);
     items.push(...page.items);
     cursor = page.nextCursor;
   } while (cursor);
@@ -38,8 +38,8 @@ export function Skills() {
   const search = url.searchParams.get('text') ?? '';
   const { value, error, isLoading, reload } = useLoad('skills', async (signal) => {
     const [skills, actions] = await Promise.all([
-      all<SkillSummary>('/v1/skills', { includeDisabled: true }, signal),
-      all<ActionSummary>('/v1/actions', {}, signal),
+      all<'skill.list'>('/v1/skills', { includeDisabled: true }, signal),
+      all<'action.list'>('/v1/actions', {}, signal),
     ]);
     return { skills, actions };
   });

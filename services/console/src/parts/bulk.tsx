@@ -1,6 +1,6 @@
 import { useRef, useState } from 'preact/hooks';
 import { get } from '../api/client';
-import type { ExecutionSummary, Page } from '../api/types';
+import type { ExecutionSummary } from '../api/types';
 import {
   appliesTo,
   type BulkAction,
@@ -64,7 +64,7 @@ export function Bulk({ action, of, close }: Props) {
   const counted = useLoad('count', async (signal) => {
     if (Array.isArray(source)) return source.length;
     if (!source) return 0;
-    return (await get<Page<unknown>>('/v1/executions', { ...source, limit: 1 }, signal)).total;
+    return (await get<'execution.list'>('/v1/executions', { ...source, limit: 1 }, signal)).total;
   });
   const leave = () => {
     stop.current.abort();

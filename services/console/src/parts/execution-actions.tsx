@@ -34,7 +34,7 @@ export function ExecutionActions({
 }: Props & { record: ExecutionRecord | undefined }) {
   const [action, setAction] = useState<BulkAction>();
   const [failure, setFailure] = useState('');
-  const current = { status: state.status, errorCode: state.failure?.code ?? null };
+  const current = { status: state.status, errorCode: state.failure?.code };
   // `UnfinishedCompensations` offers the retries that continue a rollback.
   const canResume = !record || retryResumesPlan(record);
   const offered = (Object.keys(LABELS) as BulkAction[]).filter(

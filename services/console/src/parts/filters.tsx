@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { get } from '../api/client';
-import type { Page, Status } from '../api/types';
+import type { Status } from '../api/types';
 import type { Filter } from '../model/bulk-actions';
 import { setQuery } from '../router';
 import { useLoad, useThrottled } from './load';
@@ -141,7 +141,7 @@ export function SearchFilters({ url }: { url: URL }) {
 export function useCounts(common: Filter): { of: (key: string) => string; reload: () => void } {
   const { value, reload } = useLoad(`counts ${JSON.stringify(common)}`, async (signal) => {
     const count = (filter: object) =>
-      get<Page<unknown> & Counts>('/v1/executions', { ...common, ...filter, limit: 1 }, signal);
+      get<'execution.list'>('/v1/executions', { ...common, ...filter, limit: 1 }, signal);
     const [all, waiting, held] = await Promise.all([
       count({ countByStatus: true }),
       count({ waitingFor: 'approval' }),
@@ -153,12 +153,8 @@ export function useCounts(common: Filter): { of: (key: string) => string; reload
   return { of: (name) => value?.get(name)?.toLocaleString('en') ?? '–', reload: soon };
 }
 
-interface Counts {
-  counts?: Partial<Record<Status, number>> | null;
-}
-
 /** `totals` holds the counts of the groups that are not defined by status. */
-function grouped(counts: NonNullable<Counts['counts']>, totals: Record<string, number>): Map<string, number> {
+function grouped(counts: Record<string, number>, totals: Record<string, number>): Map<string, number> {
   const sum = ({ filter }: View) =>
     ((filter.statuses ?? []) as Status[]).reduce((total, status) => total + (counts[status] ?? 0), 0);
   return new Map([

@@ -13,7 +13,7 @@ export function Holds({ round }: { round: number }) {
   const [chosen, choose] = useState<Hold>();
   const { value, error, isLoading, reload } = useLoad(`holds ${round}`, async (signal) => {
     try {
-      return await get<{ holds: Hold[] }>('/v1/hold.list', {}, signal);
+      return await get<'hold.list'>('/v1/hold.list', {}, signal);
     } catch (error) {
       // Older servers have no holds.
       if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;

@@ -1,13 +1,13 @@
 import { useState } from 'preact/hooks';
 import { errorMessage, get } from '../api/client';
 import type { Json } from '../api/json';
-import type { ApprovalSummary, ExecutionResponse } from '../api/types';
+import type { ApprovalSummary } from '../api/types';
 import { Value } from './value';
 
 /** Returns the untruncated inputs of an approval. Fails if the approval has been replaced or closed. */
 export async function fullInputs(item: ApprovalSummary): Promise<Json> {
   if (!item.inputsAreCut && item.inputs !== undefined) return item.inputs;
-  const { execution, values } = await get<ExecutionResponse>(`/v1/executions/${item.executionId}`, {
+  const { execution, values } = await get<'execution.get'>(`/v1/executions/${item.executionId}`, {
     includePayloads: true,
   });
   const step = execution.steps?.find(({ id }) => id === item.stepId);

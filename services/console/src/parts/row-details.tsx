@@ -1,5 +1,5 @@
 import { get } from '../api/client';
-import type { ExecutionResponse, ExecutionSummary } from '../api/types';
+import type { ExecutionSummary } from '../api/types';
 import { stateOfRecord } from '../model/history';
 import { sentence, statusLabel, stepLabel } from '../model/labels';
 import { ordered } from '../model/plan-graph';
@@ -15,7 +15,7 @@ const STEPS = 12;
 /** Inline details for a row of the executions list, so that users do not have to leave the list. */
 export function RowDetails({ row }: { row: ExecutionSummary }) {
   const { value, error } = useLoad(`${row.executionId} ${row.updatedAt}`, (signal) =>
-    get<ExecutionResponse>(`/v1/executions/${row.executionId}`, {}, signal),
+    get<'execution.get'>(`/v1/executions/${row.executionId}`, {}, signal),
   );
   const steps = ordered((value?.execution.steps ?? []).map((step) => ({ ...step, needs: step.needs ?? [] })));
   return (

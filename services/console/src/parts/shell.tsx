@@ -2,7 +2,6 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { get, me, reachable, request } from '../api/client';
 import { feedPosition, link, openFeed, useFeed } from '../api/shared-feed';
-import type { ApprovalSummary, Page } from '../api/types';
 import { clock } from '../model/time';
 import { go, useLocation } from '../router';
 import { Store, useStore } from '../store';
@@ -22,7 +21,7 @@ export const topic = new Store('');
 
 export async function refreshPendingCount() {
   try {
-    const page = await get<Page<ApprovalSummary>>('/v1/approvals', { limit: 1, atLeast: feedPosition() });
+    const page = await get<'approval.list'>('/v1/approvals', { limit: 1, atLeast: feedPosition() });
     pendingApprovalCount.set(page.total);
   } catch {
     // Keep the previous count. The page itself reports the error.

@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks';
 import { get } from '../api/client';
 import { feedPosition } from '../api/shared-feed';
-import type { ApprovalSummary, Page } from '../api/types';
 import type { Outcome } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
 import { Decision } from './decision';
@@ -22,7 +21,7 @@ async function findApproval(executionId: string, blockId: string, signal: AbortS
   let cursor: string | null | undefined;
   do {
     const query = { executionId, all: true, limit: PAGE_MAX, cursor, atLeast: feedPosition() };
-    const page: Page<ApprovalSummary> = await get('/v1/approvals', query, signal);
+    const page = await get<'approval.list'>('/v1/approvals', query, signal);
     const item = page.items.find(({ approval }) => approval.blockId === blockId);
     if (item) return item;
     cursor = page.nextCursor;

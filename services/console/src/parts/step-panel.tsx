@@ -1,5 +1,5 @@
 import { get, may } from '../api/client';
-import type { ExecutionRecord, PolicyExplanation } from '../api/types';
+import type { ExecutionRecord } from '../api/types';
 import { stepLink } from '../model/approval';
 import type { CastVote, StepState } from '../model/history';
 import { actionName, describeApprovers, RESOLUTIONS, stepLabel } from '../model/labels';
@@ -244,7 +244,7 @@ function Rule({
     // Debounce, because the step changes rapidly while the slider moves.
     await new Promise((resolve) => setTimeout(resolve, SETTLED_MS));
     signal.throwIfAborted();
-    return get<PolicyExplanation>(`/v1/executions/${id}/policy`, { stepId: step.id }, signal);
+    return get<'policy.explain'>(`/v1/executions/${id}/policy`, { stepId: step.id }, signal);
   });
   const policies = value?.policies ?? [];
   const verdict = {

@@ -1,6 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../api/client';
-import type { ExecutionSummary, Page } from '../api/types';
 
 /** Caches the text of each execution by ID. The text never changes, so it is fetched once. */
 const known = new Map<string, string>();
@@ -16,7 +15,7 @@ export function useTitles(ids: readonly string[]): ReadonlyMap<string, string> {
     if (!key) return;
     const control = new AbortController();
     const executionId = key.split(',');
-    get<Page<ExecutionSummary>>('/v1/executions', { executionId, limit: BATCH_SIZE }, control.signal).then(
+    get<'execution.list'>('/v1/executions', { executionId, limit: BATCH_SIZE }, control.signal).then(
       ({ items }) => {
         if (known.size > KNOWN_MAX) known.clear();
         // Cache missing executions too, so that they are not requested again.

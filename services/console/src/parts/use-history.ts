@@ -1,14 +1,9 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, get } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { TraceEntry } from '../api/types';
+import type { Output } from '../api/types';
 import { fromFeedEvent, fromTraceEntry, type HistoryEvent } from '../model/history';
 import { useThrottled } from './load';
-
-interface Trace {
-  entries: TraceEntry[];
-  nextAfter?: number | null;
-}
 
 /** The number of events per request. An execution has at most 10,000. */
 const PAGE = 500;
@@ -36,19 +31,19 @@ export function useHistory(id: string, changed: () => void): History {
   const changedSoon = useThrottled(changed, 1000);
   const rerender = useThrottled(() => show((before) => ({ ...before, events: [...known.current] })), 60);
 
-  const page = async (after: number, signal: AbortSignal): Promise<Trace> => {
+  const page = async (after: number, signal: AbortSignal): Promise<Output<'trace.get'>> => {
     const path = `/v1/executions/${id}/trace`;
     const query = { after, limit: PAGE, atLeast: feedPosition() };
     if (!hidesPayloads.current) {
       try {
-        return await get<Trace>(path, { ...query, includePayloads: true }, signal);
+        return await get<'trace.get'>(path, { ...query, includePayloads: true }, signal);
       } catch (error) {
         if (!(error instanceof ApiError) || error.status !== 403) throw error;
         // Users without access to payloads can still see the events.
         hidesPayloads.current = true;
       }
     }
-    return get<Trace>(path, query, signal);
+    return get<'trace.get'>(path, query, signal);
   };
 
   const read = async () => {
