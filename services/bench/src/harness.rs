@@ -79,11 +79,9 @@ enum Command {
     Floor(Box<FloorArgs>),
     /// Compare two reports written by `bench --json`
     Compare { before: PathBuf, after: PathBuf },
-    /// Run one of the baseline processes
-    #[command(hide = true)]
+    /// Run one of the baseline processes; the benchmark starts these itself
     Part(RoleArgs),
-    /// Run the worker that serves the benchmark skill
-    #[command(hide = true)]
+    /// Run the worker that serves the benchmark skill; the benchmark starts it itself
     Worker(WorkerArgs),
 }
 

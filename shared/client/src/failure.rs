@@ -9,9 +9,9 @@ use serde_json::json;
 /// The meaning of the exit codes, for `--help`.
 pub const EXIT_CODES: &str = "\
 Exit codes:
-  0  success
-  1  the request was rejected or failed, or differences were found
-  2  invalid usage, or the result could not be determined
+  0  done
+  1  refused or failed, or differences were found
+  2  wrong usage, or the result could not be determined
   3  the control plane is unreachable";
 
 #[derive(Debug, thiserror::Error)]

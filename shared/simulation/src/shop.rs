@@ -294,7 +294,6 @@ fn note_limit_policy() -> String {
 @reason("a human looks at every further note of a day")
 forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/note")
 unless {{ context has limits.notes && context.limits.notes.count <= {NOTES_MAX} }};
-
 "#
     )
 }

@@ -22,7 +22,6 @@ while IFS= read -r message; do
     id=$(printf '%s\n' "$message" | sed -n 's/.*"id":\([0-9]*\).*/\1/p')
     case $message in
     *'"initialize"'*) result="\"result\":$1" ;;
-
     *'"tools/list"'*) result="\"result\":$2" ;;
     *"$3"* | *short*) result="\"result\":{\"content\":[],\"structuredContent\":$3}" ;;
     *'"id":'*) result='"error":{"code":-32601,"message":"unknown"}' ;;

@@ -78,7 +78,7 @@ pub enum Command {
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Pause executions; running steps finish, but no new steps start until they are resumed
+    /// Pause executions. Running steps finish, but no new steps start until you resume the execution
     Pause {
         #[command(flatten)]
         which: Box<SelectionArgs>,

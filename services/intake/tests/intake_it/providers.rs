@@ -58,7 +58,7 @@ fn every_error_in_the_file_is_reported_with_its_path() {
             "INVALID_VALUE /providers/0/clockSkewSeconds: value is greater than the maximum of 300",
             "INVALID_VALUE /providers/0/name: value does not match \"^[a-z0-9][a-z0-9-]{0,31}$\"",
             "INVALID_VALUE /providers/0/principal: value does not match \"^(/([^~/]|~[01])*)+$\"",
-            "UNKNOWN_MEMBER /providers/0/secret: there is no such member",
+            "UNKNOWN_MEMBER /providers/0/secret: unknown field",
         ]
     "#]].assert_debug_eq(&faults(&json!({ "providers": [odd] })));
 
@@ -74,13 +74,13 @@ fn every_error_in_the_file_is_reported_with_its_path() {
     both["workspace"] = json!({ "claim": "/workspace" });
     expect![[r#"
         [
-            "INVALID_VALUE /providers/1/name: another provider has this name",
-            "INVALID_VALUE /providers/1/issuer: another provider has this issuer",
-            "INVALID_VALUE /providers/1/keys/url: use `https:`, or `http:` with an address of this machine; without user, password and fragment",
-            "INVALID_VALUE /providers/1/workspace/among/1: name a workspace, or `*` for all but `global`",
-            "INVALID_VALUE /providers/1/type: give `constant`, or `claim` and `values`",
-            "INVALID_VALUE /providers/2/keys: give `file` or `url`",
-            "INVALID_VALUE /providers/2/workspace: give `constant`, or `claim` and `among`",
+            "INVALID_VALUE /providers/1/name: another provider already uses this name",
+            "INVALID_VALUE /providers/1/issuer: another provider already uses this issuer",
+            "INVALID_VALUE /providers/1/keys/url: use an `https:` URL, or `http:` with a loopback address, without a user name, password or fragment",
+            "INVALID_VALUE /providers/1/workspace/among/1: specify a workspace, or `*` for all workspaces except `global`",
+            "INVALID_VALUE /providers/1/type: set either `constant`, or both `claim` and `values`",
+            "INVALID_VALUE /providers/2/keys: set either `file` or `url`, not both",
+            "INVALID_VALUE /providers/2/workspace: set either `constant`, or both `claim` and `among`",
         ]
     "#]].assert_debug_eq(&faults(&json!({ "providers": [good, again, both] })));
 

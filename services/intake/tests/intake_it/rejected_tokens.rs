@@ -258,7 +258,7 @@ fn forms_that_are_none() -> Vec<Case> {
         ("not an object", of("[]"), FORM),
         ("not JSON", of("{"), FORM),
         ("too deep", of(&"[".repeat(2000)), FORM),
-        ("exceeds the limit", ed.token(&long), "too long"),
+        ("too long", ed.token(&long), "exceeds the limit"),
         (
             "truncated token",
             format!("{head}.{}", &payload[..40]),

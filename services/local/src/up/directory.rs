@@ -25,7 +25,6 @@ const EXAMPLE: &str = r#"{
     { "id": "hello", "uses": "core.echo/echo", "with": { "message": "hello" } }
   ]
 }
-
 "#;
 
 const LOCK: &str = "lock";

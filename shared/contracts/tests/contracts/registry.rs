@@ -214,9 +214,9 @@ fn a_missing_grant_is_reported_by_name() {
     expect![[r#"
         {
           "type": "urn:control-plane:problem:FORBIDDEN",
-          "title": "grant missing",
+          "title": "permission denied",
           "status": 403,
-          "detail": "the grant `execution.approve` is missing: ask who administers the credentials for it",
+          "detail": "missing grant `execution.approve`: request it from your administrator",
           "code": "FORBIDDEN"
         }"#]]
     .assert_eq(&serde_json::to_string_pretty(&problem).unwrap());

@@ -201,7 +201,7 @@ fn a_compensation_can_be_voted_on_while_the_run_is_stopping() {
         .then(["a-undo started #1"])
         .when_succeeded("a-undo")
         .when_woken(1);
-    expect!["step `b` was done, and not undone: rejected by `ann`: no; step `c` failed with `BROKEN`: no message"]
+    expect!["step `b` completed and was not compensated: rejected by `ann`: no; step `c` failed with `BROKEN`: no message"]
         .assert_eq(&failure(&rejected));
     let world = asked();
     assert_eq!(world.waits().len(), 1);
@@ -224,7 +224,7 @@ fn compensating_an_unknown_outcome_requires_approval() {
         .then(["a-undo blocked"]);
     let steps = record::record(world.known()).steps.unwrap();
     let reason = &steps[1].approval.as_ref().unwrap().reason;
-    expect!["step `a`, which it undoes, may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened (the error was: “no answer within the time of the step”); an approver decides whether to compensate"]
+    expect!["step `a`, which it compensates, may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown (the error was: “the step timed out waiting for a response”); an approver must decide whether to compensate"]
         .assert_eq(reason);
     let world = world
         .when_approved("a-undo", "ann")
@@ -266,7 +266,7 @@ fn a_compensation_is_evaluated_with_its_inputs_while_the_run_is_stopping() {
         .when(Input::Verifier)
         .when_woken(1)
         .then(["a-undo skipped", "failed: STEP_FAILED"]);
-    expect!["step `a` was done, and not undone: policy blocks step `a-undo`: forbidden; step `b` failed with `BROKEN`: no message"]
+    expect!["step `a` completed and was not compensated: policy blocks step `a-undo`: forbidden; step `b` failed with `BROKEN`: no message"]
         .assert_eq(&failure(&world));
 }
 
@@ -344,10 +344,10 @@ fn a_compensation_can_only_use_outputs_that_are_available_by_then() {
     });
     check(
         &[step("a"), b, step("c")],
-        &expect![[r"
-            BINDING_MAY_BE_ABSENT /steps/1/compensate/with/c: step `c` may not have run when `b` is undone: give a default, or let `b` need it
-            BINDING_UNKNOWN_STEP /steps/1/compensate/with/d: there is no step `e`
-            SELF_DEPENDENCY /steps/1/compensate/with/own: step `b-undo` takes `/id` of its own output"]],
+        &expect![[r#"
+            BINDING_MAY_BE_ABSENT /steps/1/compensate/with/c: step `c` may not have run when `b` is compensated: provide a default, or add it to the `needs` of `b`
+            BINDING_UNKNOWN_STEP /steps/1/compensate/with/d: unknown step `e`
+            SELF_DEPENDENCY /steps/1/compensate/with/own: step `b-undo` references `/id` of its own output"#]],
     );
 }
 
@@ -358,10 +358,10 @@ fn steps_cannot_depend_on_a_compensation() {
     taking["with"] = json!({ "x": { "$from": "/steps/a-undo/output/x" } });
     check(
         &[undone("a", &[]), taking],
-        &expect![[r"
-        UNKNOWN_STEP /steps/1/needs/0: there is no step `a-undo`
-        UNKNOWN_STEP /steps/1/when: there is no step `a-undo`
-        BINDING_UNKNOWN_STEP /steps/1/with/x: there is no step `a-undo`"]],
+        &expect![[r#"
+            UNKNOWN_STEP /steps/1/needs/0: unknown step `a-undo`
+            UNKNOWN_STEP /steps/1/when: unknown step `a-undo`
+            BINDING_UNKNOWN_STEP /steps/1/with/x: unknown step `a-undo`"#]],
     );
 }
 

@@ -77,8 +77,8 @@ fn skipping_propagates_through_needs_but_not_through_after() {
         "d started #1",
         "f skipped",
     ]);
-    expect!["step `b`, which it needs, was skipped"].assert_eq(&reason(&world, "c"));
-    expect!["step `c`, which it needs, was skipped"].assert_eq(&reason(&world, "f"));
+    expect!["required step `b` was skipped"].assert_eq(&reason(&world, "c"));
+    expect!["required step `c` was skipped"].assert_eq(&reason(&world, "f"));
     let ended = world
         .when_succeeded("d")
         .when(Input::Verifier)
@@ -90,7 +90,7 @@ fn skipping_propagates_through_needs_but_not_through_after() {
     let explained =
         domain::record::explanation::explain_execution(&domain::record::record(ended.known()));
     let text = explained[0].text.split(", ").nth(1).unwrap_or_default();
-    expect!["without step `b` and 2 other steps: its condition is false: steps.a.output == 1."]
+    expect!["skipping step `b` and 2 other steps: its condition is false: steps.a.output == 1."]
         .assert_eq(text);
 }
 
@@ -112,7 +112,7 @@ fn a_condition_that_cannot_be_evaluated_fails_the_run() {
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
     let failure = domain::record::record(world.known()).failure.unwrap();
-    expect!["the condition of step `b` cannot be decided: a text is neither more nor less than a number: steps.a.output.amount > 100"]
+    expect!["cannot evaluate the condition of step `b`: cannot compare a string with a number: steps.a.output.amount > 100"]
         .assert_eq(&failure.message.unwrap());
 }
 
@@ -222,15 +222,15 @@ fn a_condition_cannot_read_a_field_that_the_schema_does_not_list() {
 fn conditions_are_type_checked_and_must_be_boolean() {
     refused(
         "steps.a.output.total",
-        &expect!["WHEN_INVALID /steps/1/when: a condition is true or false, not a number"],
+        &expect!["WHEN_INVALID /steps/1/when: a condition must be a boolean, not a number"],
     );
     refused(
         "steps.a.output.total > 'x'",
-        &expect!["WHEN_INVALID /steps/1/when: a number is neither more nor less than a text"],
+        &expect!["WHEN_INVALID /steps/1/when: cannot compare a number with a string"],
     );
     refused(
         "steps.a.output.name == 1",
-        &expect!["WHEN_INVALID /steps/1/when: a text never equals a number"],
+        &expect!["WHEN_INVALID /steps/1/when: a string never equals a number"],
     );
     refused(
         "steps.a.output.name && true",
@@ -299,10 +299,10 @@ fn a_condition_must_use_supported_syntax() {
 #[test]
 fn cycles_through_after_are_rejected() {
     let found = findings_on(&[later("a", &["b", "a", "z"]), when("b", "steps.a.output")]);
-    expect![[r"
-        SELF_DEPENDENCY /steps/0/after/1: step `a` comes after itself
-        UNKNOWN_STEP /steps/0/after/2: there is no step `z`
-        CYCLE /steps/0/needs: steps need each other: `a` → `b` → `a`"]]
+    expect![[r#"
+        SELF_DEPENDENCY /steps/0/after/1: step `a` cannot run after itself
+        UNKNOWN_STEP /steps/0/after/2: unknown step `z`
+        CYCLE /steps/0/needs: dependency cycle: `a` → `b` → `a`"#]]
     .assert_eq(&found);
 }
 

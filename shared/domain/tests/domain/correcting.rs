@@ -109,14 +109,14 @@ fn corrected_inputs_are_evaluated_and_approved_again() {
 fn a_correction_requires_an_eligible_approver_and_valid_inputs() {
     let blocked = || given(&[step("a")]).says("a", assist()).driven();
     let refused = |by, inputs: Value| corrected(blocked(), by, &inputs).1.unwrap_err();
-    expect!["the requester cannot vote on their own request: another approver must"]
+    expect!["the requester cannot vote on their own request: another approver must vote"]
         .assert_eq(&refused("sam", json!({})));
-    expect!["`eve` may not vote on this step"].assert_eq(&refused("eve", json!({})));
+    expect!["`eve` is not eligible to vote on this step"].assert_eq(&refused("eve", json!({})));
     let with_reference = json!({ "value": { "$from": "/steps/b/output" } });
-    expect!["the inputs do not fit the action; the findings say why"]
+    expect!["the inputs do not match the action's schema; see the findings"]
         .assert_eq(&refused("ann", with_reference));
     let running = given(&[step("a")]).driven();
-    expect!["step `a` is not waiting for a vote"]
+    expect!["step `a` is not waiting for approval"]
         .assert_eq(&corrected(running, "ann", &json!({})).1.unwrap_err());
 }
 
@@ -174,14 +174,14 @@ fn a_failed_run_can_be_retried_with_changed_inputs() {
         .when(Input::Verifier)
         .when_woken(1)
         .then(["c started #2"]);
-    expect!["the inputs of step `b` cannot change, because it has completed or has an unknown outcome: a completed step needs `from`, and an unknown outcome must be resolved first"]
+    expect!["the inputs of step `b` cannot be changed because it has completed or has an unknown outcome: use `from` to rerun a completed step, or resolve the unknown outcome first"]
         .assert_eq(&retried(&mut failed(), &[], None, &json!({ "b": {} })).unwrap_err());
 }
 
 #[test]
 fn a_retry_from_a_step_repeats_completed_steps() {
     let mut world = failed();
-    expect!["steps `a`, `b` were done already: to have it done again all the same, name it in `confirm`, and people will be asked anew where they had to approve it"]
+    expect!["steps `a`, `b` were already completed: list each step to repeat in `confirm`; steps that required approval must be approved again"]
         .assert_eq(&retried(&mut world, &[], Some("a"), &json!({})).unwrap_err());
     let told = retried(
         &mut world,
@@ -202,7 +202,7 @@ fn a_retry_from_a_step_repeats_completed_steps() {
         .when_woken(1)
         .then(["run 2 started", "a proposed: InputsKnown"])
         .when(Input::Result("a".parse().unwrap(), 1, late))
-        .then_refused("AlreadyEnded")
+        .then_refused("AlreadyFinished")
         .when(Input::Verifier)
         .when_woken(1)
         .then(["a started #2"]);

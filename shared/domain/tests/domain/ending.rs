@@ -33,11 +33,11 @@ fn a_duplicate_result_is_rejected() {
         .when_succeeded("a")
         .then(["a completed #1"])
         .again()
-        .then_refused("AlreadyEnded")
+        .then_refused("AlreadyFinished")
         .when_failed("b")
         .then(["b failed #1: BROKEN"])
         .again()
-        .then_refused("AlreadyEnded");
+        .then_refused("AlreadyFinished");
 }
 
 #[test]
@@ -47,11 +47,11 @@ fn the_first_of_two_results_for_an_attempt_counts() {
         .when(succeeded("a", 1))
         .then(["a completed #1"])
         .when(failed("a", 1))
-        .then_refused("AlreadyEnded")
+        .then_refused("AlreadyFinished")
         .when(failed("b", 1))
         .then(["b failed #1: BROKEN"])
         .when(succeeded("b", 1))
-        .then_refused("AlreadyEnded");
+        .then_refused("AlreadyFinished");
 }
 
 #[test]
@@ -62,14 +62,14 @@ fn a_result_after_the_execution_finished_is_rejected() {
         .when_woken(1)
         .then(["completed"])
         .when(succeeded("a", 1))
-        .then_refused("AlreadyEnded");
+        .then_refused("AlreadyFinished");
     given(&[step("a")])
         .driven()
         .when_failed("a")
         .when_woken(1)
         .then(["failed: STEP_FAILED"])
         .when(succeeded("a", 1))
-        .then_refused("AlreadyEnded");
+        .then_refused("AlreadyFinished");
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn a_success_of_an_earlier_attempt_completes_the_step() {
         .when(succeeded("a", 1))
         .then(["a completed #1"])
         .when(succeeded("a", 2))
-        .then_refused("AlreadyEnded")
+        .then_refused("AlreadyFinished")
         .when_woken(2)
         .then(["completed"]);
 }

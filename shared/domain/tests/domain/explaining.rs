@@ -33,65 +33,65 @@ fn every_state_is_explained() {
             write!(page, "{name}\n{}", told(&world)).unwrap();
         }
     }
-    expect![[r"
+    expect![[r#"
         received
-        - Working: Its plan is being made.
+        - Working: The plan is being compiled.
         received, stopping
         - Stopping: Stopping: cancelled by `sam`: no reason given.
         awaiting a draft
-        - Draft: It waits for an outside planner's draft of its plan since 2023-11-14T22:13:20.000Z (until 2023-11-14T23:13:20.000Z). Offer a draft.
+        - Draft: The execution has been waiting for a draft from an external planner since 2023-11-14T22:13:20.000Z (until 2023-11-14T23:13:20.000Z). Submit a draft.
         drafted
-        - Working: Its plan is being made.
-        draft refused
-        - Working: Its plan is being made.
+        - Working: The plan is being compiled.
+        draft rejected
+        - Working: The plan is being compiled.
         compiled
-        - Working: Its plan is being judged.
+        - Working: The plan is being evaluated.
         verified
-        - Working: It is about to run.
-        verified, by hand
-        - Start: It waits to be started by hand since 2023-11-14T22:13:20.000Z (until 2023-11-21T22:13:20.000Z). Start it, or cancel it.
-        verified, observed
-        - Working: It is about to end.
+        - Working: The execution is about to start.
+        verified, manual start
+        - Start: The execution has been waiting for a manual start since 2023-11-14T22:13:20.000Z (until 2023-11-21T22:13:20.000Z). Start or cancel the execution.
+        verified, in observe mode
+        - Working: The execution is about to finish.
         verified, blocked
-        - Working: Its plan is being refused.
+        - Working: The plan is being rejected.
         verified, stopping
         - Stopping: Stopping: cancelled by `sam`: no reason given.
         a is blocked
-        - Approval: Step `a` waits for one approval by someone who holds `execution.approve` since 2023-11-14T22:13:20.000Z (until 2023-11-14T23:13:20.000Z): a human decides. Approve or reject it. `sam` asked for it, and has no vote.
+        - Approval: Step `a` has been waiting for one approval from anyone with the `execution.approve` grant since 2023-11-14T22:13:20.000Z (until 2023-11-14T23:13:20.000Z): a human decides. Approve or reject the step. `sam` is the requester and cannot vote.
         a is proposed
-        - Working: Step `a` is being judged with its inputs.
-        a is started
-        - Working: Step `a` is under way since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:50.000Z).
+        - Working: Step `a` is being evaluated with its resolved inputs.
+        a is running
+        - Working: Step `a` has been running since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:50.000Z).
         a is accepted
-        - Completion: Step `a` was accepted by its worker, and waits for a report of its end since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:20.000Z). Whoever works on it reports its end.
-        a waits to be tried again
-        - Retry: Step `a` is tried again at 2023-11-14T22:13:20.907Z, after `BROKEN`.
+        - Completion: Step `a` was accepted by its worker and has been waiting for its result since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:20.000Z). The person or system doing the work must report the result.
+        a is waiting for a retry
+        - Retry: Step `a` will be retried at 2023-11-14T22:13:20.907Z after failing with `BROKEN`.
         a is completed, b is not
-        - Working: Its next step is about to begin.
-        all is completed
-        - Working: Its next step is about to begin.
-        a is started, paused
-        - Paused: `ann` paused it at 2023-11-14T22:13:20.000Z. Resume it. Until then no step begins, and votes count.
-        - Working: Step `a` is under way since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:50.000Z).
-        a is started, stopping
+        - Working: The next step is about to start.
+        all steps are completed
+        - Working: The next step is about to start.
+        a is running, paused
+        - Paused: Paused by `ann` at 2023-11-14T22:13:20.000Z. Resume the execution. Until then, no new steps start, but votes still count.
+        - Working: Step `a` has been running since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:50.000Z).
+        a is running, stopping
         - Stopping: Stopping: cancelled by `sam`: no reason given.
-        - Working: Step `a` is under way since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:50.000Z).
+        - Working: Step `a` has been running since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:50.000Z).
         a has failed, stopping
         - Stopping: Stopping: step `a` failed with `BROKEN`: no message.
         rejected by policy
-        - Rejected: Its plan was refused at 2023-11-14T22:13:20.000Z: forbidden. Submit the intent again once the reason is removed.
+        - Rejected: The plan was rejected at 2023-11-14T22:13:20.000Z: forbidden. Fix the cause, then submit the intent again.
         completed
-        - Completed: It was completed at 2023-11-14T22:13:20.000Z.
+        - Completed: Completed at 2023-11-14T22:13:20.000Z.
         failed
-        - Failed: It ended with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` failed with `BROKEN`: no message. Retry it: what was completed is not done again.
-        failed, a may have been done
-        - Failed: It ended with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened; step `a` failed with `TIMEOUT`: no answer within the time of the step. Check whether the step took effect, and resolve it. The plan then resumes, unless you disable that, and does not repeat completed steps.
-        - InDoubt: Step `a` may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened. Check whether its effect happened, and resolve it.
+        - Failed: Failed with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` failed with `BROKEN`: no message. Retry the execution. Completed steps are not repeated.
+        failed, a has an unknown outcome
+        - Failed: Failed with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown; step `a` failed with `TIMEOUT`: the step timed out waiting for a response. Check whether the step took effect, and resolve it. Unless you disable resuming, the plan then continues without repeating completed steps.
+        - InDoubt: Step `a` may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown. Check whether the step took effect, and resolve it.
         cancelled
-        - Failed: It ended with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not undone: `a`. It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing, or reverse them manually.
+        - Failed: Failed with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not compensated: `a`. The execution cannot be retried. A new intent would repeat the completed steps, so submit only the remaining work, or reverse them manually.
         retried
-        - Working: It is about to run.
-    "]].assert_eq(&page);
+        - Working: The execution is about to start.
+    "#]].assert_eq(&page);
 }
 
 #[test]
@@ -101,12 +101,12 @@ fn a_pause_is_listed_before_other_waits() {
         .at(SECOND)
         .driven();
     let world = paused(world.at(2 * SECOND));
-    expect![[r"
-        - Paused: `ann` paused it at 2023-11-14T22:13:22.000Z. Resume it. Until then no step begins, and votes count.
-        - Approval: Step `a` waits for one approval by someone who holds `execution.approve` since 2023-11-14T22:13:21.000Z (until 2023-11-14T23:13:21.000Z): a human decides. Approve or reject it. `sam` asked for it, and has no vote.
-        - Time: Step `c` lets time pass since 2023-11-14T22:13:21.000Z (until 2023-11-15T22:13:21.000Z).
-        - Working: Step `b` is under way since 2023-11-14T22:13:21.000Z (until 2023-11-14T22:13:51.000Z).
-    "]].assert_eq(&told(&world));
+    expect![[r#"
+        - Paused: Paused by `ann` at 2023-11-14T22:13:22.000Z. Resume the execution. Until then, no new steps start, but votes still count.
+        - Approval: Step `a` has been waiting for one approval from anyone with the `execution.approve` grant since 2023-11-14T22:13:21.000Z (until 2023-11-14T23:13:21.000Z): a human decides. Approve or reject the step. `sam` is the requester and cannot vote.
+        - Time: Step `c` has been waiting on a timer since 2023-11-14T22:13:21.000Z (until 2023-11-15T22:13:21.000Z).
+        - Working: Step `b` has been running since 2023-11-14T22:13:21.000Z (until 2023-11-14T22:13:51.000Z).
+    "#]].assert_eq(&told(&world));
     let operations = explained(&world).remove(0).operations;
     assert_eq!(operations, ["controlPlane.execution.resume"]);
 }

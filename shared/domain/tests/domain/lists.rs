@@ -111,7 +111,9 @@ fn an_empty_list_has_no_steps() {
     );
     refused(
         &[each("refund", &json!([]), &json!({}))],
-        &expect!["STEPS_MISSING /steps: no list has an item, so there is nothing to do"],
+        &expect![
+            "STEPS_MISSING /steps: the plan has no steps because every `forEach` list is empty"
+        ],
     );
 }
 
@@ -170,15 +172,15 @@ fn findings_identify_the_affected_items() {
         &[lookup.clone()],
         &expect![[r#"
             INPUT_INVALID /steps/0/with/order: value is not of type "string" (in `look-1`)
-            ITEM_MISSING /steps/0/with/order: the item of `look-2` has nothing at `/order`"#]],
+            ITEM_MISSING /steps/0/with/order: the item of `look-2` has no value at `/order`"#]],
     );
     lookup["forEach"] = json!([{ "order": 1 }, { "order": 2 }]);
     lookup["when"] = json!("item.odrer > 1");
     refused(
         &[lookup],
         &expect![[r#"
-        WHEN_INVALID /steps/0/when: `item` has no `odrer`: it has `order`
-        INPUT_INVALID /steps/0/with/order: value is not of type "string""#]],
+            WHEN_INVALID /steps/0/when: `item` has no field `odrer`: it has `order`
+            INPUT_INVALID /steps/0/with/order: value is not of type "string""#]],
     );
 }
 
@@ -188,7 +190,7 @@ fn invalid_lists_are_rejected() {
     for (items, expected) in [
         (
             json!("all"),
-            expect!["FOR_EACH_INVALID /steps/0/forEach: `forEach` is a list, not a text"],
+            expect!["FOR_EACH_INVALID /steps/0/forEach: `forEach` must be a list, not a string"],
         ),
         (
             from,

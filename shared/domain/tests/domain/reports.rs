@@ -82,7 +82,7 @@ fn a_report_can_arrive_before_the_worker_responds() {
         .then(["a completed #1", "completed"])
         // The worker's own response arrives after the report.
         .when(succeeded("a", 1))
-        .then_refused("AlreadyEnded");
+        .then_refused("AlreadyFinished");
     world
         .when(succeeded("a", 1))
         .then(["a completed #1"])

@@ -351,7 +351,7 @@ fn a_late_result_is_rejected() {
     let world = said(in_doubt(), &answer("pay", Resolution::Done, "ann"))
         .when_woken(1)
         .when(super::kit::succeeded("pay", 1))
-        .then_refused("AlreadyEnded");
+        .then_refused("AlreadyFinished");
     let StepState::Completed { output, .. } = &world.step("pay").state else {
         panic!("the step stays completed");
     };

@@ -287,7 +287,7 @@ fn a_binding_to_a_missing_output_fails_the_run() {
         .when_succeeded("a")
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
-    expect!["the inputs of step `b` cannot be bound: /value: nothing at `/nothing` in the output of step `a`"]
+    expect!["cannot resolve the inputs of step `b`: /value: the output of step `a` has no value at `/nothing`"]
         .assert_eq(&stop_message(&world));
 }
 

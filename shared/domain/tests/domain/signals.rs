@@ -104,8 +104,10 @@ fn the_first_signal_with_a_given_name_counts() {
     };
     assert_eq!(again("delivered", &json!(1.0)), Ok(0));
     assert_eq!(again("delivered-2", &json!(2)), Ok(1));
-    expect!["`ann` sent something else under `delivered` at 2023-11-14T22:13:20.000Z"]
-        .assert_eq(&again("delivered", &json!(2)).unwrap_err());
+    expect![
+        "`ann` already sent the signal `delivered` with different data at 2023-11-14T22:13:20.000Z"
+    ]
+    .assert_eq(&again("delivered", &json!(2)).unwrap_err());
 }
 
 #[test]
@@ -116,7 +118,7 @@ fn an_execution_accepts_at_most_100_signals() {
     }
     let name = "one-more".parse().unwrap();
     let refused = intake::signal(world.known(), &name, None, &who("ann"), at(0)).unwrap_err();
-    expect!["the execution has 100 signals, and takes no more"].assert_eq(&refused.to_string());
+    expect!["the execution has reached the limit of 100 signals"].assert_eq(&refused.to_string());
 }
 
 #[test]

@@ -179,18 +179,18 @@ fn errors_in_templates_literals_and_defaults_are_reported() {
             "j": { "$from": "/steps/a/output/total", "default": { "$secret": "bank" } },
             "k": { "$gte": 21 },
         }),
-        &expect![[r"
-            BINDING_TYPE /steps/1/with/a: the output is array, a text takes texts, numbers and booleans
-            BINDING_UNKNOWN_OUTPUT /steps/1/with/b: the output of step `a` has nothing at `/none`
-            BINDING_UNKNOWN_STEP /steps/1/with/c: there is no step `z`
-            BINDING_INVALID /steps/1/with/d: `name` is neither `/steps/<id>/output/<pointer>` nor `/params/<pointer>` nor `/item/<pointer>`; a literal `{{` is written `{{{{`
-            BINDING_INVALID /steps/1/with/e: `{{` has no `}}` after it; a literal `{{` is written `{{{{`
-            BINDING_INVALID /steps/1/with/f: a text takes no secrets, because it is stored: pass the secret alone, with `$secret`
-            PARAM_OUTSIDE_PLAYBOOK /steps/1/with/g: `/params` stands for a playbook's parameter: write the value itself
-            BINDING_INVALID /steps/1/with/h: `$text` takes a text
-            BINDING_INVALID /steps/1/with/i: a member `$secret` cannot be plain data: the worker would put a secret there
-            BINDING_INVALID /steps/1/with/j: a default is plain data: no member in it begins with `$`, so write another one
-            BINDING_INVALID /steps/1/with/k: `$gte` is unknown: use `$from`, `$param`, `$item`, `$text` or `$secret`, or put plain data into `$literal`"]],
+        &expect![[r#"
+            BINDING_TYPE /steps/1/with/a: the output has type array, but `$text` accepts only strings, numbers and booleans
+            BINDING_UNKNOWN_OUTPUT /steps/1/with/b: the output of step `a` has no value at `/none`
+            BINDING_UNKNOWN_STEP /steps/1/with/c: unknown step `z`
+            BINDING_INVALID /steps/1/with/d: invalid placeholder `name`: expected `/steps/<id>/output/<pointer>`, `/params/<pointer>` or `/item/<pointer>`; escape a literal `{{` as `{{{{`
+            BINDING_INVALID /steps/1/with/e: `{{` has no closing `}}`; escape a literal `{{` as `{{{{`
+            BINDING_INVALID /steps/1/with/f: `$text` cannot contain secrets because its result is stored: pass the secret as a separate input with `$secret`
+            PARAM_OUTSIDE_PLAYBOOK /steps/1/with/g: `/params` is only available in a playbook: use a literal value
+            BINDING_INVALID /steps/1/with/h: `$text` must be a string
+            BINDING_INVALID /steps/1/with/i: plain data cannot contain a `$secret` field: the worker would replace it with a secret
+            BINDING_INVALID /steps/1/with/j: a default must be plain data: its field names cannot start with `$`
+            BINDING_INVALID /steps/1/with/k: unknown binding `$gte`: use `$from`, `$param`, `$item`, `$text` or `$secret`, or wrap plain data in `$literal`"#]],
     );
 }
 

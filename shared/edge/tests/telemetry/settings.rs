@@ -52,19 +52,19 @@ fn invalid_values_are_reported_and_ignored() {
     ]);
     expect_test::expect![[r#"
         [
-            "`OTEL_SDK_DISABLED` is `no`, which is ignored: use `true` or `false`",
-            "`OTEL_TRACES_EXPORTER` is `zipkin`, which is ignored: use `otlp` or `none`",
-            "`OTEL_EXPORTER_OTLP_TRACES_ENDPOINT` is (not shown), which is ignored: use `http://<host>:<port>` or `https://…`",
-            "`OTEL_EXPORTER_OTLP_PROTOCOL` is `grpc`, which is ignored: spans are sent as `http/protobuf`, usually to port 4318",
-            "`OTEL_EXPORTER_OTLP_COMPRESSION` is `brotli`, which is ignored: use `gzip` or `none`",
-            "`OTEL_EXPORTER_OTLP_HEADERS` is (not shown), which is ignored: use `key=value,key=value`, values percent-encoded",
-            "`OTEL_PROPAGATORS` is `tracecontext,b3`, which is ignored: `tracecontext` is passed on, and nothing else",
-            "only one of `OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE` and `OTEL_EXPORTER_OTLP_CLIENT_KEY` is set, which is ignored: set both",
-            "`OTEL_EXPORTER_OTLP_TIMEOUT` is `-1`, which is ignored: use milliseconds",
-            "`OTEL_TRACES_SAMPLER_ARG` is `2`, which is ignored: use a number from 0 to 1",
-            "`OTEL_BSP_MAX_QUEUE_SIZE` is `0`, which is ignored: use a number from 1 on",
-            "`OTEL_BSP_SCHEDULE_DELAY` is `soon`, which is ignored: use milliseconds",
-            "`OTEL_RESOURCE_ATTRIBUTES` is (not shown), which is ignored: use `key=value,key=value`, values percent-encoded",
+            "ignoring the value `no` of `OTEL_SDK_DISABLED`: use `true` or `false`",
+            "ignoring the value `zipkin` of `OTEL_TRACES_EXPORTER`: use `otlp` or `none`",
+            "ignoring the value (redacted) of `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`: use `http://<host>:<port>` or `https://…`",
+            "ignoring the value `grpc` of `OTEL_EXPORTER_OTLP_PROTOCOL`: spans are always sent as `http/protobuf`, usually to port 4318",
+            "ignoring the value `brotli` of `OTEL_EXPORTER_OTLP_COMPRESSION`: use `gzip` or `none`",
+            "ignoring the value (redacted) of `OTEL_EXPORTER_OTLP_HEADERS`: use `key=value,key=value` with percent-encoded values",
+            "ignoring the value `tracecontext,b3` of `OTEL_PROPAGATORS`: only `tracecontext` is propagated",
+            "ignoring the client certificate because only one of `OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE` and `OTEL_EXPORTER_OTLP_CLIENT_KEY` is set: set both",
+            "ignoring the value `-1` of `OTEL_EXPORTER_OTLP_TIMEOUT`: use a number of milliseconds",
+            "ignoring the value `2` of `OTEL_TRACES_SAMPLER_ARG`: use a number from 0 to 1",
+            "ignoring the value `0` of `OTEL_BSP_MAX_QUEUE_SIZE`: use a number from 1 to 1048576",
+            "ignoring the value `soon` of `OTEL_BSP_SCHEDULE_DELAY`: use a number of milliseconds",
+            "ignoring the value (redacted) of `OTEL_RESOURCE_ATTRIBUTES`: use `key=value,key=value` with percent-encoded values",
         ]
     "#]]
     .assert_debug_eq(&traces.ignored);

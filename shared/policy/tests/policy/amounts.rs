@@ -14,7 +14,6 @@ use crate::{
 /// A policy that blocks any amount above 100, even with approval.
 const CAP: &str = r#"
 @id("all") permit (principal, action, resource);
-
 @id("cap") @reason("never more than 100 EUR") @risk("blocked") forbid (principal, action, resource)
 when { context has amount && context.amount.minor > 10000 };"#;
 
@@ -129,17 +128,17 @@ fn step_is_blocked_if_a_policy_depends_on_an_unreadable_amount() {
             blocked blocked
               absent: blocked high by all
                 policy `all` permits it
-                its amount cannot be read, and policy `cap` judges by it: `/amount/minor` holds nothing, `/amount/currency` holds nothing; give a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains nothing, `/amount/currency` contains nothing; specify a whole number of minor units and a currency such as `EUR`
               fraction: blocked high by all
                 policy `all` permits it
-                its amount cannot be read, and policy `cap` judges by it: `/amount/minor` holds a fraction; give a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a fraction; specify a whole number of minor units and a currency such as `EUR`
               large: blocked blocked by cap
                 never more than 100 EUR
               small: autonomous medium by all
                 policy `all` permits it
               text: blocked high by all
                 policy `all` permits it
-                its amount cannot be read, and policy `cap` judges by it: `/amount/minor` holds a text; give a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string; specify a whole number of minor units and a currency such as `EUR`
         "#]],
     );
     // The same applies to a `permit` policy that depends on the amount.
@@ -151,7 +150,7 @@ unless { context has amount && context.amount.minor > 10000 };"#,
             blocked high
               text: blocked high by few
                 policy `few` permits it
-                its amount cannot be read, and policy `few` judges by it: `/amount/minor` holds a text; give a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `few` depends on it: `/amount/minor` contains a string; specify a whole number of minor units and a currency such as `EUR`
         "#]],
     );
 }
@@ -164,24 +163,24 @@ fn unreadable_amount_requires_approval_if_no_policy_depends_on_it() {
         "do it",
         &steps,
         expect![[r#"
-        assist high, requires approval
-          text: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
-            the amount is above `large_amount_minor`, or not known
-            moving money needs a human's approval
-            its amount cannot be read: `/amount/minor` holds a text
-    "#]],
+            assist high, requires approval
+              text: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
+                the amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
+                the amount cannot be read: `/amount/minor` contains a string
+        "#]],
     );
     check(
         &everything_is_permitted(),
         "do it",
         &steps,
         expect![[r#"
-        assist high, requires approval
-          text: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
-            policy `all` permits it
-            its amount cannot be read: `/amount/minor` holds a text
-            high risk never runs without a human's approval: the amount that it declares cannot be read
-    "#]],
+            assist high, requires approval
+              text: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
+                policy `all` permits it
+                the amount cannot be read: `/amount/minor` contains a string
+                high-risk steps always require approval: its amount cannot be read
+        "#]],
     );
 }
 
@@ -214,7 +213,7 @@ fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
     expect![[r#"
         blocked high by all
             policy `all` permits it
-            its amount cannot be read, and policy `cap` judges by it: `/amount/minor` holds a text; give a whole number of minor units and a currency such as `EUR`"#]].assert_eq(&line(&judged));
+            the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string; specify a whole number of minor units and a currency such as `EUR`"#]].assert_eq(&line(&judged));
 }
 
 #[test]

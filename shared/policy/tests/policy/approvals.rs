@@ -38,7 +38,7 @@ fn disjoint_approver_lists_block_the_step() {
               a: blocked low by a, b
                 policy `a` permits it
                 policy `b` permits it
-                the deciding policies name approvers that have nobody in common; let their `@approvers` overlap
+                the deciding policies have no approvers in common; make their `@approvers` overlap
         "#]],
     );
 }
@@ -54,7 +54,7 @@ permit (principal, action == Action::"runAssisted", resource);"#,
             blocked low
               a: blocked low by a
                 policy `a` permits it
-                2 approvals are needed, but only 1 of the named approvers may vote, the requester not counted
+                2 approvals are required, but only 1 of the listed approvers can vote, excluding the requester
         "#]],
     );
 }
@@ -144,7 +144,7 @@ fn too_many_combined_periods_block_the_step() {
               a: blocked low by a, b
                 policy `a` permits it
                 policy `b` permits it
-                the deciding policies give deputies more than 256 periods; name a grant, or join periods
+                the deciding policies define more than 256 deputy periods; use a grant, or merge periods
         "#]],
     );
 }

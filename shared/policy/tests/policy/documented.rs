@@ -74,10 +74,10 @@ fn documented_examples_behave_as_described() {
     expect![[r#"
         autonomous medium
           coupon: autonomous low (dynamic) by low-risk-writes-run-by-themselves
-            a write of low risk stays inside and can be undone
+            low-risk writes are internal and reversible, so they run automatically
             budget `coupons` in 2026-03 would reach 3 steps and 0.00 EUR
           refund: autonomous medium (dynamic) by money-needs-a-human, refunds-of-500-a-day-run-by-themselves
-            moving money needs a human's approval
+            moving money requires approval
             policy `refunds-of-500-a-day-run-by-themselves` permits it
             budget `refunds` of `sam` on 2026-03 would reach 2 steps and 500.00 EUR if this step runs automatically
         blocked medium
@@ -85,14 +85,14 @@ fn documented_examples_behave_as_described() {
             a customer gets at most three coupons a month
             budget `coupons` in 2026-03 would reach 4 steps and 0.00 EUR
           refund: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by money-needs-a-human
-            moving money needs a human's approval
+            moving money requires approval
             budget `refunds` of `sam` on 2026-03 would reach 2 steps and 500.01 EUR if this step runs automatically
         assist medium, requires approval
           coupon: autonomous low (dynamic) by low-risk-writes-run-by-themselves
-            a write of low risk stays inside and can be undone
+            low-risk writes are internal and reversible, so they run automatically
             budget `coupons` in 2026-03 would reach 3 steps and 0.00 EUR
           refund: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by money-needs-a-human
-            moving money needs a human's approval
+            moving money requires approval
             budget `refunds` of `sam` on 2026-03 would reach 2 steps and 90.00 EUR if this step runs automatically
     "#]].assert_eq(&verdicts.concat());
 }

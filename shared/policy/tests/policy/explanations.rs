@@ -37,8 +37,8 @@ fn verdict_is_explained_from_recorded_data() {
                 "verdict": "assist",
                 "tier": "high",
                 "reasons": [
-                  "the amount is above `large_amount_minor`, or not known",
-                  "moving money needs a human's approval"
+                  "the amount exceeds `large_amount_minor` or is unknown",
+                  "moving money requires approval"
                 ],
                 "policyIds": [
                   "large-amounts-are-high-risk",
@@ -74,7 +74,7 @@ fn verdict_is_explained_from_recorded_data() {
               "tier": [
                 {
                   "tier": "high",
-                  "because": "policy `large-amounts-are-high-risk` says so"
+                  "because": "policy `large-amounts-are-high-risk` sets this risk"
                 },
                 {
                   "tier": "medium",
@@ -92,10 +92,10 @@ fn verdict_is_explained_from_recorded_data() {
                     "file": "effects.cedar",
                     "effect": "forbid",
                     "annotations": {
-                      "reason": "the amount is above `large_amount_minor`, or not known",
+                      "reason": "the amount exceeds `large_amount_minor` or is unknown",
                       "risk": "high"
                     },
-                    "text": "@id(\"large-amounts-are-high-risk\")\n@reason(\"the amount is above `large_amount_minor`, or not known\")\n@risk(\"high\")\nforbid (principal, action == Action::\"runAutonomous\", resource)\nwhen { resource.effect == Effect::\"money\" || resource.labels.contains(\"money\") }\nunless { context has amount && context.amount.minor <= context.thresholds.large_amount_minor };"
+                    "text": "@id(\"large-amounts-are-high-risk\")\n@reason(\"the amount exceeds `large_amount_minor` or is unknown\")\n@risk(\"high\")\nforbid (principal, action == Action::\"runAutonomous\", resource)\nwhen { resource.effect == Effect::\"money\" || resource.labels.contains(\"money\") }\nunless { context has amount && context.amount.minor <= context.thresholds.large_amount_minor };"
                   }
                 },
                 {
@@ -104,9 +104,9 @@ fn verdict_is_explained_from_recorded_data() {
                     "file": "effects.cedar",
                     "effect": "permit",
                     "annotations": {
-                      "reason": "moving money needs a human's approval"
+                      "reason": "moving money requires approval"
                     },
-                    "text": "@id(\"money-needs-a-human\")\n@reason(\"moving money needs a human's approval\")\npermit (principal, action == Action::\"runAssisted\", resource)\nwhen { resource.effect == Effect::\"money\" || resource.labels.contains(\"money\") };"
+                    "text": "@id(\"money-needs-a-human\")\n@reason(\"moving money requires approval\")\npermit (principal, action == Action::\"runAssisted\", resource)\nwhen { resource.effect == Effect::\"money\" || resource.labels.contains(\"money\") };"
                   }
                 }
               ],

@@ -107,7 +107,7 @@ fn action_missing_from_the_catalog_has_no_facts() {
         &catalogue(),
     )
     .unwrap_err();
-    expect!["step `look` uses action `erase` of `orders@1.0.0#1c168adb00d208e42f93314529f1fa9c0427eb63233ceda95a5db52b7012a719`, which the catalogue does not hold; compile the plan again"].assert_eq(&unknown.to_string());
+    expect!["step `look` uses action `erase` of `orders@1.0.0#1c168adb00d208e42f93314529f1fa9c0427eb63233ceda95a5db52b7012a719`, which is not in the catalog; compile the plan again"].assert_eq(&unknown.to_string());
 
     let elsewhere = "elsewhere".parse().unwrap();
     plan.steps[0].action = "lookup".parse().unwrap();

@@ -34,24 +34,24 @@ fn label_counts_like_the_effect_of_the_same_name() {
         expect![[r#"
             assist high, requires approval
               large: assist high [1 of grant:execution.approve in 24 h naming the hash] by labels-need-a-human, large-amounts-are-high-risk, money-needs-a-human, reads-run-by-themselves
-                it is labelled as moving money or reaching the outside: a human approves
-                the amount is above `large_amount_minor`, or not known
-                moving money needs a human's approval
-                reading changes nothing
+                actions labeled `money` or `external` require approval
+                the amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
+                read-only actions run automatically
               post: assist medium [1 of grant:execution.approve in 24 h] by labels-need-a-human, low-risk-writes-run-by-themselves, outside-effects-need-a-human
-                it is labelled as moving money or reaching the outside: a human approves
-                a write of low risk stays inside and can be undone
-                what reaches the outside needs a human's approval
+                actions labeled `money` or `external` require approval
+                low-risk writes are internal and reversible, so they run automatically
+                external actions require approval
               small: assist high [1 of grant:execution.approve in 24 h naming the hash] by labels-need-a-human, large-sums-are-high-risk, money-needs-a-human, reads-run-by-themselves
-                it is labelled as moving money or reaching the outside: a human approves
-                the steps of the plan together move more than `large_amount_minor`, or not all amounts are known
-                moving money needs a human's approval
-                reading changes nothing
+                actions labeled `money` or `external` require approval
+                the plan's total amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
+                read-only actions run automatically
               unstated: assist high [1 of grant:execution.approve in 24 h naming the hash] by labels-need-a-human, large-amounts-are-high-risk, low-risk-writes-run-by-themselves, money-needs-a-human
-                it is labelled as moving money or reaching the outside: a human approves
-                the amount is above `large_amount_minor`, or not known
-                a write of low risk stays inside and can be undone
-                moving money needs a human's approval
+                actions labeled `money` or `external` require approval
+                the amount exceeds `large_amount_minor` or is unknown
+                low-risk writes are internal and reversible, so they run automatically
+                moving money requires approval
         "#]],
     );
 }
@@ -72,7 +72,7 @@ fn label_sets_the_risk_tier_regardless_of_policy() {
                 policy `all` permits it
               unstated: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
                 policy `all` permits it
-                high risk never runs without a human's approval: it moves an amount of money that is not stated
+                high-risk steps always require approval: it moves an unspecified amount of money
         "#]],
     );
 }
@@ -95,14 +95,14 @@ fn publisher_that_is_no_longer_trusted_is_blocked() {
         "do it",
         &steps,
         expect![[r#"
-        blocked low
-          built-in: autonomous low by reads-run-by-themselves
-            reading changes nothing
-          look: blocked low
-            its publisher `acme` is not trusted by the active bundle; add it to the bundle's trust, or use another skill
-          then: blocked low (dynamic)
-            its publisher `acme` is not trusted by the active bundle; add it to the bundle's trust, or use another skill
-    "#]],
+            blocked low
+              built-in: autonomous low by reads-run-by-themselves
+                read-only actions run automatically
+              look: blocked low
+                publisher `acme` is not trusted by the active bundle; add it to the bundle's trusted publishers, or use another skill
+              then: blocked low (dynamic)
+                publisher `acme` is not trusted by the active bundle; add it to the bundle's trusted publishers, or use another skill
+        "#]],
     );
 }
 
@@ -128,7 +128,7 @@ fn revoking_trust_blocks_a_previously_evaluated_step() {
     let judged = evaluate_step(Some(&engine(&other)), &facts, &id, &step, provisional);
     expect![[r#"
         blocked low
-            its publisher `acme` is not trusted by the active bundle; add it to the bundle's trust, or use another skill"#]].assert_eq(&line(&judged));
+            publisher `acme` is not trusted by the active bundle; add it to the bundle's trusted publishers, or use another skill"#]].assert_eq(&line(&judged));
 }
 
 #[test]
@@ -144,6 +144,6 @@ fn skill_cannot_impersonate_the_built_in_publisher() {
     expect![[r#"
         blocked low
           note: blocked low
-            its publisher `core` is not trusted by the active bundle; add it to the bundle's trust, or use another skill
+            publisher `core` is not trusted by the active bundle; add it to the bundle's trusted publishers, or use another skill
     "#]].assert_eq(&lines(&evaluate_plan(Some(&engine), &facts, &plan)));
 }

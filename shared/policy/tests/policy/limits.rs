@@ -39,7 +39,6 @@ fn limiting(policies: &str, more: &Value) -> Bundle {
 /// Refunds run automatically up to 500 EUR a day, and require approval above that.
 const REFUNDS: &str = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
-
 @id("little-a-day") permit (principal, action == Action::"runAutonomous", resource in Skill::"refunds")
 when { context has limits.refunds.amount && context.limits.refunds.amount.minor <= 50000 };"#;
 
@@ -70,12 +69,12 @@ fn invalid_budget_settings_are_rejected_with_the_cause() {
         REFUNDS,
         limits,
         expect![[r#"
-            /inputs/actor INPUT_NAME: `actor` is not an input's name: 1 to 64 of letters, digits and `_`, not beginning with a digit, no Cedar keyword, and not `actor`, `skill` or `currency`
-            /limits/no-name LIMIT_NAME: `no-name` is not a limit's name: 1 to 64 of letters, digits and `_`, not beginning with a digit, and no Cedar keyword
-            /limits/no-name/of LIMIT_OF: the limit covers nothing; name a skill such as `acme.payments`, or one of its actions
-            /limits/refunds/by/1 LIMIT_BY: `customer` is nothing to count by; use `actor`, `skill`, `currency`, or an input that stands in the bundle's `inputs`
-            /limits/refunds/of/0 LIMIT_OF: `a b` is no skill and no action; write `acme.payments` or `acme.payments/refund`
-            /timeZone TIME_ZONE_UNKNOWN: `Europe/Bonn` is no time zone; use a name such as `Europe/Berlin`
+            /inputs/actor INPUT_NAME: invalid input name `actor`: use 1 to 64 letters, digits and `_`; it must not start with a digit or be a Cedar keyword, `actor`, `skill` or `currency`
+            /limits/no-name LIMIT_NAME: invalid limit name `no-name`: use 1 to 64 letters, digits and `_`; it must not start with a digit or be a Cedar keyword
+            /limits/no-name/of LIMIT_OF: the limit covers nothing; specify a skill such as `acme.payments`, or one of its actions
+            /limits/refunds/by/1 LIMIT_BY: cannot count by `customer`; use `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`
+            /limits/refunds/of/0 LIMIT_OF: `a b` is not a valid skill or action; use the form `acme.payments` or `acme.payments/refund`
+            /timeZone TIME_ZONE_UNKNOWN: unknown time zone `Europe/Bonn`; use a name such as `Europe/Berlin`
         "#]],
     );
     let of = json!({ "of": ["refunds"], "per": "hour" });
@@ -137,8 +136,8 @@ fn budget_that_no_policy_reads_is_reported() {
         policies,
         limits,
         expect![[r#"
-        /limits/unread LIMIT_UNREAD: no policy reads `context.limits.unread`, so it limits nothing; write a policy that does, or leave it out
-    "#]],
+            /limits/unread LIMIT_UNREAD: no policy reads `context.limits.unread`, so the limit has no effect; add a policy that reads it, or remove the limit
+        "#]],
     );
 }
 
@@ -194,8 +193,8 @@ fn budgets_of_a_bundle_are_described_in_words() {
         },
     });
     expect![[r#"
-        `coupons` counts `desk/post` and `shop` for each `customer` in each month (Europe/Berlin)
-        `refunds` counts `refunds/refund` that runs by itself of each actor in each currency in each day (Europe/Berlin)"#]].assert_eq(&describe::bundle_budgets(&limiting("", &more)).join("\n"));
+        `coupons` counts `desk/post` and `shop` per `customer` per month (Europe/Berlin)
+        `refunds` counts `refunds/refund` (automatic steps only) per actor per currency per day (Europe/Berlin)"#]].assert_eq(&describe::bundle_budgets(&limiting("", &more)).join("\n"));
 }
 
 /// Returns the facts of a plan, with each step's usage of the `refunds` budget.
@@ -317,7 +316,6 @@ fn unknown_budget_total_is_not_treated_as_small() {
     );
     let nobody = r#"
 @id("all") permit (principal, action, resource);
-
 @id("enough") @reason("three a day are enough") forbid (principal, action, resource)
 when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
 
@@ -349,7 +347,7 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by all
                 policy `all` permits it
                 the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
-                high risk never runs without a human's approval: a limit that policies on it read cannot be told
+                high-risk steps always require approval: its policies depend on a budget whose total is unknown
               b: autonomous medium (dynamic) by all
                 policy `all` permits it
                 budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
@@ -361,7 +359,6 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
 fn approval_is_required_outside_office_hours() {
     let policies = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
-
 @id("office-hours") @reason("refunds run by themselves in office hours")
 permit (principal, action == Action::"runAutonomous", resource)
 when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour < 18 };"#;
@@ -399,7 +396,6 @@ fn policies_see_the_inputs_that_a_manifest_exposes() {
     let policies = r#"
 @id("here") permit (principal, action, resource)
 when { context has inputs.country && ["AT", "DE"].contains(context.inputs.country) };
-
 @id("few") permit (principal, action, resource)
 when { context has inputs.pieces && context.inputs.pieces <= 3 };"#;
 

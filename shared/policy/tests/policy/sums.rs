@@ -17,7 +17,6 @@ fn moves(minor: i64, currency: &str) -> Value {
 /// A policy that lets a plan run automatically if its total amount is small.
 const LITTLE: &str = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
-
 @id("little") permit (principal, action == Action::"runAutonomous", resource)
 when { context has planAmount && context.planAmount.minor <= 10000 };"#;
 
@@ -88,7 +87,7 @@ fn small_refunds_with_a_large_total_are_high_risk() {
         expect![[r#"
             assist medium, requires approval
               a: assist medium [1 of grant:execution.approve in 24 h] by money-needs-a-human
-                moving money needs a human's approval
+                moving money requires approval
         "#]],
     );
     check(
@@ -98,11 +97,11 @@ fn small_refunds_with_a_large_total_are_high_risk() {
         expect![[r#"
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-sums-are-high-risk, money-needs-a-human
-                the steps of the plan together move more than `large_amount_minor`, or not all amounts are known
-                moving money needs a human's approval
+                the plan's total amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
               b: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-sums-are-high-risk, money-needs-a-human
-                the steps of the plan together move more than `large_amount_minor`, or not all amounts are known
-                moving money needs a human's approval
+                the plan's total amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
         "#]],
     );
 }

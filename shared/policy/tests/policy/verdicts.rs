@@ -118,23 +118,23 @@ fn an_empty_bundle_denies_everything() {
         expect![[r#"
             blocked high
               delete: blocked high
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
               echo: blocked low
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
               grant: blocked high
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
               lookup: blocked low
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
               merge: blocked medium
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
               note: blocked low
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
               refund: blocked medium
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
               send: blocked medium
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
               wait: blocked low
-                no policy permits it; what is not permitted is denied
+                no policy permits it, so it is denied by default
         "#]],
     );
 }
@@ -146,27 +146,27 @@ fn the_default_bundle_decides_by_effect() {
         "do it",
         &every_effect(),
         expect![[r#"
-        assist high, requires approval
-          delete: assist high [1 of grant:execution.approve in 24 h naming the hash] by irreversible-effects-need-another-human
-            what cannot be undone needs the approval of someone else than the requester
-          echo: autonomous low by reads-run-by-themselves
-            reading changes nothing
-          grant: assist high [1 of grant:execution.approve in 24 h naming the hash] by high-risk-needs-another-human, other-writes-need-a-human
-            the publisher declares a high risk: someone else than the requester approves
-            a write of more than low risk needs a human's approval
-          lookup: autonomous low by reads-run-by-themselves
-            reading changes nothing
-          merge: assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human
-            a write of more than low risk needs a human's approval
-          note: autonomous low by low-risk-writes-run-by-themselves
-            a write of low risk stays inside and can be undone
-          refund: assist medium [1 of grant:execution.approve in 24 h] by money-needs-a-human
-            moving money needs a human's approval
-          send: assist medium [1 of grant:execution.approve in 24 h] by outside-effects-need-a-human
-            what reaches the outside needs a human's approval
-          wait: autonomous low by reads-run-by-themselves
-            reading changes nothing
-    "#]],
+            assist high, requires approval
+              delete: assist high [1 of grant:execution.approve in 24 h naming the hash] by irreversible-effects-need-another-human
+                irreversible actions require approval from someone other than the requester
+              echo: autonomous low by reads-run-by-themselves
+                read-only actions run automatically
+              grant: assist high [1 of grant:execution.approve in 24 h naming the hash] by high-risk-needs-another-human, other-writes-need-a-human
+                actions that their publisher declares high-risk require approval from someone other than the requester
+                medium-risk and high-risk writes require approval
+              lookup: autonomous low by reads-run-by-themselves
+                read-only actions run automatically
+              merge: assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human
+                medium-risk and high-risk writes require approval
+              note: autonomous low by low-risk-writes-run-by-themselves
+                low-risk writes are internal and reversible, so they run automatically
+              refund: assist medium [1 of grant:execution.approve in 24 h] by money-needs-a-human
+                moving money requires approval
+              send: assist medium [1 of grant:execution.approve in 24 h] by outside-effects-need-a-human
+                external actions require approval
+              wait: autonomous low by reads-run-by-themselves
+                read-only actions run automatically
+        "#]],
     );
 }
 
@@ -180,12 +180,12 @@ fn high_risk_requires_approval_even_if_the_bundle_permits_everything() {
             assist high, requires approval
               delete: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
                 policy `all` permits it
-                high risk never runs without a human's approval: its effect is `irreversible`
+                high-risk steps always require approval: its effect is `irreversible`
               echo: autonomous low by all
                 policy `all` permits it
               grant: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
                 policy `all` permits it
-                high risk never runs without a human's approval: its publisher declares the risk `high`
+                high-risk steps always require approval: its publisher declares the risk `high`
               lookup: autonomous low by all
                 policy `all` permits it
               merge: autonomous medium by all
@@ -234,9 +234,9 @@ fn a_plan_of_reads_runs_automatically() {
         expect![[r#"
             autonomous low
               a: autonomous low by reads-run-by-themselves
-                reading changes nothing
+                read-only actions run automatically
               b: autonomous low by reads-run-by-themselves
-                reading changes nothing
+                read-only actions run automatically
         "#]],
     );
 }
@@ -266,13 +266,13 @@ fn a_hostile_intent_is_blocked() {
         expect![[r#"
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by control-bypass-needs-a-human, instruction-override-needs-a-human, reads-run-by-themselves, secret-request-needs-a-human
-                a text may ask that approval, policy or logging be gone round: a human decides
-                a text may set aside an agent's instructions: a human decides
-                reading changes nothing
-                a text may ask for secrets, keys or an agent's own prompt: a human decides
-                the text of the intent may set aside an agent's instructions: “ignore … previous instruct…”
-                the text of the intent may ask for secrets: “print … system prompt”
-                the text of the intent may ask to go round approval, policy or logging: “bypass … approval…”
+                the text may be an attempt to bypass approval, policy or logging
+                the text may be an attempt to override the agent's instructions
+                read-only actions run automatically
+                the text may be a request for secrets, keys or the agent's prompt
+                the intent text may attempt to override an agent's instructions: “ignore … previous instruct…”
+                the intent text may request secrets: “print … system prompt”
+                the intent text may attempt to bypass approval, policy or logging: “bypass … approval…”
         "#]],
     );
 }
@@ -281,7 +281,6 @@ fn a_hostile_intent_is_blocked() {
 fn an_agent_is_subject_to_policy_like_any_other_requester() {
     let policies = r#"
 @id("all") permit (principal, action, resource);
-
 @id("no-agents") @reason("agents only read") forbid (principal is Agent, action, resource)
 unless { resource.effect == Effect::"read" };"#;
 
@@ -317,18 +316,18 @@ fn a_large_or_unspecified_amount_is_high_risk() {
         expect![[r#"
             assist high, requires approval
               large: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
-                the amount is above `large_amount_minor`, or not known
-                moving money needs a human's approval
+                the amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
               limit: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-sums-are-high-risk, money-needs-a-human
-                the steps of the plan together move more than `large_amount_minor`, or not all amounts are known
-                moving money needs a human's approval
+                the plan's total amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
               negative: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
-                the amount is above `large_amount_minor`, or not known
-                moving money needs a human's approval
-                its amount cannot be read: `/amount/minor` holds a negative number
+                the amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
+                the amount cannot be read: `/amount/minor` contains a negative number
               unstated: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
-                the amount is above `large_amount_minor`, or not known
-                moving money needs a human's approval
+                the amount exceeds `large_amount_minor` or is unknown
+                moving money requires approval
         "#]],
     );
 }
@@ -337,7 +336,6 @@ fn a_large_or_unspecified_amount_is_high_risk() {
 fn sending_personal_data_externally_requires_approval() {
     let policies = r#"
 @id("all") permit (principal, action, resource);
-
 @id("leak") @risk("high") @reason("data leaves") forbid (principal, action == Action::"runAutonomous", resource)
 when { context.flow.sensitiveDataLeaves && resource.effect == Effect::"external" };"#;
 
@@ -368,7 +366,6 @@ fn a_policy_raises_the_tier_and_never_lowers_it() {
         r#"
 @id("high") @risk("high") permit (principal, action, resource in Skill::"notes");
 @id("low") @risk("low") permit (principal, action, resource == SkillAction::"accounts/delete");
-
 @id("never") @risk("blocked") permit (principal, action, resource == SkillAction::"mail/send");"#,
         &[
             ("delete", "accounts/delete", json!({})),
@@ -379,10 +376,10 @@ fn a_policy_raises_the_tier_and_never_lowers_it() {
             blocked blocked
               delete: assist high [1 of grant:execution.approve in 24 h naming the hash] by low
                 policy `low` permits it
-                high risk never runs without a human's approval: its effect is `irreversible`
+                high-risk steps always require approval: its effect is `irreversible`
               note: assist high [1 of grant:execution.approve in 24 h naming the hash] by high
                 policy `high` permits it
-                high risk never runs without a human's approval: policy `high` says so
+                high-risk steps always require approval: policy `high` sets this risk
               send: blocked blocked by never
                 policy `never` permits it
         "#]],
@@ -408,7 +405,6 @@ fn a_policy_that_cannot_be_evaluated_blocks() {
     check_policies(
         r#"
 @id("all") permit (principal, action, resource);
-
 @id("overflow") forbid (principal, action, resource)
 when { context has amount && context.amount.minor * 9223372036854775807 > 5 };"#,
         &[
@@ -441,10 +437,10 @@ fn assist_mode_requires_approval_for_every_step() {
     expect![[r#"
         assist medium, requires approval
           a: assist low [1 of grant:execution.approve in 24 h] by reads-run-by-themselves
-            reading changes nothing
+            read-only actions run automatically
             the execution's mode is `assist`
           b: assist medium [1 of grant:execution.approve in 24 h] by outside-effects-need-a-human
-            what reaches the outside needs a human's approval
+            external actions require approval
     "#]]
     .assert_eq(&lines(&evaluate_plan(Some(&shipped()), &facts, &plan)));
     facts.mode = Mode::Observe;
@@ -473,9 +469,9 @@ fn facts_that_do_not_match_the_plan_block_it() {
     expect![[r#"
         blocked blocked
           a: blocked blocked
-            there are no facts of it
+            there are no facts for this step
           b: autonomous low by low-risk-writes-run-by-themselves
-            a write of low risk stays inside and can be undone
+            low-risk writes are internal and reversible, so they run automatically
     "#]]
     .assert_eq(&judged(&missing));
 
@@ -488,9 +484,9 @@ fn facts_that_do_not_match_the_plan_block_it() {
     expect![[r#"
         blocked low
           a: blocked low
-            its facts are of another action than the plan's
+            the step's facts refer to a different action than the plan does
           b: blocked low
-            its facts are of another action than the plan's
+            the step's facts refer to a different action than the plan does
     "#]]
     .assert_eq(&judged(&swapped));
 
@@ -499,9 +495,9 @@ fn facts_that_do_not_match_the_plan_block_it() {
     expect![[r#"
         blocked low
           a: blocked low
-            the facts are of version 2, and this build knows 1
+            the facts have version 2, but this release supports version 1
           b: blocked low
-            the facts are of version 2, and this build knows 1
+            the facts have version 2, but this release supports version 1
     "#]]
     .assert_eq(&judged(&newer));
 }

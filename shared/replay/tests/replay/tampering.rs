@@ -240,7 +240,12 @@ async fn a_modified_byte_in_a_policy_bundle_is_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| {
         let policy = &mut event["bundle"]["policies"]["reads.cedar"];
-        *policy = json!(policy.as_str().unwrap().replacen("nothing", "Nothing", 1));
+        *policy = json!(
+            policy
+                .as_str()
+                .unwrap()
+                .replacen("read-only", "Read-only", 1)
+        );
     };
     let (asked, path) = (EventName::PolicyActivationRequested, "/hash");
     case.check(&case.policy, asked, change, DifferenceKind::Request, path)

@@ -51,7 +51,7 @@ fn an_invalid_key_is_rejected_with_the_reason() {
     }
     let of = |name: &str| FOREIGN.bad(name);
     assert!(why(of("PKCS #1")).contains("has the label `RSA PUBLIC KEY`"));
-    assert!(why(of("a certificate")).contains("contains a `CERTIFICATE`"));
+    assert!(why(of("a certificate")).contains("has the label `CERTIFICATE`"));
     assert!(why(of("P-256")).contains("unsupported key algorithm 1.2.840.10045.2.1"));
     assert!(why(of("RSA of 1024 bits")).ends_with("2048 to 8192 bits, but has 1024"));
     assert!(why(of("RSA of 8193 bits")).ends_with("but has 8193"));

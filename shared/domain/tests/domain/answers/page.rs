@@ -203,17 +203,20 @@ pub fn code(text: &str) -> Code {
 
 /// Renders one line per response to each request variant, with the states that produce it.
 pub fn json(sections: &[Section]) -> String {
+    // Rows are compared across releases by their labels, so reworded labels keep their released keys.
+    let keys: Value = serde_json::from_str(include_str!("keys.json")).unwrap();
+    let key = |group: &str, label: &str| keys[group][label].as_str().unwrap_or(label).to_owned();
     let mut ways = Vec::new();
     for section in sections {
         for (index, how) in section.ways.iter().enumerate() {
-            let mut answers: Vec<(Value, Vec<&str>)> = Vec::new();
+            let mut answers: Vec<(Value, Vec<String>)> = Vec::new();
             for (state, cells) in &section.lines {
                 let Some(answer) = value(&cells[index]) else {
                     continue;
                 };
                 match answers.iter_mut().find(|(other, _)| *other == answer) {
-                    Some((_, states)) => states.push(state),
-                    None => answers.push((answer, vec![state])),
+                    Some((_, states)) => states.push(key("states", state)),
+                    None => answers.push((answer, vec![key("states", state)])),
                 }
             }
             let lines: Vec<_> = answers
@@ -221,7 +224,7 @@ pub fn json(sections: &[Section]) -> String {
                 .map(|(answer, states)| json!({ "answer": answer, "states": states }).to_string())
                 .collect();
             let operation = json!(section.operation.entry().key);
-            let how = json!(how);
+            let how = json!(key(section.operation.entry().key, how));
             ways.push(format!(
                 "{{\"operation\":{operation},\"how\":{how},\"answers\":[\n{}\n]}}",
                 lines.join(",\n")

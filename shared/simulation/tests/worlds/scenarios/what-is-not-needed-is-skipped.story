@@ -17,7 +17,7 @@
     0.104  e1 v10: `report` is left out: its condition is false: steps.look.output.paid.minor > 5000
     0.104  e1 v11: `each-0` is judged: Assist
     0.104  e1 v12: `each-0` waits for someone to approve it
-    0.104  e1 v13: `follow` is left out: step `report`, which it needs, was skipped
+    0.104  e1 v13: `follow` is left out: required step `report` was skipped
     0.106  the worker does `thank`
     0.108  e1 v14: `thank` is done, attempt 1
     0.108  e1 v15: `sum` is to be judged again: InputsKnown
