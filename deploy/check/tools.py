@@ -130,7 +130,7 @@ class ApiCheck(Check):
             time.sleep(0.1)
         self.processes.forget(self.api)
         lost = agent.answer()
-        expect(lost["isError"] and "may have been done" in lost["text"], "no unknown outcome was reported", str(lost))
+        expect(lost["isError"] and "OUTCOME UNKNOWN" in lost["text"], "no unknown outcome was reported", str(lost))
         self.attach_api(self.port)
         notes = self.notes.read_text().splitlines()
         expect(len(notes) == 2, "a note was written twice", "\n".join(notes))

@@ -240,7 +240,7 @@ class Check:
         self.until(lambda: self.executions("order-nats"), "an event of the inbox is not taken")
         self.is_one("order-nats")
         refused = self.run(["controlplane", "inbox", "refused"])
-        expect("nothing was refused" in refused, "the inbox has refused something", refused)
+        expect("no rejected messages" in refused, "the inbox has refused something", refused)
 
     def still_one(self) -> None:
         """Counts again, because everything that was in the inbox has long been taken by now."""

@@ -254,7 +254,7 @@ function running(steps: StepState[], now: number, elapsed: (at: number, prefix?:
     const soon =
       retry.nextAttemptAt && retry.nextAttemptAt > now ? ` in ${age(retry.nextAttemptAt - now)}` : '';
     if (retry.error?.code === 'NO_WORKER')
-      return `Waiting for a worker to connect for ${actionName(retry.uses, retry.action) || retry.id}`;
+      return `Waiting for a worker that can run ${actionName(retry.uses, retry.action) || retry.id}`;
     return `Retrying ${retry.id}${soon} after ${retry.error?.code ?? 'a failure'}`;
   }
   return 'Continuing with the next step';

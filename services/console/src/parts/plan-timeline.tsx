@@ -182,10 +182,10 @@ const StepRow = memo(({ id, uses, label, tone, spans, axis, end, isChosen }: Ste
 });
 
 const KINDS: Record<Span['kind'], string> = {
-  person: 'Waited for approval for',
-  run: 'Ran for',
-  worker: 'Waited for the worker for',
-  retry: 'Waited to retry for',
+  person: 'Approval wait',
+  run: 'Run time',
+  worker: 'Worker wait',
+  retry: 'Retry delay',
 };
 
 function Bar({ span, axis, end }: { span: Span; axis: Axis; end: number }) {
@@ -193,7 +193,7 @@ function Bar({ span, axis, end }: { span: Span; axis: Axis; end: number }) {
   const [left, right] = [axis.at(from), axis.at(to)];
   const took = duration(to - from);
   const which = attempt && (attempt > 1 || span.isTakeover) ? `, attempt ${attempt}` : '';
-  const description = `${KINDS[kind]} ${took}${which}${span.isTakeover ? ', taken over' : ''}${span.isFailed ? ', failed' : ''}`;
+  const description = `${KINDS[kind]}: ${took}${which}${span.isTakeover ? ', taken over' : ''}${span.isFailed ? ', failed' : ''}`;
   const isOpen = span.to === undefined;
   return (
     <span

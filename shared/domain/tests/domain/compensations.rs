@@ -144,8 +144,7 @@ fn a_failed_compensation_does_not_prevent_the_others() {
         .when_woken(1)
         .then(["a undone", "failed: STEP_FAILED"]);
     assert_eq!(status(&world, "b"), "completed");
-    expect![
-        "step `b` was done, and not undone: `BROKEN`; step `c` failed with `BROKEN`: no message"
+    expect!["step `b` completed and was not compensated: `BROKEN`; step `c` failed with `BROKEN`: no message"
     ]
     .assert_eq(&failure(&world));
 }
@@ -344,10 +343,10 @@ fn a_compensation_can_only_use_outputs_that_are_available_by_then() {
     });
     check(
         &[step("a"), b, step("c")],
-        &expect![[r#"
+        &expect![[r"
             BINDING_MAY_BE_ABSENT /steps/1/compensate/with/c: step `c` may not have run when `b` is compensated: provide a default, or add it to the `needs` of `b`
             BINDING_UNKNOWN_STEP /steps/1/compensate/with/d: unknown step `e`
-            SELF_DEPENDENCY /steps/1/compensate/with/own: step `b-undo` references `/id` of its own output"#]],
+            SELF_DEPENDENCY /steps/1/compensate/with/own: step `b-undo` references `/id` of its own output"]],
     );
 }
 
@@ -358,10 +357,10 @@ fn steps_cannot_depend_on_a_compensation() {
     taking["with"] = json!({ "x": { "$from": "/steps/a-undo/output/x" } });
     check(
         &[undone("a", &[]), taking],
-        &expect![[r#"
+        &expect![[r"
             UNKNOWN_STEP /steps/1/needs/0: unknown step `a-undo`
             UNKNOWN_STEP /steps/1/when: unknown step `a-undo`
-            BINDING_UNKNOWN_STEP /steps/1/with/x: unknown step `a-undo`"#]],
+            BINDING_UNKNOWN_STEP /steps/1/with/x: unknown step `a-undo`"]],
     );
 }
 
@@ -375,7 +374,7 @@ fn a_compensation_is_validated_like_a_step() {
     check(
         &[with(json!("ops/act"))],
         &expect![
-            "COMPENSATE_INVALID /steps/0/compensate: `compensate` is an object that says with `uses` and `with` what undoes the step"
+            "COMPENSATE_INVALID /steps/0/compensate: `compensate` must be an object whose `uses` and `with` specify how to reverse the step"
         ],
     );
     check(
@@ -383,20 +382,20 @@ fn a_compensation_is_validated_like_a_step() {
             json!({ "uses": "ops/none", "when": "true", "timeoutMs": 0 }),
         )],
         &expect![[r"
-            TIMEOUT_INVALID /steps/0/compensate/timeoutMs: `timeoutMs` is a whole number from 1 to 900000
-            UNKNOWN_ACTION /steps/0/compensate/uses: `ops` has no action `none`: it has act, lookup, refund
-            UNKNOWN_MEMBER /steps/0/compensate/when: `when` is not a member of `compensate`: it has `uses`, `with`, `retry`, `timeoutMs`"]],
+            TIMEOUT_INVALID /steps/0/compensate/timeoutMs: `timeoutMs` must be an integer from 1 to 900000
+            UNKNOWN_ACTION /steps/0/compensate/uses: skill `ops` has no action `none`; available actions: act, lookup, refund
+            UNKNOWN_MEMBER /steps/0/compensate/when: unknown field `when` in `compensate`: expected one of `uses`, `with`, `retry`, `timeoutMs`"]],
     );
     check(
         &[undone("a", &[]), step("a-undo")],
         &expect![
-            "STEP_ID_DUPLICATE /steps/1/id: `a-undo` is also the id of /steps/0/compensate: give each step its own"
+            "STEP_ID_DUPLICATE /steps/1/id: step ID `a-undo` is already used by /steps/0/compensate: step IDs must be unique"
         ],
     );
     check(
         &[undone(&"a".repeat(60), &[])],
         &expect![
-            "STEP_ID_INVALID /steps/0/id: with `-undo` behind it, the id `aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa` is too long"
+            "STEP_ID_INVALID /steps/0/id: step ID `aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa` is too long once the suffix `-undo` is appended for its compensation step"
         ],
     );
 }

@@ -148,18 +148,18 @@ fn a_condition_can_only_reference_existing_values() {
     refused(
         "steps.a.output.totl > 1",
         &expect![
-            "WHEN_INVALID /steps/1/when: `steps.a.output` has no `totl`: it has `lines`, `name`, `total`"
+            "WHEN_INVALID /steps/1/when: `steps.a.output` has no field `totl`: it has `lines`, `name`, `total`"
         ],
     );
     refused(
         "has(steps.a.output.name.first)",
         &expect![
-            "WHEN_INVALID /steps/1/when: `steps.a.output.name` is a text and has no member `first`"
+            "WHEN_INVALID /steps/1/when: `steps.a.output.name` is a string and has no field `first`"
         ],
     );
     refused(
         "steps.z.output == 1",
-        &expect!["UNKNOWN_STEP /steps/1/when: there is no step `z`"],
+        &expect!["UNKNOWN_STEP /steps/1/when: unknown step `z`"],
     );
     refused(
         "steps.b.output == 1",
@@ -168,30 +168,30 @@ fn a_condition_can_only_reference_existing_values() {
     refused(
         "steps.a.total > 1",
         &expect![
-            "WHEN_INVALID /steps/1/when: `steps.a` has no `total`: a condition reads its `output`"
+            "WHEN_INVALID /steps/1/when: `steps.a` has no field `total`: a condition can only read its `output`"
         ],
     );
     refused(
         "steps.a > 1",
         &expect![[
-            r#"WHEN_INVALID /steps/1/when: `steps.a` has only its `output`: write `steps.a.output`, or `steps["an-id"].output` for an id with `-` in it"#
+            r#"WHEN_INVALID /steps/1/when: only the `output` of `steps.a` can be read: use `steps.a.output`, or `steps["an-id"].output` for an ID that contains `-`"#
         ]],
     );
     refused(
         "total > 1",
         &expect![
-            "WHEN_INVALID /steps/1/when: there is no `total`: a condition reads `steps.<id>.output`, in a playbook `params.<name>`, and beside `forEach` the `item`"
+            "WHEN_INVALID /steps/1/when: unknown variable `total`: use `steps.<id>.output`, `params.<name>` in a playbook, or `item` in a step with `forEach`"
         ],
     );
     refused(
         "params.total > 1",
         &expect![
-            "PARAM_OUTSIDE_PLAYBOOK /steps/1/when: `params` are a playbook's parameters: write the value itself"
+            "PARAM_OUTSIDE_PLAYBOOK /steps/1/when: `params` is only available in a playbook: use a literal value"
         ],
     );
     refused(
         "steps.a.output.lines.all(line, line.x == 1)",
-        &expect!["WHEN_INVALID /steps/1/when: `line` is a text and has no member `x`"],
+        &expect!["WHEN_INVALID /steps/1/when: `line` is a string and has no field `x`"],
     );
 }
 
@@ -235,12 +235,12 @@ fn conditions_are_type_checked_and_must_be_boolean() {
     refused(
         "steps.a.output.name && true",
         &expect![
-            "WHEN_INVALID /steps/1/when: each side of `&&` and `||` is true or false, not a text"
+            "WHEN_INVALID /steps/1/when: each operand of `&&` and `||` must be a boolean, not a string"
         ],
     );
     refused(
         "steps.a.output.lines.map(line, size(line))",
-        &expect!["WHEN_INVALID /steps/1/when: a condition is true or false, not a list"],
+        &expect!["WHEN_INVALID /steps/1/when: a condition must be a boolean, not a list"],
     );
     refused("steps.a.output.name != null", &expect![""]);
     refused(
@@ -260,49 +260,49 @@ fn a_condition_must_use_supported_syntax() {
     refused(
         "steps.a.output.name.matches('a+')",
         &expect![
-            "WHEN_INVALID /steps/1/when: there is no `matches` here: there are `has`, `size`, `int`, `double`, `contains`, `startsWith`, `endsWith`, `all`, `exists`, `exists_one`, `filter` and `map`"
+            "WHEN_INVALID /steps/1/when: unknown function `matches`; supported functions: `has`, `size`, `int`, `double`, `contains`, `startsWith`, `endsWith`, `all`, `exists`, `exists_one`, `filter` and `map`"
         ],
     );
     refused(
         "timestamp('2026-01-01T00:00:00Z') > now()",
         &expect![
-            "WHEN_INVALID /steps/1/when: there is no `timestamp` here: there are `has`, `size`, `int`, `double`, `contains`, `startsWith`, `endsWith`, `all`, `exists`, `exists_one`, `filter` and `map`"
+            "WHEN_INVALID /steps/1/when: unknown function `timestamp`; supported functions: `has`, `size`, `int`, `double`, `contains`, `startsWith`, `endsWith`, `all`, `exists`, `exists_one`, `filter` and `map`"
         ],
     );
     refused(
         "{'a': 1} == steps.a.output",
-        &expect!["WHEN_INVALID /steps/1/when: a condition makes no objects of its own"],
+        &expect!["WHEN_INVALID /steps/1/when: object literals are not supported in conditions"],
     );
     refused(
         "[1].all(a, [1].all(b, [1].all(c, true)))",
         &expect![
-            "WHEN_INVALID /steps/1/when: more than 2 of `all`, `exists`, `exists_one`, `filter` and `map` are in each other"
+            "WHEN_INVALID /steps/1/when: `all`, `exists`, `exists_one`, `filter` and `map` can be nested at most 2 levels deep"
         ],
     );
     let long = format!("{}true", " ".repeat(LENGTH_MAX));
     refused(
         &long,
         &expect![
-            "WHEN_INVALID /steps/1/when: it has 1004 bytes, and at most 1000 are taken: let a step of its own decide"
+            "WHEN_INVALID /steps/1/when: the condition is 1004 bytes long, but the limit is 1000: move the logic into a separate step"
         ],
     );
     let deep = format!("{}true", "!(".repeat(60)) + &")".repeat(60);
     refused(
         &deep,
-        &expect!["WHEN_INVALID /steps/1/when: more than 40 parts are in each other"],
+        &expect!["WHEN_INVALID /steps/1/when: the condition is nested more than 40 levels deep"],
     );
     let mut number = step("b");
     number["when"] = json!(1);
-    expect!["WHEN_INVALID /steps/0/when: `when` is a condition as a text, such as `steps.order.output.amount > 100.0`"].assert_eq(&findings_on(&[number]));
+    expect!["WHEN_INVALID /steps/0/when: `when` must be a string containing a condition, such as `steps.order.output.amount > 100.0`"].assert_eq(&findings_on(&[number]));
 }
 
 #[test]
 fn cycles_through_after_are_rejected() {
     let found = findings_on(&[later("a", &["b", "a", "z"]), when("b", "steps.a.output")]);
-    expect![[r#"
+    expect![[r"
         SELF_DEPENDENCY /steps/0/after/1: step `a` cannot run after itself
         UNKNOWN_STEP /steps/0/after/2: unknown step `z`
-        CYCLE /steps/0/needs: dependency cycle: `a` → `b` → `a`"#]]
+        CYCLE /steps/0/needs: dependency cycle: `a` → `b` → `a`"]]
     .assert_eq(&found);
 }
 

@@ -33,7 +33,7 @@ fn every_state_is_explained() {
             write!(page, "{name}\n{}", told(&world)).unwrap();
         }
     }
-    expect![[r#"
+    expect![[r"
         received
         - Working: The plan is being compiled.
         received, stopping
@@ -91,7 +91,7 @@ fn every_state_is_explained() {
         - Failed: Failed with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not compensated: `a`. The execution cannot be retried. A new intent would repeat the completed steps, so submit only the remaining work, or reverse them manually.
         retried
         - Working: The execution is about to start.
-    "#]].assert_eq(&page);
+    "]].assert_eq(&page);
 }
 
 #[test]
@@ -101,12 +101,12 @@ fn a_pause_is_listed_before_other_waits() {
         .at(SECOND)
         .driven();
     let world = paused(world.at(2 * SECOND));
-    expect![[r#"
+    expect![[r"
         - Paused: Paused by `ann` at 2023-11-14T22:13:22.000Z. Resume the execution. Until then, no new steps start, but votes still count.
         - Approval: Step `a` has been waiting for one approval from anyone with the `execution.approve` grant since 2023-11-14T22:13:21.000Z (until 2023-11-14T23:13:21.000Z): a human decides. Approve or reject the step. `sam` is the requester and cannot vote.
         - Time: Step `c` has been waiting on a timer since 2023-11-14T22:13:21.000Z (until 2023-11-15T22:13:21.000Z).
         - Working: Step `b` has been running since 2023-11-14T22:13:21.000Z (until 2023-11-14T22:13:51.000Z).
-    "#]].assert_eq(&told(&world));
+    "]].assert_eq(&told(&world));
     let operations = explained(&world).remove(0).operations;
     assert_eq!(operations, ["controlPlane.execution.resume"]);
 }

@@ -195,25 +195,25 @@ fn invalid_lists_are_rejected() {
         (
             from,
             expect![
-                "FOR_EACH_INVALID /steps/0/forEach: the items must be known before the plan begins, because people agree to each of them: write them, or take them from a parameter"
+                "FOR_EACH_INVALID /steps/0/forEach: the items must be known before the plan starts, because each one is subject to approval: list them in the draft or take them from a parameter"
             ],
         ),
         (
             json!([{ "$secret": "bank" }]),
             expect![
-                "FOR_EACH_INVALID /steps/0/forEach: the items must be known before the plan begins, because people agree to each of them: write them, or take them from a parameter"
+                "FOR_EACH_INVALID /steps/0/forEach: the items must be known before the plan starts, because each one is subject to approval: list them in the draft or take them from a parameter"
             ],
         ),
         (
             json!((0..300).collect::<Vec<_>>()),
             expect![
-                "TOO_MANY_STEPS /steps: 301 steps with those for each item; at most 256 are taken"
+                "TOO_MANY_STEPS /steps: the plan has 301 steps after expanding `forEach`; the limit is 256"
             ],
         ),
         (
             json!((0..50).map(|_| "x".repeat(5_000)).collect::<Vec<_>>()),
             expect![
-                "INPUT_TOO_LARGE /steps/0: with the inputs for each item, the plan has more than 1048576 bytes: pass references to what is large"
+                "INPUT_TOO_LARGE /steps/0: the plan exceeds 1048576 bytes after expanding `forEach`: pass large data by reference"
             ],
         ),
     ] {
@@ -230,12 +230,12 @@ fn invalid_lists_are_rejected() {
     refused(
         &[refund, outside, wrong],
         &expect![[r#"
-        MAX_PARALLEL_INVALID /steps/0/maxParallel: `maxParallel` is a whole number from 1 to 256, beside `forEach`
-        ITEM_OUTSIDE_LIST /steps/1/when: there is an `item` only in a step with `forEach`
-        UNKNOWN_STEP /steps/1/when: `refund` is a step for each item of a list: read one of them, as in `steps["refund-0"].output`
-        ITEM_OUTSIDE_LIST /steps/1/with/x: there is an item only in a step with `forEach`
-        STEP_ID_DUPLICATE /steps/2/id: `refund-1` is also the id of /steps/0: give each step its own
-        BINDING_UNKNOWN_OUTPUT /steps/2/with/x: `refund` is a step for each of 2 items: their outputs are at `/steps/refund/output/0` and so on"#]],
+            MAX_PARALLEL_INVALID /steps/0/maxParallel: `maxParallel` requires `forEach` and must be an integer from 1 to 256
+            ITEM_OUTSIDE_LIST /steps/1/when: `item` is only available in a step with `forEach`
+            UNKNOWN_STEP /steps/1/when: `refund` expands to one step per list item: reference a single item, as in `steps["refund-0"].output`
+            ITEM_OUTSIDE_LIST /steps/1/with/x: an item can only be referenced in a step with `forEach`
+            STEP_ID_DUPLICATE /steps/2/id: step ID `refund-1` is already used by /steps/0: step IDs must be unique
+            BINDING_UNKNOWN_OUTPUT /steps/2/with/x: `refund` expands to one step for each of 2 items: reference an output by index, such as `/steps/refund/output/0`"#]],
     );
 }
 

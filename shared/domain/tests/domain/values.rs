@@ -108,7 +108,7 @@ fn a_template_rejects_lists_objects_and_null() {
         &text,
         &json!({ "value": [] }),
         &expect![
-            "the inputs of step `b` cannot be bound: /x: the output of step `a` has a list at `/value`, and a text takes only texts, numbers and booleans"
+            "cannot resolve the inputs of step `b`: /x: the output of step `a` has a list at `/value`, but `$text` accepts only strings, numbers and booleans"
         ],
     );
 }
@@ -179,7 +179,7 @@ fn errors_in_templates_literals_and_defaults_are_reported() {
             "j": { "$from": "/steps/a/output/total", "default": { "$secret": "bank" } },
             "k": { "$gte": 21 },
         }),
-        &expect![[r#"
+        &expect![[r"
             BINDING_TYPE /steps/1/with/a: the output has type array, but `$text` accepts only strings, numbers and booleans
             BINDING_UNKNOWN_OUTPUT /steps/1/with/b: the output of step `a` has no value at `/none`
             BINDING_UNKNOWN_STEP /steps/1/with/c: unknown step `z`
@@ -190,7 +190,7 @@ fn errors_in_templates_literals_and_defaults_are_reported() {
             BINDING_INVALID /steps/1/with/h: `$text` must be a string
             BINDING_INVALID /steps/1/with/i: plain data cannot contain a `$secret` field: the worker would replace it with a secret
             BINDING_INVALID /steps/1/with/j: a default must be plain data: its field names cannot start with `$`
-            BINDING_INVALID /steps/1/with/k: unknown binding `$gte`: use `$from`, `$param`, `$item`, `$text` or `$secret`, or wrap plain data in `$literal`"#]],
+            BINDING_INVALID /steps/1/with/k: unknown binding `$gte`: use `$from`, `$param`, `$item`, `$text` or `$secret`, or wrap plain data in `$literal`"]],
     );
 }
 
