@@ -71,13 +71,13 @@ pub struct LocatedBinding {
 #[error("{0}")]
 pub struct MalformedBinding(String);
 
-/// The supported binding forms. Replay uses the older set for older events, so that a rejected draft is rejected
-/// again for the same reason.
+/// The binding forms that the parser accepts. Replay uses `Legacy` for events written under version 1 of the rules,
+/// so that a rejected draft is rejected again for the same reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum BindingForms {
-    /// Rules 1: `$from`, `$param` and `$secret`, without defaults.
+    /// Version 1 of the rules: `$from`, `$param` and `$secret`, without defaults.
     Legacy,
-    /// Rules 2 and later.
+    /// Version 2 of the rules and later.
     #[default]
     All,
 }
@@ -123,7 +123,8 @@ pub fn find(value: &Value) -> Vec<LocatedBinding> {
 /// Like [`find`], but recognizes only the given `forms`.
 pub fn find_with_forms(forms: BindingForms, value: &Value) -> Vec<LocatedBinding> {
     let mut found = Vec::new();
-    // Building the pointers is most of the work, and large inputs rarely contain a binding.
+    // Skip the search if there is no binding. Building JSON pointers is expensive, and large inputs rarely contain
+    // a binding.
     if contains_reference(value) {
         collect(forms, value, "", &mut found);
     }
@@ -132,13 +133,13 @@ pub fn find_with_forms(forms: BindingForms, value: &Value) -> Vec<LocatedBinding
 
 fn collect(forms: BindingForms, value: &Value, path: &str, found: &mut Vec<LocatedBinding>) {
     match value {
-        Value::Object(members) => match parse(forms, members) {
+        Value::Object(fields) => match parse(forms, fields) {
             Some(binding) => found.push(LocatedBinding {
                 path: path.to_owned(),
                 binding,
             }),
             None => {
-                for (key, item) in members {
+                for (key, item) in fields {
                     collect(forms, item, &join(path, key), found);
                 }
             }
@@ -152,25 +153,25 @@ fn collect(forms: BindingForms, value: &Value, path: &str, found: &mut Vec<Locat
     }
 }
 
-/// Returns `None` if the object is plain data.
+/// Parses an object as a binding. Returns `None` if the object is plain data.
 fn parse(
     forms: BindingForms,
-    members: &Map<String, Value>,
+    fields: &Map<String, Value>,
 ) -> Option<Result<Binding, MalformedBinding>> {
     // Use the alphabetically first key, so that the result does not depend on field order.
-    let key = members.keys().filter(|key| key.starts_with('$')).min()?;
-    Some(read(forms, key, members))
+    let key = fields.keys().filter(|key| key.starts_with('$')).min()?;
+    Some(read(forms, key, fields))
 }
 
 fn read(
     forms: BindingForms,
     key: &str,
-    members: &Map<String, Value>,
+    fields: &Map<String, Value>,
 ) -> Result<Binding, MalformedBinding> {
     let malformed = |text: String| Err(MalformedBinding(text));
-    let may_be_absent = forms == BindingForms::All && matches!(key, "$from" | "$item" | "$param");
-    let default = members.get("default").filter(|_| may_be_absent);
-    if members.len() > 1 + usize::from(default.is_some()) {
+    let allows_default = forms == BindingForms::All && matches!(key, "$from" | "$item" | "$param");
+    let default = fields.get("default").filter(|_| allows_default);
+    if fields.len() > 1 + usize::from(default.is_some()) {
         return malformed(format!(
             "`{key}` cannot be combined with other fields in the same object"
         ));
@@ -180,9 +181,9 @@ fn read(
             "a default must be plain data: its field names cannot start with `$`".to_owned(),
         );
     }
-    let reference = |place| {
+    let reference = |target_location| {
         Ok(Binding::Value(Reference {
-            target: place,
+            target: target_location,
             default: default.cloned(),
         }))
     };
@@ -192,7 +193,7 @@ fn read(
              data in `$literal`"
         ));
     }
-    let value = members.get(key);
+    let value = fields.get(key);
     if let ("$literal", BindingForms::All, Some(value)) = (key, forms, value) {
         return literal(value);
     }
@@ -201,7 +202,7 @@ fn read(
     };
     match (key, forms) {
         ("$from", _) => match parse_from(target) {
-            Some(place) => reference(place),
+            Some(target_location) => reference(target_location),
             None => malformed(format!(
                 "invalid reference `{target}`: expected `/steps/<id>/output` or `/steps/<id>/output/<pointer>`"
             )),
@@ -268,8 +269,8 @@ fn rewrite(
     replace: &mut impl FnMut(&str, &Binding) -> Option<Value>,
 ) -> Value {
     match value {
-        Value::Object(members) => {
-            match parse(forms, members) {
+        Value::Object(fields) => {
+            match parse(forms, fields) {
                 Some(Ok(binding)) => {
                     return replace(path, &binding).unwrap_or_else(|| value.clone());
                 }
@@ -278,7 +279,7 @@ fn rewrite(
                 Some(Err(_)) if forms == BindingForms::All => return value.clone(),
                 Some(Err(_)) | None => {}
             }
-            let rewritten = members
+            let rewritten = fields
                 .iter()
                 .map(|(key, item)| (key.clone(), rewrite(forms, item, &join(path, key), replace)));
             Value::Object(rewritten.collect())
@@ -328,12 +329,12 @@ pub fn contains_secret(value: &Value) -> bool {
     any_field(value, &|name| name == "$secret")
 }
 
-fn any_field(value: &Value, is_it: &impl Fn(&str) -> bool) -> bool {
+fn any_field(value: &Value, predicate: &impl Fn(&str) -> bool) -> bool {
     match value {
-        Value::Object(members) => members
+        Value::Object(fields) => fields
             .iter()
-            .any(|(name, item)| is_it(name) || any_field(item, is_it)),
-        Value::Array(items) => items.iter().any(|item| any_field(item, is_it)),
+            .any(|(name, item)| predicate(name) || any_field(item, predicate)),
+        Value::Array(items) => items.iter().any(|item| any_field(item, predicate)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
     }
 }

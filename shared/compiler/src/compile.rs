@@ -83,7 +83,7 @@ pub enum Source<'a> {
 pub struct CompiledPlan {
     pub plan: Plan,
     pub hash: Digest,
-    /// Sorted, without duplicates.
+    /// The skill versions that the plan uses, sorted and without duplicates.
     pub pins: Vec<Pin>,
     pub source: PlanSource,
     pub facts_digest: Digest,
@@ -142,14 +142,14 @@ pub fn compile_with_rules(
     let steps = draft::read_with_rules(rules, &draft, &mut findings);
     let steps = lists::expand(rules.forms(), steps, &mut reported, &mut findings);
     // An error shared by all items of a list is reported only for the first item.
-    let mut told_before = Findings::default();
+    let mut duplicate_findings = Findings::default();
     let resolved: Vec<ResolvedStep<'_>> = steps
         .iter()
         .map(|step| {
             let findings = if step.is_first() {
                 &mut findings
             } else {
-                &mut told_before
+                &mut duplicate_findings
             };
             ResolvedStep {
                 step,
@@ -177,12 +177,12 @@ pub fn compile_with_rules(
     by_item.report(&steps, &mut findings);
     inputs::check_total(&resolved, rules, &mut findings);
     let facts_digest = facts_digest(&read);
-    let refused = |findings: Findings| CompileError {
+    let compile_error = |findings: Findings| CompileError {
         findings: findings.into_sorted(),
         facts_digest,
     };
     if !findings.is_empty() {
-        return Err(refused(findings));
+        return Err(compile_error(findings));
     }
     let mut steps: Vec<PlanStep> = (resolved.iter())
         .filter_map(|step| plan_step(step, params.as_ref(), rules, workspace, skills))
@@ -200,7 +200,7 @@ pub fn compile_with_rules(
         }),
         Err(error) => {
             findings.add(error.path.clone(), "NUMBER_NOT_EXACT", error.to_string());
-            Err(refused(findings))
+            Err(compile_error(findings))
         }
     }
 }
@@ -238,12 +238,12 @@ fn action<'a>(
     };
     let path = format!("{}/uses", step.path);
     let found = skills.resolve(workspace, key, version.as_ref());
-    let asked = match version {
+    let requested = match version {
         Some(version) => format!("{key}@{version}"),
         None => key.to_string(),
     };
     let seen = found.map(|skill| (skill.pin.clone(), skill.enabled));
-    read.skills.insert(asked.clone(), seen);
+    read.skills.insert(requested.clone(), seen);
     let Some(skill) = found else {
         let disabled = version.is_none() && skills.has_version(workspace, key);
         if disabled {
@@ -256,7 +256,7 @@ fn action<'a>(
             findings.add(
                 path,
                 "UNKNOWN_SKILL",
-                format!("skill `{asked}` is not installed: install it or correct the name"),
+                format!("skill `{requested}` is not installed: install it or correct the name"),
             );
         }
         return None;
@@ -265,7 +265,7 @@ fn action<'a>(
         findings.add(
             &path,
             "SKILL_DISABLED",
-            format!("skill `{asked}` is disabled"),
+            format!("skill `{requested}` is disabled"),
         );
     }
     let definition = skill.metadata.actions.get(action);
@@ -316,9 +316,9 @@ fn collect_dependencies(resolved: &ResolvedStep<'_>) -> Dependencies {
     if let Some(condition) = &resolved.condition {
         needs.extend(condition.steps.iter().cloned());
     }
-    if let Some(undone) = &step.compensates {
-        // By the time a compensation step starts, no other step can make progress, so it needs no ordering.
-        needs.insert(undone.clone());
+    if let Some(compensated) = &step.compensates {
+        // A compensation step starts only after all other steps have stopped, so `after` is unnecessary.
+        needs.insert(compensated.clone());
         after.clear();
     }
     after.retain(|id| !needs.contains(id));
@@ -366,8 +366,8 @@ fn check_cycles(steps: &[ResolvedStep<'_>], findings: &mut Findings) {
             (id, before.collect())
         })
         .collect();
-    // A step cannot be in a cycle if none of its dependencies is. This eliminates every step of a draft written in
-    // dependency order.
+    // Drop each step whose dependencies have all been dropped, because it cannot be in a cycle. If the draft is
+    // written in dependency order, no steps remain to search.
     for ResolvedStep { step, .. } in steps.clone() {
         if !edges
             .get(&step.id)
@@ -491,11 +491,11 @@ fn is_unsafe_to_repeat(effect: Effect) -> bool {
 /// manifests without `remembersKeys`, a `retry` of more than one attempt opts in to retries after timeouts, each
 /// with the same idempotency key. A `write` is reversible, so by default it is retried with the same key.
 fn may_repeat(action: &ActionDefinition) -> bool {
-    let asked_for = || {
+    let allowed_by_default = || {
         let retry = action.retry.as_ref();
         !is_unsafe_to_repeat(action.effect) || retry.is_some_and(|retry| retry.max_attempts > 1)
     };
-    action.effect == Effect::Read || action.remembers_keys.unwrap_or_else(asked_for)
+    action.effect == Effect::Read || action.remembers_keys.unwrap_or_else(allowed_by_default)
 }
 
 fn timeout_ms(
@@ -504,13 +504,14 @@ fn timeout_ms(
     skill: &InstalledSkill,
     action: &ActionDefinition,
 ) -> u64 {
-    // The duration is an input. If it is a binding, its value is not known yet, but the schema limits it.
-    let own = match skill.entry_point {
+    // `core.wait` and `core.signal` take their duration from an input. If that input is a binding, its value is
+    // not known yet, so use the maximum that the schema allows.
+    let builtin_ms = match skill.entry_point {
         EntryPoint::Builtin(Builtin::Wait) => Some(wait_ms(with).unwrap_or(WAIT_MS_MAX)),
         EntryPoint::Builtin(Builtin::Signal) => Some(signal_ms(with)),
         EntryPoint::Builtin(Builtin::Echo) | EntryPoint::Nats(_) => None,
     };
-    if let Some(ms) = own {
+    if let Some(ms) = builtin_ms {
         return ms.saturating_add(WAIT_GRACE_MS);
     }
     step.timeout_ms

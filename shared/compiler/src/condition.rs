@@ -34,7 +34,8 @@ pub const ENGINE: u32 = 2;
 /// Maximum length of a condition, in bytes. Longer logic belongs in a separate step.
 pub const LENGTH_MAX: usize = 1000;
 
-/// Capacity of the parse cache. A waiting step's condition is needed every time the step is checked.
+/// Capacity of the parse cache, which avoids parsing a waiting step's condition again each time the step is
+/// checked.
 const PARSED_MAX: usize = 256;
 
 thread_local! {
@@ -44,15 +45,15 @@ thread_local! {
 }
 
 pub fn parse(text: &str) -> Result<Rc<ParsedCondition>, MalformedCondition> {
-    if let Some(parsed) = PARSED.with_borrow(|kept| kept.get(text).cloned()) {
+    if let Some(parsed) = PARSED.with_borrow(|cache| cache.get(text).cloned()) {
         return Ok(parsed);
     }
     let parsed = Rc::new(ParsedCondition::of(text)?);
-    PARSED.with_borrow_mut(|kept| {
-        if kept.len() >= PARSED_MAX {
-            kept.clear();
+    PARSED.with_borrow_mut(|cache| {
+        if cache.len() >= PARSED_MAX {
+            cache.clear();
         }
-        kept.insert(text.to_owned(), Rc::clone(&parsed));
+        cache.insert(text.to_owned(), Rc::clone(&parsed));
     });
     Ok(parsed)
 }
@@ -60,16 +61,16 @@ pub fn parse(text: &str) -> Result<Rc<ParsedCondition>, MalformedCondition> {
 /// Evaluates a condition, or returns an error message. All steps that it reads must have completed.
 pub fn evaluate<'a>(
     condition: &Condition,
-    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
+    result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<bool, String> {
-    evaluate_with_rules(Rules::NEWEST, condition, given)
+    evaluate_with_rules(Rules::NEWEST, condition, result_of)
 }
 
-/// Like [`evaluate`], under the given rules.
+/// Like [`evaluate`], but uses the specified version of the rules.
 pub fn evaluate_with_rules<'a>(
     rules: Rules,
     condition: &Condition,
-    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
+    result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<bool, String> {
     if !(1..=ENGINE).contains(&condition.engine) {
         let engine = condition.engine;
@@ -82,6 +83,6 @@ pub fn evaluate_with_rules<'a>(
         &parsed.expression,
         condition,
         rules.exact_conditions(),
-        given,
+        result_of,
     )
 }

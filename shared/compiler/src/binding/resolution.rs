@@ -11,8 +11,8 @@ use super::{
 };
 use crate::rules::Rules;
 
-/// Maximum nesting depth of inputs. With the call envelope added, this reaches the depth limit of common JSON
-/// parsers.
+/// Maximum nesting depth of inputs. The call to a worker wraps the inputs in a few more levels, and the total must
+/// stay within the depth limit of common JSON parsers.
 const DEPTH_MAX: usize = 120;
 
 /// The reason why a binding to an output cannot be resolved.
@@ -24,7 +24,7 @@ pub enum ResolveError {
         step: StepId,
         pointer: String,
     },
-    /// Rules 1 and 2 reject every output field whose name starts with `$`.
+    /// The output has a field whose name starts with `$`. Only versions 1 and 2 of the rules reject such fields.
     #[error(
         "{path}: the output of step `{step}` contains a secret or other reference (a field starting with \
          `$`) at or below `{pointer}`; only a plan may contain references"
@@ -34,7 +34,8 @@ pub enum ResolveError {
         step: StepId,
         pointer: String,
     },
-    /// A worker would replace the field with the secret, as if the plan had requested it.
+    /// The output has a `$secret` field. It is rejected because a worker would replace the field with the secret,
+    /// as if the plan had requested it.
     #[error(
         "{path}: the output of step `{step}` contains a field `$secret` at or below `{pointer}`; only a plan may refer to a secret"
     )]
@@ -69,24 +70,24 @@ pub enum StepResult<'a> {
     Skipped,
 }
 
-/// Returns a step's inputs with all output references resolved. Secrets remain references. `given` returns `None`
-/// for a step that has not finished.
+/// Returns a step's inputs with all output references resolved. Secrets remain references. `result_of` returns a
+/// step's result, or `None` if the step has not finished.
 pub fn resolve<'a>(
     with: &Value,
-    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
+    result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<Value, Vec<ResolveError>> {
-    resolve_with_rules(Rules::NEWEST, with, given)
+    resolve_with_rules(Rules::NEWEST, with, result_of)
 }
 
-/// Like [`resolve`], under the given rules.
+/// Like [`resolve`], but uses the specified version of the rules.
 pub fn resolve_with_rules<'a>(
     rules: Rules,
     with: &Value,
-    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
+    result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<Value, Vec<ResolveError>> {
     let mut resolution = Resolver {
         rules,
-        step_result: given,
+        step_result: result_of,
         errors: Vec::new(),
         bytes: 0,
         memory_bytes: 0,
@@ -127,8 +128,8 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
     fn text(&mut self, path: &str, text: &Template) -> Option<Value> {
         let filled = text.substitute(|reference| {
             let found = self.lookup(path, reference)?;
-            let shown = format_or_default(found, reference.default.as_ref());
-            if let Err(found) = shown
+            let formatted = format_or_default(found, reference.default.as_ref());
+            if let Err(found) = formatted
                 && let ReferenceTarget::Output { step, pointer } = &reference.target
             {
                 self.errors.push(ResolveError::UnsupportedInTemplate {
@@ -138,9 +139,9 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
                     found,
                 });
             }
-            let shown = shown.ok()?;
-            self.try_reserve(path, shown.len(), shown.len())
-                .then_some(shown)
+            let formatted = formatted.ok()?;
+            self.try_reserve(path, formatted.len(), formatted.len())
+                .then_some(formatted)
         });
         filled.rendered().map(Value::String)
     }
@@ -157,8 +158,8 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
         let ReferenceTarget::Output { step, pointer } = place else {
             return None;
         };
-        let given = (self.step_result)(step);
-        let output = match given {
+        let result_of = (self.step_result)(step);
+        let output = match result_of {
             Some(StepResult::Output(output)) => output.pointer(pointer),
             Some(StepResult::Skipped) | None => None,
         };
@@ -183,7 +184,7 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
                 None
             }
             (Some(found), _) => Some(found),
-            (None, Some(default)) if given.is_some() => Some(default),
+            (None, Some(default)) if result_of.is_some() => Some(default),
             (None, _) => {
                 self.errors.push(ResolveError::MissingValue {
                     path,
@@ -196,12 +197,12 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
     }
 
     /// Adds a value's size to the totals and returns whether they are still within the limits.
-    fn try_reserve(&mut self, path: &str, bytes: usize, weighs: usize) -> bool {
+    fn try_reserve(&mut self, path: &str, bytes: usize, memory_bytes: usize) -> bool {
         self.bytes = self.bytes.saturating_add(bytes);
-        self.memory_bytes = self.memory_bytes.saturating_add(weighs);
+        self.memory_bytes = self.memory_bytes.saturating_add(memory_bytes);
         let path = path.to_owned();
         let sizes = self.rules.sizes();
-        let fault = if self.bytes > sizes.bound_outputs {
+        let error = if self.bytes > sizes.bound_outputs {
             ResolveError::TooLarge {
                 path,
                 limit: sizes.bound_outputs,
@@ -219,7 +220,7 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
             self.errors.last(),
             Some(ResolveError::TooLarge { .. } | ResolveError::TooMuchMemory { .. })
         ) {
-            self.errors.push(fault);
+            self.errors.push(error);
         }
         false
     }
@@ -228,7 +229,7 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
 fn exceeds_depth(value: &Value, levels: usize) -> bool {
     let deeper = |item: &Value| levels == 0 || exceeds_depth(item, levels - 1);
     match value {
-        Value::Object(members) => levels == 0 || members.values().any(deeper),
+        Value::Object(fields) => levels == 0 || fields.values().any(deeper),
         Value::Array(items) => levels == 0 || items.iter().any(deeper),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
     }

@@ -26,31 +26,31 @@ enum Part {
 impl Template {
     pub(super) fn parse(text: &str) -> Result<Self, MalformedBinding> {
         let mut parts = Vec::new();
-        let mut said = String::new();
+        let mut literal = String::new();
         let mut rest = text;
         while let Some(at) = rest.find('{') {
             let (before, from) = rest.split_at(at);
-            said.push_str(before);
+            literal.push_str(before);
             let after = from.trim_start_matches('{');
             let braces = from.len() - after.len();
-            said.push_str(&"{{".repeat(braces / 4));
+            literal.push_str(&"{{".repeat(braces / 4));
             if braces % 2 == 1 {
-                said.push('{');
+                literal.push('{');
             }
             rest = after;
             if braces % 4 >= 2 {
-                let Some((place, after)) = after.split_once("}}") else {
+                let Some((location, after)) = after.split_once("}}") else {
                     return Err(MalformedBinding(
                         "`{{` has no closing `}}`; escape a literal `{{` as `{{{{`".to_owned(),
                     ));
                 };
-                parts.push(Part::Literal(std::mem::take(&mut said)));
-                parts.push(Part::Value(parse_reference(place)?));
+                parts.push(Part::Literal(std::mem::take(&mut literal)));
+                parts.push(Part::Value(parse_reference(location)?));
                 rest = after;
             }
         }
-        said.push_str(rest);
-        parts.push(Part::Literal(said));
+        literal.push_str(rest);
+        parts.push(Part::Literal(literal));
         Ok(Self(parts))
     }
 
@@ -71,11 +71,11 @@ impl Template {
         Self(parts.collect())
     }
 
-    /// Replaces each reference for which `other` returns a new reference, and keeps the others.
+    /// Replaces each reference for which `replace` returns a new reference, and keeps the others.
     #[must_use]
-    pub fn redirect(&self, mut other: impl FnMut(&Reference) -> Option<Reference>) -> Self {
+    pub fn redirect(&self, mut replace: impl FnMut(&Reference) -> Option<Reference>) -> Self {
         let parts = self.0.iter().map(|part| match part {
-            Part::Value(reference) => other(reference).map_or_else(|| part.clone(), Part::Value),
+            Part::Value(reference) => replace(reference).map_or_else(|| part.clone(), Part::Value),
             Part::Literal(_) => part.clone(),
         });
         Self(parts.collect())
@@ -91,81 +91,81 @@ impl Template {
 
     /// Returns the rendered string if no references remain.
     pub fn rendered(&self) -> Option<String> {
-        let said = self.0.iter().map(|part| match part {
-            Part::Literal(said) => Some(said.as_str()),
+        let literal = self.0.iter().map(|part| match part {
+            Part::Literal(literal) => Some(literal.as_str()),
             Part::Value(_) => None,
         });
-        said.collect()
+        literal.collect()
     }
 
     /// Serializes the template so that it parses back to the same template, regardless of the substituted values.
     pub fn serialize(&self) -> String {
-        let (mut written, mut said) = (String::new(), String::new());
+        let (mut source, mut literal) = (String::new(), String::new());
         for part in &self.0 {
             match part {
                 // Join adjacent literals before escaping, because their braces may form a pair.
-                Part::Literal(more) => said.push_str(more),
+                Part::Literal(more) => literal.push_str(more),
                 Part::Value(reference) => {
-                    escape(&std::mem::take(&mut said), &mut written);
-                    write_reference(reference, &mut written);
+                    escape(&std::mem::take(&mut literal), &mut source);
+                    write_reference(reference, &mut source);
                 }
             }
         }
-        escape(&said, &mut written);
-        written
+        escape(&literal, &mut source);
+        source
     }
 }
 
-fn parse_reference(written: &str) -> Result<Reference, MalformedBinding> {
-    let (place, default) = match written.split_once('|') {
-        Some((place, default)) => (place.trim(), Some(Value::from(default.trim()))),
-        None => (written.trim(), None),
+fn parse_reference(source: &str) -> Result<Reference, MalformedBinding> {
+    let (location, default) = match source.split_once('|') {
+        Some((location, default)) => (location.trim(), Some(Value::from(default.trim()))),
+        None => (source.trim(), None),
     };
     let below = |prefix| {
-        let pointer = place.strip_prefix(prefix)?;
+        let pointer = location.strip_prefix(prefix)?;
         (pointer.is_empty() || pointer.starts_with('/')).then(|| pointer.to_owned())
     };
-    let place = (below("/params").map(ReferenceTarget::Param))
+    let location = (below("/params").map(ReferenceTarget::Param))
         .or_else(|| below("/item").map(ReferenceTarget::Item))
-        .or_else(|| parse_from(place));
-    match place {
-        Some(place) => Ok(Reference { target: place, default }),
-        None if ["$secret", "/secret"].iter().any(|it| written.trim().starts_with(it)) => Err(MalformedBinding(
+        .or_else(|| parse_from(location));
+    match location {
+        Some(location) => Ok(Reference { target: location, default }),
+        None if ["$secret", "/secret"].iter().any(|it| source.trim().starts_with(it)) => Err(MalformedBinding(
             "`$text` cannot contain secrets because its result is stored: pass the secret as a separate \
              input with `$secret`"
                 .to_owned(),
         )),
         None => Err(MalformedBinding(format!(
-            "invalid placeholder `{written}`: expected `/steps/<id>/output/<pointer>`, `/params/<pointer>` \
+            "invalid placeholder `{source}`: expected `/steps/<id>/output/<pointer>`, `/params/<pointer>` \
              or `/item/<pointer>`; escape a literal `{{{{` as `{{{{{{{{`"
         ))),
     }
 }
 
 /// Escapes literal text. Only pairs of braces are doubled, so a single brace may precede a placeholder.
-fn escape(said: &str, written: &mut String) {
-    written.push_str(&said.replace("{{", "{{{{"));
+fn escape(literal: &str, source: &mut String) {
+    source.push_str(&literal.replace("{{", "{{{{"));
 }
 
 fn write_reference(
     Reference {
-        target: place,
+        target: location,
         default,
     }: &Reference,
-    written: &mut String,
+    source: &mut String,
 ) {
     // Writing to a `String` cannot fail.
-    let _ = match place {
+    let _ = match location {
         ReferenceTarget::Output { step, pointer } => {
-            write!(written, "{{{{/steps/{step}/output{pointer}")
+            write!(source, "{{{{/steps/{step}/output{pointer}")
         }
-        ReferenceTarget::Param(pointer) => write!(written, "{{{{/params{pointer}"),
-        ReferenceTarget::Item(pointer) => write!(written, "{{{{/item{pointer}"),
+        ReferenceTarget::Param(pointer) => write!(source, "{{{{/params{pointer}"),
+        ReferenceTarget::Item(pointer) => write!(source, "{{{{/item{pointer}"),
     };
     if let Some(Value::String(default)) = default {
-        let _ = write!(written, "|{default}");
+        let _ = write!(source, "|{default}");
     }
-    written.push_str("}}");
+    source.push_str("}}");
 }
 
 /// Formats a value for a template, or returns a description of its type if templates do not support it. The default

@@ -43,10 +43,10 @@ impl<'a> Needs<'a> {
 /// Checks that each output referenced without a default exists when the compensation step runs. Only the transitive
 /// `needs` of the compensated step are guaranteed to have completed.
 pub(super) fn check(resolved: &ResolvedStep<'_>, needs: &Needs<'_>, findings: &mut Findings) {
-    let Some(undone) = &resolved.step.compensates else {
+    let Some(compensated) = &resolved.step.compensates else {
         return;
     };
-    let completed = needs.transitive_needs(undone);
+    let completed = needs.transitive_needs(compensated);
     for bound in &resolved.bindings {
         let references = bound.binding.iter().flat_map(Binding::references);
         for reference in references.filter(|reference| reference.default.is_none()) {
@@ -58,8 +58,8 @@ pub(super) fn check(resolved: &ResolvedStep<'_>, needs: &Needs<'_>, findings: &m
                     format!("{}/with{}", resolved.step.path, bound.path),
                     "BINDING_MAY_BE_ABSENT",
                     format!(
-                        "step `{step}` may not have run when `{undone}` is compensated: provide a default, \
-                         or add it to the `needs` of `{undone}`"
+                        "step `{step}` may not have run when `{compensated}` is compensated: provide a default, \
+                         or add it to the `needs` of `{compensated}`"
                     ),
                 );
             }

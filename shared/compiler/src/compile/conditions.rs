@@ -70,8 +70,8 @@ pub(super) fn check(
         output: |id: &StepId| Some(&find(id)?.action?.1.output),
         params: params.map(|params| params.schema),
     };
-    for fault in type_errors(condition, scope) {
-        findings.add(&path, "WHEN_INVALID", fault);
+    for error in type_errors(condition, scope) {
+        findings.add(&path, "WHEN_INVALID", error);
     }
 }
 

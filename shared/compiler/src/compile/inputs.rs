@@ -36,34 +36,37 @@ pub(super) fn check(
     }
     for bound in &resolved.bindings {
         let path = format!("{base}{}", bound.path);
-        let taker = resolved
+        let input_schema = resolved
             .action
             .map(|(_, action)| schema::subschema_at(&action.input, &bound.path));
         match &bound.binding {
             Err(error) => findings.add(path, "BINDING_INVALID", error.to_string()),
             Ok(_) if reported.contains(&path) => {}
-            Ok(binding) => references::check(&path, step, binding, taker, all, findings),
+            Ok(binding) => references::check(&path, step, binding, input_schema, all, findings),
         }
     }
     let Some((_, action)) = resolved.action else {
         return;
     };
-    let open = resolved.bindings.iter().filter(|bound| {
+    let unresolved = resolved.bindings.iter().filter(|bound| {
         let is_known = bound.binding.as_ref().is_ok_and(Binding::is_constant);
         !is_known
     });
-    let open: Vec<&str> = open.map(|bound| bound.path.as_str()).collect();
+    let unresolved: Vec<&str> = unresolved.map(|bound| bound.path.as_str()).collect();
     match find_violations(
         &action.input,
         &binding::resolve_constants(rules.forms(), &step.with),
-        &open,
+        &unresolved,
     ) {
-        Ok(faults) => {
-            for fault in faults {
+        Ok(violations) => {
+            for violation in violations {
                 findings.add(
-                    format!("{base}{}", path_in_draft(&fault.path, &resolved.bindings)),
+                    format!(
+                        "{base}{}",
+                        path_in_draft(&violation.path, &resolved.bindings)
+                    ),
                     "INPUT_INVALID",
-                    fault.message,
+                    violation.message,
                 );
             }
         }
@@ -95,26 +98,25 @@ fn path_in_draft(path: &str, bound: &[LocatedBinding]) -> String {
     within.unwrap_or_else(|| path.to_owned())
 }
 
-/// Returns the schema violations in `with` that do not depend on the `open` paths. The values at those paths are
-/// validated later, once they are known.
+/// Returns the schema violations in `with`, except those that depend on a path in `unresolved`. The values at those
+/// paths are validated later, once they are known.
 pub fn find_violations(
     schema: &Value,
     with: &Value,
-    open: &[&str],
+    unresolved: &[&str],
 ) -> Result<Vec<SchemaViolation>, InvalidSchema> {
-    let undecided = |fault: &SchemaViolation| {
-        open.iter().any(|at| {
-            starts_with(&fault.path, at)
-                || (starts_with(at, &fault.path) && depends_on_fields(&fault.keyword))
+    let depends_on_unresolved = |violation: &SchemaViolation| {
+        unresolved.iter().any(|at| {
+            starts_with(&violation.path, at)
+                || (starts_with(at, &violation.path) && depends_on_fields(&violation.keyword))
         })
     };
-    let mut faults = schema::validate_instance(schema, with)?;
-    faults.retain(|fault| !undecided(fault));
-    Ok(faults)
+    let mut violations = schema::validate_instance(schema, with)?;
+    violations.retain(|violation| !depends_on_unresolved(violation));
+    Ok(violations)
 }
 
-/// Reports numbers without a canonical form, because a plan that contains one has no canonical form
-/// either.
+/// Reports numbers that canonical JSON cannot represent exactly, because a plan that contains one cannot be hashed.
 fn check_numbers(value: &Value, path: &str, findings: &mut Findings) {
     match value {
         Value::Number(number) => {
@@ -131,8 +133,8 @@ fn check_numbers(value: &Value, path: &str, findings: &mut Findings) {
                 check_numbers(item, &schema::join(path, &index.to_string()), findings);
             }
         }
-        Value::Object(members) => {
-            for (key, item) in members {
+        Value::Object(fields) => {
+            for (key, item) in fields {
                 check_numbers(item, &schema::join(path, key), findings);
             }
         }

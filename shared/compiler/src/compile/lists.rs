@@ -20,8 +20,8 @@ use crate::{
     schema,
 };
 
-/// Approximate limit, in bytes, on the combined inputs of all expanded steps. Inputs written once may be repeated
-/// for every item.
+/// Approximate limit, in bytes, on the combined inputs of all expanded steps. Expansion copies a step's inputs for
+/// every item, so a small draft can produce a large plan.
 const BYTES_MAX: usize = 1024 * 1024;
 
 /// Approximate size of a reference to another step.
@@ -41,11 +41,12 @@ pub(super) fn expand(
     findings: &mut Findings,
 ) -> Vec<DraftStep> {
     let mut lists = BTreeMap::new();
-    let mut is_whole = true;
+    let mut all_valid = true;
     for step in &steps {
-        if let Some(undone) = &step.compensates {
-            // A compensation step is expanded once per item of the step that it compensates, which precedes it.
-            if let Some(items) = lists.get(undone).cloned() {
+        if let Some(compensated_id) = &step.compensates {
+            // Expand a compensation step once per item of the step that it compensates. That step comes earlier in
+            // `steps`, so its items are already in `lists`.
+            if let Some(items) = lists.get(compensated_id).cloned() {
                 lists.insert(step.id.clone(), items);
             }
         } else if let Some(list) = &step.for_each {
@@ -54,19 +55,19 @@ pub(super) fn expand(
                 Ok(items) => {
                     lists.insert(step.id.clone(), items);
                 }
-                Err(_) if reported.contains(&path) => is_whole = false,
+                Err(_) if reported.contains(&path) => all_valid = false,
                 Err(message) => {
                     findings.add(path, "FOR_EACH_INVALID", message);
-                    is_whole = false;
+                    all_valid = false;
                 }
             }
         }
     }
-    if lists.is_empty() || !is_whole {
+    if lists.is_empty() || !all_valid {
         return steps;
     }
-    let own = |step: &DraftStep| lists.get(&step.id).map_or(1, Vec::len);
-    let count: usize = steps.iter().map(own).sum();
+    let step_count = |step: &DraftStep| lists.get(&step.id).map_or(1, Vec::len);
+    let count: usize = steps.iter().map(step_count).sum();
     if count == 0 || count > STEPS_MAX {
         let (code, message) = if count == 0 {
             (
@@ -137,7 +138,8 @@ fn items(forms: BindingForms, list: &ForEach) -> Result<Vec<Value>, String> {
 struct Expansion<'a> {
     forms: BindingForms,
     lists: &'a BTreeMap<StepId, Vec<Value>>,
-    /// The `forEach` step and the specific item step that the current step compensates.
+    /// Set while expanding a compensation step: the ID of the `forEach` step that it compensates, and the ID of the
+    /// matching item step.
     compensated: Option<(StepId, StepId)>,
     /// The remaining size allowance for inputs, in bytes. Zero if the limit is exceeded.
     remaining_bytes: usize,
@@ -172,7 +174,7 @@ impl Expansion<'_> {
             self.consume_bytes(read_by_condition);
             let mut one = self.step(step, id, Some(item));
             // An item starts after the item `maxParallel` positions earlier has finished.
-            let earlier = max_parallel.and_then(|most| index.checked_sub(most));
+            let earlier = max_parallel.and_then(|limit| index.checked_sub(limit));
             if let Some(earlier) = earlier.and_then(|earlier| item_id(&step.id, earlier)) {
                 one.after
                     .push((format!("{}/maxParallel", step.path), earlier));
@@ -184,7 +186,8 @@ impl Expansion<'_> {
         }
     }
 
-    /// Builds the planned form of a step, for one list item if `item` is given.
+    /// Returns a copy of `step` whose references to `forEach` steps point to their item steps. If `item` is set,
+    /// also substitutes that item into the inputs.
     fn step(&mut self, step: &DraftStep, id: StepId, item: Option<ListItem>) -> DraftStep {
         self.consume_bytes(if item.is_some() {
             json_size(&step.with)
@@ -192,8 +195,8 @@ impl Expansion<'_> {
             0
         });
         self.compensated = step.compensates.clone().and_then(|list| {
-            let undone = item_id(&list, item.as_ref()?.index)?;
-            Some((list, undone))
+            let compensated_id = item_id(&list, item.as_ref()?.index)?;
+            Some((list, compensated_id))
         });
         let base = format!("{}/with", step.path);
         let with = binding::substitute(self.forms, &step.with, |path, binding| {
@@ -204,10 +207,13 @@ impl Expansion<'_> {
                 Binding::Literal(_) | Binding::Secret(_) => None,
             }
         });
-        let undone = self.compensated.take().map(|(_, undone)| undone);
+        let compensated_id = self
+            .compensated
+            .take()
+            .map(|(_, compensated_id)| compensated_id);
         DraftStep {
             id,
-            compensates: undone.or_else(|| step.compensates.clone()),
+            compensates: compensated_id.or_else(|| step.compensates.clone()),
             needs: self.expand_ids(&step.needs),
             after: self.expand_ids(&step.after),
             for_each: None,
@@ -278,9 +284,9 @@ impl Expansion<'_> {
             let item = item?;
             let value = self.item(path, pointer, reference, item)?;
             match text::format_or_default(value, reference.default.as_ref()) {
-                Ok(shown) => {
-                    self.consume_bytes(shown.len());
-                    (self.remaining_bytes > 0).then_some(shown)
+                Ok(formatted) => {
+                    self.consume_bytes(formatted.len());
+                    (self.remaining_bytes > 0).then_some(formatted)
                 }
                 Err(found) => {
                     let message = format!(
@@ -319,10 +325,12 @@ impl Expansion<'_> {
         let ReferenceTarget::Output { step, pointer } = &reference.target else {
             return None;
         };
-        if let Some((_, undone)) = self.compensated.as_ref().filter(|(list, _)| list == step) {
+        if let Some((_, compensated_id)) =
+            self.compensated.as_ref().filter(|(list, _)| list == step)
+        {
             return Some(Reference {
                 target: ReferenceTarget::Output {
-                    step: undone.clone(),
+                    step: compensated_id.clone(),
                     pointer: pointer.clone(),
                 },
                 default: reference.default.clone(),
@@ -352,12 +360,12 @@ impl Expansion<'_> {
         })
     }
 
-    /// Returns whether the current step compensates an item of this list. If so, references to the list refer to
-    /// that item.
+    /// Returns whether the current step compensates an item of `list`. If so, a reference to `list` resolves to
+    /// that item's step.
     fn is_compensated(&self, list: &StepId) -> bool {
         self.compensated
             .as_ref()
-            .is_some_and(|(undone, _)| undone == list)
+            .is_some_and(|(compensated_id, _)| compensated_id == list)
     }
 
     fn add_finding(&mut self, path: &str, code: &str, message: String) {
@@ -372,36 +380,36 @@ fn item_id(list: &StepId, index: usize) -> Option<StepId> {
 }
 
 fn output(step: &StepId, pointer: &str, default: Option<&Value>) -> Value {
-    let mut members = Map::new();
-    members.insert(
+    let mut fields = Map::new();
+    fields.insert(
         "$from".to_owned(),
         format!("/steps/{step}/output{pointer}").into(),
     );
     if let Some(default) = default {
-        members.insert("default".to_owned(), default.clone());
+        fields.insert("default".to_owned(), default.clone());
     }
-    Value::Object(members)
+    Value::Object(fields)
 }
 
 /// Infers a schema from the given values.
 fn infer_schema(values: &[&Value]) -> Value {
     let mut types = BTreeSet::new();
-    let mut members: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
+    let mut fields: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
     let mut items = Vec::new();
     for value in values {
         types.insert(schema::type_of(value));
         match value {
             Value::Object(of) => {
                 for (name, value) in of {
-                    members.entry(name).or_default().push(value);
+                    fields.entry(name).or_default().push(value);
                 }
             }
             Value::Array(of) => items.extend(of),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         }
     }
-    let members = members.into_iter();
-    let members: Map<String, Value> = members
+    let fields = fields.into_iter();
+    let fields: Map<String, Value> = fields
         .map(|(name, values)| (name.to_owned(), infer_schema(&values)))
         .collect();
     let items = if items.is_empty() {
@@ -409,7 +417,7 @@ fn infer_schema(values: &[&Value]) -> Value {
     } else {
         infer_schema(&items)
     };
-    json!({ "type": types, "properties": members, "items": items })
+    json!({ "type": types, "properties": fields, "items": items })
 }
 
 /// Findings for item steps. A finding shared by all items is reported once. Any other finding lists the affected

@@ -26,8 +26,8 @@ use crate::{
 /// Finds the playbook for an intent, by name or otherwise by a phrase in the intent's text. Returns `None` if the
 /// intent specifies no playbook and no phrase matches.
 ///
-/// The findings, including their messages, are hashed into the rejection's facts digest, so rewording them breaks
-/// the replay of existing logs.
+/// Do not reword the findings. Their messages are hashed into the `facts_digest` of the rejection event, so a
+/// change breaks the replay of existing logs.
 pub fn find_playbook<'a>(
     text: &str,
     metadata: Option<&Map<String, Value>>,
@@ -160,15 +160,15 @@ pub(super) fn expand<'a>(
         BindingForms::All => schema::with_defaults(&playbook.params, params),
     };
     match schema::validate_instance(&playbook.params, &given) {
-        Ok(faults) => {
-            for fault in faults {
-                let path = format!("/metadata/params{}", fault.path);
-                findings.add(path, "PARAMS_INVALID", fault.message);
+        Ok(violations) => {
+            for violation in violations {
+                let path = format!("/metadata/params{}", violation.path);
+                findings.add(path, "PARAMS_INVALID", violation.message);
             }
         }
         Err(error) => findings.add("/metadata/params", "PLAYBOOK_INVALID", error.to_string()),
     }
-    let mut filling = Substitution {
+    let mut substitution = Substitution {
         params: &given,
         unresolved: BTreeSet::new(),
         findings,
@@ -176,11 +176,11 @@ pub(super) fn expand<'a>(
     let draft = binding::substitute(forms, &playbook.draft, |path, binding| match binding {
         // Never substitute caller input into a condition. Conditions read parameters through `params`.
         _ if forms == BindingForms::All && is_condition(path) => None,
-        Binding::Value(reference) => filling.param(path, reference),
-        Binding::Text(text) => Some(filling.text(path, text)),
+        Binding::Value(reference) => substitution.param(path, reference),
+        Binding::Text(text) => Some(substitution.text(path, text)),
         Binding::Literal(_) | Binding::Secret(_) => None,
     });
-    let reported = filling.unresolved;
+    let reported = substitution.unresolved;
     let origin = PlanSource::Playbook {
         skill: skill.pin.key.clone(),
         name: name.to_owned(),
@@ -237,15 +237,15 @@ impl Substitution<'_> {
     fn text(&mut self, path: &str, text: &Template) -> Value {
         let filled = text.substitute(|reference| {
             let value = self.param(path, reference)?;
-            let shown = text::format_or_default(&value, reference.default.as_ref());
-            if let Err(found) = shown {
+            let formatted = text::format_or_default(&value, reference.default.as_ref());
+            if let Err(found) = formatted {
                 self.report_unresolved(
                     path,
                     "BINDING_TYPE",
                     format!("a parameter is {found}, but `$text` accepts only strings, numbers and booleans"),
                 );
             }
-            shown.ok()
+            formatted.ok()
         });
         filled.input()
     }

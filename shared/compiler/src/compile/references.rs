@@ -23,7 +23,7 @@ pub(super) fn check(
         Some(SchemaLookup::Found(schema)) => schema::types(schema),
         Some(SchemaLookup::Open | SchemaLookup::Absent) | None => Vec::new(),
     };
-    let taker = match binding {
+    let consumer = match binding {
         Binding::Value(_) => ValueConsumer::Input(types),
         Binding::Text(_) if binding.is_constant() => return,
         Binding::Text(_) => {
@@ -57,7 +57,7 @@ pub(super) fn check(
                 step: from,
                 pointer,
             } => {
-                check_output(path, from, pointer, &taker, all, findings);
+                check_output(path, from, pointer, &consumer, all, findings);
             }
             // The list was invalid and has not been expanded, so its items are unknown.
             ReferenceTarget::Item(_) if step.for_each.is_some() => {}
@@ -67,18 +67,18 @@ pub(super) fn check(
                 "an item can only be referenced in a step with `forEach`",
             ),
             ReferenceTarget::Param(_) => {
-                let written = match taker {
+                let syntax = match consumer {
                     ValueConsumer::Input(_) => "$param",
                     ValueConsumer::Text => "/params",
                 };
                 let message =
-                    format!("`{written}` is only available in a playbook: use a literal value");
+                    format!("`{syntax}` is only available in a playbook: use a literal value");
                 findings.add(path, "PARAM_OUTSIDE_PLAYBOOK", message);
             }
         }
         if let Some(default) = default
             && let Some(kinds) =
-                taker.describe_mismatch(&json!({ "type": schema::type_of(default) }))
+                consumer.describe_mismatch(&json!({ "type": schema::type_of(default) }))
         {
             let message = format!("the default is {}, but {kinds}", text::kind(default));
             findings.add(path, "BINDING_TYPE", message);
@@ -94,9 +94,10 @@ enum ValueConsumer<'a> {
 }
 
 impl ValueConsumer<'_> {
-    /// Describes the accepted types if no value of `schema` is accepted.
+    /// Returns a description of the accepted types if `schema` allows none of them, or `None` if the types are
+    /// compatible.
     fn describe_mismatch(&self, schema: &Value) -> Option<String> {
-        let (types, taken) = match self {
+        let (types, accepted) = match self {
             Self::Input(types) => (
                 types.as_slice(),
                 format!("the input requires {}", types.join(" or ")),
@@ -106,8 +107,9 @@ impl ValueConsumer<'_> {
                 "`$text` accepts only strings, numbers and booleans".to_owned(),
             ),
         };
-        let fits = types.is_empty() || schema::types_overlap(schema, &json!({ "type": types }));
-        (!fits).then_some(taken)
+        let is_compatible =
+            types.is_empty() || schema::types_overlap(schema, &json!({ "type": types }));
+        (!is_compatible).then_some(accepted)
     }
 }
 
@@ -115,7 +117,7 @@ fn check_output(
     path: &str,
     from: &StepId,
     pointer: &str,
-    taker: &ValueConsumer<'_>,
+    consumer: &ValueConsumer<'_>,
     all: &[ResolvedStep<'_>],
     findings: &mut Findings,
 ) {
@@ -138,12 +140,12 @@ fn check_output(
             format!("the output of step `{from}` has no value at `{pointer}`"),
         ),
         SchemaLookup::Found(schema) => {
-            if let Some(taken) = taker.describe_mismatch(schema) {
+            if let Some(accepted) = consumer.describe_mismatch(schema) {
                 let types = schema::types(schema).join(" or ");
                 findings.add(
                     path,
                     "BINDING_TYPE",
-                    format!("the output has type {types}, but {taken}"),
+                    format!("the output has type {types}, but {accepted}"),
                 );
             }
         }
