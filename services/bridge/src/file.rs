@@ -1,4 +1,4 @@
-//! The bridge file.
+//! The bridge file, which maps each action of a skill to an MCP tool or an HTTP operation.
 
 mod http;
 mod mcp;

@@ -54,15 +54,15 @@ pub struct McpAction {
     /// The name of the tool or prompt.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tool: String,
-    /// The digest of the tool's name, description, schemas and hints at the time its action was signed. The tool is
-    /// not called if the digest differs or is missing.
+    /// The digest of the tool's name, description, schemas and hints, recorded when the action was signed. The
+    /// bridge does not call the tool if this digest is missing or no longer matches the tool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<Digest>,
     /// Whether the tool is read-only, so that a call with an unknown outcome can be retried.
     #[serde(default, skip_serializing_if = "is_false")]
     pub reads_only: bool,
-    /// Whether the call waits until no other exclusive call to the server is running in this bridge. This
-    /// protects a server that loses concurrent writes.
+    /// Whether exclusive calls from this bridge to the server run one at a time. Set this for a server that loses
+    /// data on concurrent writes.
     #[serde(default, skip_serializing_if = "is_false")]
     pub exclusive: bool,
     /// Whether agents see the tool's own output schema, or no schema if the tool has none. Otherwise they see the

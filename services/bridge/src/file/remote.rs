@@ -40,7 +40,8 @@ pub enum Auth {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Basic {
-    /// Without `password`, this is either `user:password` or an API key with an empty password.
+    /// The user name. If `password` is omitted, the value is either `user:password` or an API key, which is sent
+    /// with an empty password.
     pub username: Setting,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<Setting>,

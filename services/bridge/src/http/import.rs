@@ -230,7 +230,8 @@ impl<'a> Importer<'a, '_> {
         if let Some(needed) = security::describe_unmet_requirements(operation, self.schemes) {
             notes.insert(format!("no credentials are configured for {needed}"));
         }
-        // Documents append a fragment to describe several operations at one path.
+        // Some documents append a `#fragment` to describe several operations at one path. Strip it from the
+        // request path.
         let path = operation.path.split('#').next().unwrap_or_default();
         let action = HttpAction {
             method: operation.method.to_ascii_uppercase(),
@@ -241,7 +242,8 @@ impl<'a> Importer<'a, '_> {
             response: Some(response),
             reports_later: false,
         };
-        // These are guesses for the reviewer: many APIs read with `POST`.
+        // The effect and risk are guesses that the reviewer must check. For example, many APIs use `POST` for
+        // reads.
         let (effect, risk) = match operation.method {
             _ if action.is_safe() => (Effect::Read, DeclaredRisk::Low),
             "delete" => (Effect::Irreversible, DeclaredRisk::High),
@@ -262,8 +264,9 @@ impl<'a> Importer<'a, '_> {
             visible: BTreeMap::new(),
             timeout_ms: None,
             retry: takes_key.then(RetryPolicy::default),
-            // The method does not prove idempotency: many APIs charge or append with `PUT`. The field is always
-            // set, because otherwise editing `effect` or `retry` would imply it.
+            // The HTTP method does not prove idempotency: many APIs charge or append with `PUT`. Set
+            // `remembers_keys` explicitly, so that a later edit of `effect` or `retry` cannot mark the action as
+            // idempotent.
             remembers_keys: Some(takes_key),
         };
         classify(&format!("{} {path}", operation.id), &mut definition, false);

@@ -23,10 +23,12 @@ const COUNTS: [&str; 8] = [
     "maxContains",
 ];
 
-/// Larger numbers are kept out of manifests, because signers written in JavaScript round them.
+/// The magnitude from which numbers are omitted from manifests, because signers written in JavaScript would round
+/// them.
 const SIGNABLE_MAX: f64 = 9_007_199_254_740_992.0;
 
-/// A bound of this size only restates the range of 64-bit integers.
+/// A `minimum` or `maximum` of this magnitude only restates the range of 64-bit integers, so it is dropped without
+/// a note.
 const INT64_BOUND: f64 = 9.2e18;
 
 /// A cache of whether the control plane can evaluate each pattern cheaply.

@@ -37,7 +37,7 @@ struct File {
     anchors: HashMap<String, String>,
 }
 
-/// A value with the file that contains it, which is the base of its references.
+/// A JSON value and the file that contains it. References in the value are resolved relative to that file.
 #[derive(Clone, Copy)]
 pub struct Node<'a> {
     document: &'a Document,
@@ -204,13 +204,13 @@ impl<'a> Node<'a> {
         file.map_or("", |file| &file.stem)
     }
 
-    /// Identifies this value within the document.
+    /// Returns an ID that is unique to this value within the document.
     pub fn id(self) -> usize {
         std::ptr::from_ref(self.value).addr()
     }
 }
 
-/// The names that one file defines, and the other files that it references.
+/// The `$id` and `$anchor` names that one file defines, and the other files that it references.
 #[derive(Default)]
 struct Index {
     locations: BTreeSet<String>,

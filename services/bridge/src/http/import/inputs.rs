@@ -164,8 +164,8 @@ impl<'a> Builder<'a, '_> {
         for (name, schema, encodings) in content {
             let (media, media_type) = media_of(name, schema);
             let fields = schema.map(schemas::fields).unwrap_or_default();
-            let names = |is_so: fn(Node<'_>) -> bool| -> BTreeSet<String> {
-                let fields = fields.iter().filter(|(_, field)| is_so(**field));
+            let names = |predicate: fn(Node<'_>) -> bool| -> BTreeSet<String> {
+                let fields = fields.iter().filter(|(_, field)| predicate(**field));
                 fields.map(|(name, _)| (*name).to_owned()).collect()
             };
             let mut format = BodyFormat {

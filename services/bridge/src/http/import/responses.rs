@@ -126,7 +126,7 @@ impl Outlines {
         let schema = target.unwrap_or(schema);
         let outline = self.0.entry(schema.id()).or_insert_with(|| {
             let fitting = (0..=LEVELS_MAX).map_while(|levels| {
-                // Top-level fields get a larger budget than nested ones.
+                // An outline with only top-level fields may use four times the budget.
                 let mut budget = SCHEMAS_MAX * if levels == 1 { 4 } else { 1 };
                 outline(schema, levels, 0, &mut budget)
             });

@@ -68,7 +68,8 @@ pub struct SchemaDependencies {
 struct Context<'c> {
     has_files: bool,
     depth: usize,
-    /// The read-only fields of the object that this schema partially describes.
+    /// The read-only fields declared by the enclosing schema, if this schema is one of its `allOf`, `anyOf` or
+    /// `oneOf` items.
     read_only: &'c [&'c str],
 }
 
@@ -78,23 +79,23 @@ impl<'a> Translator<'a> {
         &mut self,
         schema: Node<'a>,
         has_files: bool,
-        needs: &mut SchemaDependencies,
+        dependencies: &mut SchemaDependencies,
     ) -> Result<Value, String> {
         let context = Context {
             has_files,
             depth: 0,
             read_only: &[],
         };
-        self.schema(schema, context, needs)
+        self.schema(schema, context, dependencies)
     }
 
-    /// Returns the referenced definitions, nearest first, up to the size limit. The remaining ones accept any
-    /// value.
+    /// Returns the referenced definitions in breadth-first order. Definitions that exceed the size limit are
+    /// replaced with a schema that accepts any value.
     pub fn definitions(
         &mut self,
-        needs: &mut SchemaDependencies,
+        dependencies: &mut SchemaDependencies,
     ) -> Result<Map<String, Value>, String> {
-        let mut pending: VecDeque<String> = needs.references.iter().cloned().collect();
+        let mut pending: VecDeque<String> = dependencies.references.iter().cloned().collect();
         let (mut all, mut size) = (Map::new(), Size::default());
         while let Some(name) = pending.pop_front() {
             if all.contains_key(&name) {
@@ -105,13 +106,13 @@ impl<'a> Translator<'a> {
             if total.values > DEFINITIONS_VALUES_MAX || total.bytes > DEFINITIONS_BYTES_MAX {
                 let note =
                     "the input schema is too large, so some parts are validated only by the API";
-                needs.notes.insert(note.to_owned());
+                dependencies.notes.insert(note.to_owned());
                 all.insert(name, json!({}));
                 continue;
             }
             size = total;
             pending.extend(definition.dependencies.references.iter().cloned());
-            needs
+            dependencies
                 .notes
                 .extend(definition.dependencies.notes.iter().cloned());
             all.insert(name, definition.schema.clone());
@@ -162,24 +163,24 @@ impl<'a> Translator<'a> {
         &mut self,
         node: Node<'a>,
         context: Context<'_>,
-        needs: &mut SchemaDependencies,
+        dependencies: &mut SchemaDependencies,
     ) -> Result<Value, String> {
         if node.value.is_boolean() {
             return Ok(node.value.clone());
         }
         if context.depth > DEPTH_MAX {
             let message = "the input schema is too deeply nested, so some parts are validated only by the API";
-            needs.notes.insert(message.to_owned());
+            dependencies.notes.insert(message.to_owned());
             return Ok(json!({}));
         }
         if context.has_files && is_binary(node) {
             return Ok(file(node.text("description")));
         }
-        let mut schema = constraints::translate(node, &mut self.patterns, &mut needs.notes);
+        let mut schema = constraints::translate(node, &mut self.patterns, &mut dependencies.notes);
         if let Some(reference) = node.reference() {
             let name = self.name(reference, node.follow(reference)?, context.has_files);
             schema.insert("$ref".to_owned(), format!("#/$defs/{name}").into());
-            needs.references.insert(name);
+            dependencies.references.insert(name);
         }
         let mut read_only = context.read_only.to_vec();
         if node.get("required").is_some() || node.get("allOf").is_some() {
@@ -197,17 +198,17 @@ impl<'a> Translator<'a> {
         if !required.is_empty() {
             schema.insert("required".to_owned(), json!(required));
         }
-        let beside = Context {
+        let composed_context = Context {
             depth: context.depth + 1,
             read_only: &read_only,
             ..context
         };
-        self.compositions(node, beside, &mut schema, needs)?;
-        let below = Context {
+        self.compositions(node, composed_context, &mut schema, dependencies)?;
+        let nested_context = Context {
             read_only: &[],
-            ..beside
+            ..composed_context
         };
-        self.subschemas(node, below, &mut schema, needs)?;
+        self.subschemas(node, nested_context, &mut schema, dependencies)?;
         Ok(with_null(node, schema))
     }
 
@@ -216,12 +217,13 @@ impl<'a> Translator<'a> {
         node: Node<'a>,
         context: Context<'_>,
         schema: &mut Map<String, Value>,
-        needs: &mut SchemaDependencies,
+        dependencies: &mut SchemaDependencies,
     ) -> Result<(), String> {
-        let mut all = self.list(node, "allOf", context, needs)?;
-        // The alternatives of `oneOf` often overlap, because the API uses a discriminator.
+        let mut all = self.list(node, "allOf", context, dependencies)?;
+        // Treat `oneOf` as `anyOf`. Its alternatives often overlap, because the API distinguishes them by a
+        // discriminator.
         for keyword in ["anyOf", "oneOf"] {
-            let alternatives = self.list(node, keyword, context, needs)?;
+            let alternatives = self.list(node, keyword, context, dependencies)?;
             if alternatives.is_empty() {
                 continue;
             }
@@ -242,10 +244,10 @@ impl<'a> Translator<'a> {
         node: Node<'a>,
         context: Context<'_>,
         schema: &mut Map<String, Value>,
-        needs: &mut SchemaDependencies,
+        dependencies: &mut SchemaDependencies,
     ) -> Result<(), String> {
-        let mut tuple = self.list(node, "prefixItems", context, needs)?;
-        tuple.extend(self.list(node, "items", context, needs)?);
+        let mut tuple = self.list(node, "prefixItems", context, dependencies)?;
+        tuple.extend(self.list(node, "items", context, dependencies)?);
         if !tuple.is_empty() {
             schema.insert("prefixItems".to_owned(), tuple.into());
         }
@@ -254,7 +256,10 @@ impl<'a> Translator<'a> {
         let single = SUBSCHEMAS.iter().map(|keyword| (keyword, *keyword));
         for (from, to) in rest.map(|from| (from, "items")).into_iter().chain(single) {
             if let Some(subschema) = node.get(from) {
-                schema.insert(to.to_owned(), self.schema(subschema, context, needs)?);
+                schema.insert(
+                    to.to_owned(),
+                    self.schema(subschema, context, dependencies)?,
+                );
             }
         }
         for (from, to) in [
@@ -267,7 +272,7 @@ impl<'a> Translator<'a> {
             for (name, subschema) in node.section(from)?.into_iter().flat_map(Node::fields) {
                 let subschema = match subschema.value {
                     fields if fields.is_array() => json!({ "required": fields }),
-                    _ => self.schema(subschema, context, needs)?,
+                    _ => self.schema(subschema, context, dependencies)?,
                 };
                 named.insert(name.to_owned(), subschema);
             }
@@ -283,10 +288,12 @@ impl<'a> Translator<'a> {
         node: Node<'a>,
         keyword: &str,
         context: Context<'_>,
-        needs: &mut SchemaDependencies,
+        dependencies: &mut SchemaDependencies,
     ) -> Result<Vec<Value>, String> {
         let parts = node.items(keyword);
-        parts.map(|it| self.schema(it, context, needs)).collect()
+        parts
+            .map(|it| self.schema(it, context, dependencies))
+            .collect()
     }
 }
 
