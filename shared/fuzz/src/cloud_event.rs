@@ -1,4 +1,4 @@
-//! Intents sent as `CloudEvents`: structured, in binary mode, or as a batch.
+//! Fuzz target for intents sent as `CloudEvents`: in structured mode, in binary mode, or as a batch.
 
 use cloudevents::{AttributesReader as _, Event};
 use contracts::plan::Finding;
@@ -14,12 +14,12 @@ pub const PROPERTIES: &[&str] = &["structured", "batch", "binary"];
 /// events, or a message in binary mode. Such a message has the value of `ce-specversion` on its first line,
 /// followed by headers, an empty line and a body.
 pub fn holds(bytes: &[u8]) -> Reached {
-    if let Ok(members) = body::parse_object(bytes) {
-        if let Some(Value::Array(events)) = members.get("batch") {
+    if let Ok(fields) = body::parse_object(bytes) {
+        if let Some(Value::Array(events)) = fields.get("batch") {
             let taken = events.iter().filter(|event| structured(event)).count();
             (taken > 0).then_some("batch").into_iter().collect()
         } else {
-            let is_taken = structured(&Value::Object(members));
+            let is_taken = structured(&Value::Object(fields));
             is_taken.then_some("structured").into_iter().collect()
         }
     } else if let Some(message) = Message::read(bytes) {
@@ -29,12 +29,12 @@ pub fn holds(bytes: &[u8]) -> Reached {
     }
 }
 
-/// Returns whether `sent` is accepted as a structured event.
-fn structured(sent: &Value) -> bool {
-    let Value::Object(members) = sent else {
+/// Returns whether the JSON value is accepted as an event in structured mode.
+fn structured(value: &Value) -> bool {
+    let Value::Object(fields) = value else {
         return false;
     };
-    is_taken(&cloud_event::parse_structured(members.clone()))
+    is_taken(&cloud_event::parse_structured(fields.clone()))
 }
 
 /// Returns whether `message` is accepted as an event in binary mode.
@@ -51,12 +51,12 @@ fn binary(message: &Message<'_>) -> bool {
     is_taken(&cloud_event::parse_binary(pairs, Value::Object(data)))
 }
 
-fn is_taken(read: &Result<Event, Vec<Finding>>) -> bool {
-    match read {
+fn is_taken(parsed: &Result<Event, Vec<Finding>>) -> bool {
+    match parsed {
         Ok(event) => taken(event),
         Err(findings) => assert!(!findings.is_empty(), "rejected without a reason"),
     }
-    read.is_ok()
+    parsed.is_ok()
 }
 
 /// Checks an accepted event: its source and ID are safe to display and store, and it round-trips through structured
@@ -65,7 +65,10 @@ fn taken(event: &Event) {
     for text in [event.source(), event.id()] {
         assert!(!text.trim().is_empty() && !text.contains(char::is_control));
     }
-    let again = serde_json::to_value(event).unwrap();
-    let again = again.as_object().unwrap().clone();
-    assert_eq!(cloud_event::parse_structured(again).as_ref(), Ok(event));
+    let serialized = serde_json::to_value(event).unwrap();
+    let serialized = serialized.as_object().unwrap().clone();
+    assert_eq!(
+        cloud_event::parse_structured(serialized).as_ref(),
+        Ok(event)
+    );
 }

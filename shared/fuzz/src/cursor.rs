@@ -1,4 +1,4 @@
-//! Pagination cursors, and the query strings of event feeds.
+//! Fuzz target for pagination cursors and for the query strings of event feeds.
 
 use std::collections::BTreeSet;
 
@@ -30,20 +30,20 @@ pub fn holds(bytes: &[u8]) -> Reached {
         return Reached::new();
     };
     let mut reached = a_cursor(text);
-    let (query, last) = match text.split_once('\n') {
-        Some((query, last)) => (query, Some(last)),
+    let (query, last_event_id) = match text.split_once('\n') {
+        Some((query, last_event_id)) => (query, Some(last_event_id)),
         None => (text, None),
     };
     if let Ok(uri) = format!("/v1/events?{query}").parse::<Uri>() {
         for feed in FeedName::ALL {
-            reached.extend(a_feed(feed, &uri, last));
+            reached.extend(a_feed(feed, &uri, last_event_id));
         }
     }
     reached
 }
 
-/// Checks that a cursor decodes to the key that it was created from, and that another list recognizes it as
-/// foreign.
+/// Checks that a cursor decodes to the key that it was created from, and that a list with different filters detects
+/// that the cursor is not its own.
 fn a_cursor(text: &str) -> Reached {
     let mut reached = Reached::new();
     let workspace = "acme".parse().unwrap();
@@ -58,15 +58,15 @@ fn a_cursor(text: &str) -> Reached {
             "another's cursor"
         });
     }
-    let made = list.cursor_after(text);
-    if let Some((is_own, key)) = list.key(&made) {
+    let cursor = list.cursor_after(text);
+    if let Some((is_own, key)) = list.key(&cursor) {
         assert!(is_own);
         assert_eq!(key, text);
-        assert_eq!(other.key(&made), Some((false, key)));
+        assert_eq!(other.key(&cursor), Some((false, key)));
     } else {
         assert!(
-            made.len() > 1000,
-            "a list cannot parse its own cursor: {made}"
+            cursor.len() > 1000,
+            "a list cannot parse its own cursor: {cursor}"
         );
     }
     reached
@@ -74,9 +74,9 @@ fn a_cursor(text: &str) -> Reached {
 
 /// Checks that each reader sees exactly the events that its grants allow, and that an invalid request is invalid
 /// for every reader.
-fn a_feed(feed: FeedName, uri: &Uri, last: Option<&str>) -> Reached {
-    let of = |grants: &[Grant]| asked(feed, uri, last, grants);
-    let (Some(nobody), Some(one), Some(all)) = (
+fn a_feed(feed: FeedName, uri: &Uri, last_event_id: Option<&str>) -> Reached {
+    let of = |grants: &[Grant]| asked(feed, uri, last_event_id, grants);
+    let (Some(no_read_grants), Some(execution_reader), Some(all)) = (
         of(&[Grant::IntentSubmit]),
         of(&[Grant::ExecutionRead]),
         of(&[Grant::ExecutionRead, Grant::SkillRead, Grant::PolicyRead]),
@@ -84,19 +84,27 @@ fn a_feed(feed: FeedName, uri: &Uri, last: Option<&str>) -> Reached {
         return Reached::new();
     };
     assert!(
-        nobody.events.is_empty(),
+        no_read_grants.events.is_empty(),
         "a principal without read grants sees events"
     );
-    let of_executions = |event: &EventName| {
+    let is_execution_event = |event: &EventName| {
         let kind = event.aggregate();
         !matches!(kind, AggregateKind::Skill | AggregateKind::Policy)
     };
-    let expected: BTreeSet<_> = all.events.iter().copied().filter(of_executions).collect();
+    let expected: BTreeSet<_> = all
+        .events
+        .iter()
+        .copied()
+        .filter(is_execution_event)
+        .collect();
     assert_eq!(
-        one.events, expected,
+        execution_reader.events, expected,
         "the events visible with `execution.read`"
     );
-    assert_eq!([nobody.is_right, one.is_right], [all.is_right; 2]);
+    assert_eq!(
+        [no_read_grants.is_right, execution_reader.is_right],
+        [all.is_right; 2]
+    );
     let mut reached = Reached::new();
     if all.is_right {
         assert!(
@@ -107,7 +115,7 @@ fn a_feed(feed: FeedName, uri: &Uri, last: Option<&str>) -> Reached {
         if let Some(after) = all.after {
             assert_eq!(after.to_string().parse(), Ok(after));
             reached.insert("a place in it");
-            reached.extend(last.map(|_| "a place from a header"));
+            reached.extend(last_event_id.map(|_| "a place from a header"));
         }
     }
     reached
@@ -120,10 +128,15 @@ struct Shown {
 }
 
 /// Returns the feed that a principal with `grants` sees, or `None` if the query string cannot be parsed.
-fn asked(feed: FeedName, uri: &Uri, last: Option<&str>, grants: &[Grant]) -> Option<Shown> {
+fn asked(
+    feed: FeedName,
+    uri: &Uri,
+    last_event_id: Option<&str>,
+    grants: &[Grant],
+) -> Option<Shown> {
     let mut asked = FeedParameters::of(feed.entry(), uri).ok()?;
     let mut headers = HeaderMap::new();
-    if let Some(Ok(value)) = last.map(HeaderValue::from_str) {
+    if let Some(Ok(value)) = last_event_id.map(HeaderValue::from_str) {
         headers.insert("last-event-id", value);
     }
     let after = asked.resume_position(&headers);

@@ -1,4 +1,4 @@
-//! Plan drafts, compiled with only the built-in skills.
+//! Fuzz target for plan drafts, which are compiled with only the built-in skills.
 
 use compiler::compile::{CompileError, CompiledPlan, Source, compile};
 use contracts::{canonical, events::planner::PlanSource, plan::Plan};
@@ -11,28 +11,28 @@ use crate::Reached;
 pub const PROPERTIES: &[&str] = &["a plan"];
 
 pub fn holds(bytes: &[u8]) -> Reached {
-    let Ok(members) = body::parse_object(bytes) else {
+    let Ok(fields) = body::parse_object(bytes) else {
         return Reached::new();
     };
-    let draft = Value::Object(members);
+    let draft = Value::Object(fields);
     match compiled(&draft) {
         Ok(found) => {
             assert_eq!(found.plan.hash(), Ok(found.hash));
             let plan = serde_json::to_value(&found.plan).unwrap();
             assert_eq!(serde_json::from_value::<Plan>(plan).unwrap(), found.plan);
-            let named = found.plan.steps.iter().map(|step| &step.uses);
-            assert!(named.clone().all(|pin| found.pins.contains(pin)));
+            let used_pins = found.plan.steps.iter().map(|step| &step.uses);
+            assert!(used_pins.clone().all(|pin| found.pins.contains(pin)));
             assert!(found.plan.steps.is_sorted_by(|a, b| a.id < b.id));
-            let written =
+            let canonical_bytes =
                 canonical::to_bytes(&draft).expect("a draft that compiles has a canonical form");
-            let again = serde_json::from_slice(&written).unwrap();
-            assert_eq!(compiled(&again).unwrap().hash, found.hash);
+            let reparsed = serde_json::from_slice(&canonical_bytes).unwrap();
+            assert_eq!(compiled(&reparsed).unwrap().hash, found.hash);
             Reached::from(["a plan"])
         }
-        Err(refused) => {
-            assert!(!refused.findings.is_empty(), "rejected without a reason");
-            assert!(refused.findings.is_sorted(), "{:?}", refused.findings);
-            assert_eq!(compiled(&draft), Err(refused));
+        Err(error) => {
+            assert!(!error.findings.is_empty(), "rejected without a reason");
+            assert!(error.findings.is_sorted(), "{:?}", error.findings);
+            assert_eq!(compiled(&draft), Err(error));
             Reached::new()
         }
     }

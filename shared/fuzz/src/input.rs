@@ -1,4 +1,4 @@
-//! Operation inputs, as JSON or as a query string.
+//! Fuzz target for the inputs of API operations, as JSON or as a query string.
 
 use contracts::registry::{OperationName, routing};
 use edge::http::{body, input};
@@ -20,34 +20,35 @@ pub fn holds(bytes: &[u8]) -> Reached {
         return Reached::new();
     };
     let is_query = rest.starts_with(b"?");
-    let sent = if is_query {
+    let fields = if is_query {
         let query = std::str::from_utf8(rest).ok();
         let uri = query.and_then(|query| format!("/v1/x{query}").parse().ok());
         uri.and_then(|uri| input::from_query(operation.entry(), &uri).ok())
     } else {
         body::parse_object(rest).ok()
     };
-    let is_accepted = sent.is_some_and(|sent| accepted_is_valid(operation, &sent));
+    let is_accepted = fields.is_some_and(|fields| accepted_is_valid(operation, &fields));
     let kind = if is_query { "a query string" } else { "a body" };
     Reached::from_iter(is_accepted.then_some(kind))
 }
 
 /// Checks that an accepted input matches the published schema, and that a rejection has a reason. Returns whether
 /// the input was accepted.
-fn accepted_is_valid(operation: OperationName, sent: &Map<String, Value>) -> bool {
+fn accepted_is_valid(operation: OperationName, fields: &Map<String, Value>) -> bool {
     let entry = operation.entry();
-    let parsed = parsed(operation, sent.clone());
+    let parsed = parsed(operation, fields.clone());
     match &parsed {
         Ok(()) => {
             let schema = entry.input().to_value();
-            let faults = compiler::schema::validate_instance(&schema, &Value::Object(sent.clone()));
-            let mut faults = faults.unwrap();
-            // Size limits are enforced where a value is used, not where it is parsed. Tests against running
-            // services cover them.
-            faults.retain(|fault| !BOUNDS.contains(&fault.keyword.as_str()));
+            let violations =
+                compiler::schema::validate_instance(&schema, &Value::Object(fields.clone()));
+            let mut violations = violations.unwrap();
+            // Ignore violations of size limits, which are enforced where a value is used, not where it is parsed.
+            // Tests against running services cover those limits.
+            violations.retain(|fault| !BOUNDS.contains(&fault.keyword.as_str()));
             assert!(
-                faults.is_empty(),
-                "`{}` accepts input that violates its schema: {faults:?}",
+                violations.is_empty(),
+                "`{}` accepts input that violates its schema: {violations:?}",
                 entry.key
             );
         }
@@ -58,7 +59,7 @@ fn accepted_is_valid(operation: OperationName, sent: &Map<String, Value>) -> boo
 
 fn parsed(
     operation: OperationName,
-    sent: Map<String, Value>,
+    fields: Map<String, Value>,
 ) -> Result<(), contracts::problem::Problem> {
     struct Parse(OperationName, Map<String, Value>);
 
@@ -70,5 +71,5 @@ fn parsed(
         }
     }
 
-    operation.visit_input(Parse(operation, sent))
+    operation.visit_input(Parse(operation, fields))
 }

@@ -20,18 +20,18 @@ use crate::Reached;
 pub const PROPERTIES: &[&str] = &["a manifest", "a signature"];
 
 pub fn holds(bytes: &[u8]) -> Reached {
-    let Ok(members) = body::parse_object(bytes) else {
+    let Ok(fields) = body::parse_object(bytes) else {
         return Reached::new();
     };
-    let Ok(manifest) = serde_json::from_value::<SkillManifest>(Value::Object(members.clone()))
+    let Ok(manifest) = serde_json::from_value::<SkillManifest>(Value::Object(fields.clone()))
     else {
         return Reached::new();
     };
     let mut reached = Reached::from(["a manifest"]);
-    let written = serde_json::to_value(&manifest).unwrap();
+    let serialized = serde_json::to_value(&manifest).unwrap();
     assert_eq!(
-        unsigned(written.as_object().unwrap()),
-        unsigned(&members),
+        unsigned(serialized.as_object().unwrap()),
+        unsigned(&fields),
         "the signed content differs from the input"
     );
     checked(&manifest, &Trust::default());

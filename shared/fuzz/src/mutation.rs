@@ -24,7 +24,7 @@ impl Seed {
     }
 }
 
-/// Byte sequences that often break parsers. Mutations insert them anywhere.
+/// Byte sequences that often break parsers. A mutation inserts one at a random offset.
 const HOSTILE: [&[u8]; 44] = [
     b"\0",
     b"\n",

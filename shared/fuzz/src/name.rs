@@ -62,9 +62,9 @@ pub fn holds(bytes: &[u8]) -> Reached {
     if text.parse::<WorkspaceId>().is_ok() || text.parse::<StepId>().is_ok() {
         assert!(is_token(text), "not a valid subject token: {text:?}");
     }
-    if let Ok(instant) = text.parse::<Timestamp>() {
-        assert_eq!(instant.to_string().parse(), Ok(instant));
-        assert!(one_spelling::<Timestamp>(&instant.to_string()));
+    if let Ok(timestamp) = text.parse::<Timestamp>() {
+        assert_eq!(timestamp.to_string().parse(), Ok(timestamp));
+        assert!(one_spelling::<Timestamp>(&timestamp.to_string()));
         reached.insert("a timestamp");
     }
     if let Ok(grant) = text.parse::<Grant>() {
@@ -104,16 +104,16 @@ where
     assert_eq!(serde_json::to_value(&parsed).unwrap(), json);
     assert_eq!(serde_json::from_value::<T>(json.clone()).unwrap(), parsed);
     let schema = schemars::schema_for!(T).to_value();
-    let faults = compiler::schema::validate_instance(&schema, &json).unwrap();
+    let violations = compiler::schema::validate_instance(&schema, &json).unwrap();
     assert!(
-        faults.is_empty(),
-        "{text:?} parses as {} but does not match its schema: {faults:?}",
+        violations.is_empty(),
+        "{text:?} parses as {} but does not match its schema: {violations:?}",
         type_name::<T>()
     );
     true
 }
 
-/// Returns whether `text` can appear in a subject without encoding.
+/// Returns whether `text` can be used as a token of a NATS subject without encoding.
 pub(crate) fn is_token(text: &str) -> bool {
     !text.is_empty()
         && text

@@ -17,9 +17,9 @@ pub fn holds(bytes: &[u8]) -> Reached {
     match Engine::load(&bundle) {
         Ok(_) => {
             let hash = bundle.hash().expect("a bundle that loads has a hash");
-            let written = serde_json::to_value(&bundle).unwrap();
-            let again: Bundle = serde_json::from_value(written).unwrap();
-            assert_eq!(again.hash(), Ok(hash));
+            let serialized = serde_json::to_value(&bundle).unwrap();
+            let reparsed: Bundle = serde_json::from_value(serialized).unwrap();
+            assert_eq!(reparsed.hash(), Ok(hash));
             Reached::from([kind])
         }
         Err(findings) => {
@@ -31,10 +31,10 @@ pub fn holds(bytes: &[u8]) -> Reached {
     }
 }
 
-/// Returns the name of the input's form and the bundle that the input represents.
+/// Parses the input into a bundle. Also returns the entry of [`PROPERTIES`] for the input's form.
 fn bundle(bytes: &[u8]) -> Option<(&'static str, Bundle)> {
-    if let Ok(members) = body::parse_object(bytes) {
-        let bundle = serde_json::from_value(Value::Object(members)).ok()?;
+    if let Ok(fields) = body::parse_object(bytes) {
+        let bundle = serde_json::from_value(Value::Object(fields)).ok()?;
         return Some(("a bundle", bundle));
     }
     let text = std::str::from_utf8(bytes).ok()?;

@@ -27,11 +27,11 @@ pub fn holds(bytes: &[u8]) -> Reached {
             reached.insert("a subject");
         }
         Err(
-            InvalidSubject::Shape(said)
-            | InvalidSubject::Aggregate(said)
-            | InvalidSubject::Shard(said)
-            | InvalidSubject::UnknownEvent(said),
-        ) => assert_eq!(said, text),
+            InvalidSubject::Shape(reported)
+            | InvalidSubject::Aggregate(reported)
+            | InvalidSubject::Shard(reported)
+            | InvalidSubject::UnknownEvent(reported),
+        ) => assert_eq!(reported, text),
     }
     if let Ok(aggregate) = AggregateId::from_prefix(text) {
         assert_eq!(aggregate.prefix(), text);

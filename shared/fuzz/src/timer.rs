@@ -1,4 +1,4 @@
-//! Fuzz target for timers in their published form.
+//! Fuzz target for serialized timers.
 
 use journal::timer::Timer;
 

@@ -46,7 +46,8 @@ pub fn holds(bytes: &[u8]) -> Reached {
     );
     assert_eq!(text.matches('.').count(), 2);
     assert!(token.claims.is_object());
-    // Each part has only one valid encoding, so that a token has exactly one representation.
+    // Each dot-separated segment must have only one valid base64 encoding, so that a token has exactly one
+    // representation.
     let parts = text.split('.').map(|part| {
         let bytes = URL_SAFE_NO_PAD.decode(part).unwrap();
         URL_SAFE_NO_PAD.encode(bytes)

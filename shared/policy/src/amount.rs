@@ -12,10 +12,10 @@ use contracts::{
 };
 use serde_json::Value;
 
-/// The largest amount. Other JSON readers would round larger integers.
+/// The maximum amount, in minor units. Other JSON parsers would round larger integers.
 const MINOR_MAX: i64 = 1 << 53;
 
-/// The largest exponent that is expanded. No amount has that many digits.
+/// The largest exponent that [`parse_integer`] expands into zeros. No valid amount has that many digits.
 const EXPONENT_MAX: usize = 32;
 
 /// Maximum number of decimal places of any currency.
@@ -27,28 +27,31 @@ pub struct ExtractedAmount {
     pub unreadable: Vec<Unread>,
 }
 
-/// Extracts the amount from a planned step's inputs, which may reference outputs. A value that is not known yet is
-/// not reported as a mismatch.
+/// Extracts the amount from a planned step's inputs, which may reference the outputs of earlier steps. A referenced
+/// value is not known yet, so it is not reported as unreadable.
 pub fn extract_planned(pointer: &AmountPointer, with: &Value) -> ExtractedAmount {
-    let mut stated = extract_resolved(
+    let mut extracted = extract_resolved(
         pointer,
         &binding::resolve_constants(BindingForms::All, with),
     );
-    if stated.unreadable.is_empty() && pointer.default_currency.is_none() {
-        return stated;
+    if extracted.unreadable.is_empty() && pointer.default_currency.is_none() {
+        return extracted;
     }
     let bound: Vec<String> = binding::find(with)
         .into_iter()
         .filter(|bound| !matches!(bound.binding, Ok(Binding::Secret(_) | Binding::Literal(_))))
         .map(|bound| bound.path)
         .collect();
-    // The default does not apply to a currency that an earlier step will supply.
+    // If an earlier step will supply the currency, the default currency does not apply, so the amount is still
+    // unknown.
     let is_bound = |input: &String| bound.iter().any(|path| is_pointer_prefix(path, input));
     if pointer.currency.as_ref().is_some_and(is_bound) {
-        stated.amount = None;
+        extracted.amount = None;
     }
-    stated.unreadable.retain(|unread| !is_bound(&unread.input));
-    stated
+    extracted
+        .unreadable
+        .retain(|unread| !is_bound(&unread.input));
+    extracted
 }
 
 /// Extracts the amount from fully resolved inputs.
@@ -70,7 +73,7 @@ pub fn extract_resolved(pointer: &AmountPointer, inputs: &Value) -> ExtractedAmo
         })
     };
     let value = pointer.decimal.as_ref().or(pointer.minor.as_ref());
-    let faults = [
+    let mismatches = [
         unread(value, minor.as_ref().err()),
         unread(pointer.currency.as_ref(), currency.as_ref().err()),
     ];
@@ -79,7 +82,7 @@ pub fn extract_resolved(pointer: &AmountPointer, inputs: &Value) -> ExtractedAmo
             .ok()
             .zip(currency.ok())
             .map(|(minor, currency)| Amount { minor, currency }),
-        unreadable: faults.into_iter().flatten().collect(),
+        unreadable: mismatches.into_iter().flatten().collect(),
     }
 }
 
@@ -109,7 +112,7 @@ fn parse_minor_units(value: Option<&Value>) -> Result<i64, Misfit> {
     }
 }
 
-/// Converts an amount in major units to minor units. It is never rounded.
+/// Converts an amount in major units to minor units. Fails if the amount would have to be rounded.
 fn parse_major_units(value: Option<&Value>, minor_digits: usize) -> Result<i64, Misfit> {
     let text = match value {
         Some(Value::Number(number)) => number.to_string(),
@@ -150,7 +153,7 @@ fn classify_mismatch(value: Option<&Value>) -> Misfit {
         Some(Value::Number(_)) => Misfit::Number,
         Some(Value::String(_)) => Misfit::Text,
         Some(Value::Array(_)) => Misfit::List,
-        Some(Value::Object(members)) if members.contains_key("$secret") => Misfit::Secret,
+        Some(Value::Object(fields)) if fields.contains_key("$secret") => Misfit::Secret,
         Some(Value::Object(_)) => Misfit::Object,
     }
 }
@@ -185,8 +188,8 @@ fn parse_integer(text: &str) -> Result<i64, Misfit> {
             "0".repeat(exponent - decimals.len())
         )
     } else {
-        let kept = digits.trim_end_matches('0');
-        if !decimals.is_empty() || digits.len() - kept.len() < exponent {
+        let significant = digits.trim_end_matches('0');
+        if !decimals.is_empty() || digits.len() - significant.len() < exponent {
             return Err(Misfit::Fraction);
         }
         let end = digits.len() - exponent;
@@ -199,7 +202,7 @@ fn parse_integer(text: &str) -> Result<i64, Misfit> {
     }
 }
 
-/// Returns whether the pointer `inner` equals `outer` or points below it.
+/// Returns whether the JSON pointer `inner` equals `outer` or points to a value nested in `outer`.
 fn is_pointer_prefix(outer: &str, inner: &str) -> bool {
     inner
         .strip_prefix(outer)

@@ -51,15 +51,15 @@ const EXPIRES_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1000;
 const REASON_CHARS_MAX: usize = 300;
 
 impl Annotations {
-    /// Parses the annotations of policy `id`. `at` is its location in the bundle.
+    /// Parses the annotations of policy `id`. `at` is the policy's location in the bundle, for error messages.
     pub fn parse(policy: &Policy, id: &str, at: &str) -> (Self, Vec<BundleError>) {
-        let mut said = Self::default();
-        let mut faults = Vec::new();
+        let mut parsed = Self::default();
+        let mut errors = Vec::new();
         let mut annotations: Vec<_> = policy.annotations().collect();
         annotations.sort_unstable();
         for (name, value) in annotations {
             let mut malformed = |name, expected| {
-                faults.push(BundleError::AnnotationMalformed {
+                errors.push(BundleError::AnnotationMalformed {
                     at: at.to_owned(),
                     policy: id.to_owned(),
                     name,
@@ -70,26 +70,26 @@ impl Annotations {
             match name {
                 "id" | "description" => {}
                 "reason" => match parse_reason(value) {
-                    Some(reason) => said.reason = Some(reason),
+                    Some(reason) => parsed.reason = Some(reason),
                     None => malformed("reason", "use a single line of 1 to 300 characters"),
                 },
                 "risk" => match parse_risk(value) {
-                    Some(risk) => said.risk = Some(risk),
+                    Some(risk) => parsed.risk = Some(risk),
                     None => malformed("risk", "use `low`, `medium`, `high` or `blocked`"),
                 },
                 "quorum" => match parse_quorum(value) {
-                    Some(quorum) => said.quorum = Some(quorum),
+                    Some(quorum) => parsed.quorum = Some(quorum),
                     None => malformed("quorum", "use a number from 1 to 20"),
                 },
                 "approvers" => match parse_list(value, parse_eligible) {
-                    Some(approvers) => said.approvers = Some(approvers),
+                    Some(approvers) => parsed.approvers = Some(approvers),
                     None => malformed(
                         "approvers",
                         "use a list such as `grant:execution.approve, principal:alice`",
                     ),
                 },
                 "deputies" => match parse_list(value, parse_deputy) {
-                    Some(deputies) => said.deputies = Some(deputies),
+                    Some(deputies) => parsed.deputies = Some(deputies),
                     None => malformed(
                         "deputies",
                         "use a list such as `principal:bob from 2026-08-01T00:00:00+02:00 until \
@@ -97,47 +97,47 @@ impl Annotations {
                     ),
                 },
                 "escalate" => match parse_list(value, parse_escalation) {
-                    Some(deputies) => said.escalate = Some(deputies),
+                    Some(deputies) => parsed.escalate = Some(deputies),
                     None => malformed(
                         "escalate",
                         "use a list such as `grant:team.leads after 50%`, with percentages from 1% to 99%",
                     ),
                 },
                 "expires" => match parse_expiry(value) {
-                    Some(ms) => said.expires_after_ms = Some(ms),
+                    Some(ms) => parsed.expires_after_ms = Some(ms),
                     None => malformed(
                         "expires",
                         "use a duration of up to 90 days, such as `30m`, `24h` or `7d`",
                     ),
                 },
                 "editAndApprove" => match value.parse() {
-                    Ok(is_allowed) => said.edit_and_approve = Some(is_allowed),
+                    Ok(is_allowed) => parsed.edit_and_approve = Some(is_allowed),
                     Err(_) => malformed("editAndApprove", "use `true` or `false`"),
                 },
-                unknown => faults.push(BundleError::AnnotationUnknown {
+                unknown => errors.push(BundleError::AnnotationUnknown {
                     at: at.to_owned(),
                     policy: id.to_owned(),
                     name: unknown.to_owned(),
                 }),
             }
         }
-        if let (Some(quorum), Some(approvers)) = (said.quorum, &said.approvers)
+        if let (Some(quorum), Some(approvers)) = (parsed.quorum, &parsed.approvers)
             && !can_reach_quorum(quorum, approvers)
         {
-            faults.push(BundleError::QuorumUnreachable {
+            errors.push(BundleError::QuorumUnreachable {
                 at: at.to_owned(),
                 policy: id.to_owned(),
                 quorum,
                 approvers: approvers.len(),
             });
         }
-        if said.all_deputies().next().is_some() && policy.annotation("approvers").is_none() {
-            faults.push(BundleError::ApproversMissing {
+        if parsed.all_deputies().next().is_some() && policy.annotation("approvers").is_none() {
+            errors.push(BundleError::ApproversMissing {
                 at: at.to_owned(),
                 policy: id.to_owned(),
             });
         }
-        (said, faults)
+        (parsed, errors)
     }
 
     /// Returns the time-limited deputies and the escalation approvers.
@@ -146,10 +146,11 @@ impl Annotations {
     }
 }
 
-/// Returns whether `quorum` distinct approvers can be eligible. Any number of users may hold a grant.
+/// Returns whether `eligible` can supply `quorum` distinct approvers. A grant always can, because any number of
+/// users may hold it.
 pub(crate) fn can_reach_quorum(quorum: u32, eligible: &BTreeSet<Eligible>) -> bool {
-    let named = u32::try_from(eligible.len()).unwrap_or(u32::MAX);
-    named >= quorum
+    let listed_count = u32::try_from(eligible.len()).unwrap_or(u32::MAX);
+    listed_count >= quorum
         || eligible
             .iter()
             .any(|eligible| matches!(eligible, Eligible::Grant(_)))
@@ -157,8 +158,8 @@ pub(crate) fn can_reach_quorum(quorum: u32, eligible: &BTreeSet<Eligible>) -> bo
 
 fn parse_reason(text: &str) -> Option<String> {
     let length = text.chars().count();
-    let fits = !text.trim().is_empty() && length <= REASON_CHARS_MAX;
-    (fits && !text.chars().any(char::is_control)).then(|| text.trim().to_owned())
+    let is_valid_length = !text.trim().is_empty() && length <= REASON_CHARS_MAX;
+    (is_valid_length && !text.chars().any(char::is_control)).then(|| text.trim().to_owned())
 }
 
 fn parse_risk(text: &str) -> Option<RiskTier> {
@@ -190,32 +191,32 @@ fn parse_eligible(text: &str) -> Option<Eligible> {
     }
 }
 
-/// Parses a deputy. Times must have a UTC offset, because the rules of a named zone may change and replay would
-/// then decide differently.
+/// Parses one entry of `@deputies`. Timestamps must have a UTC offset, because the rules of a named time zone may
+/// change, which would change decisions on replay.
 fn parse_deputy(text: &str) -> Option<Deputy> {
     let words: Vec<_> = text.split_whitespace().collect();
-    let (who, from, until) = match *words.as_slice() {
-        [who, "from", from, "until", until] => (who, Some(from.parse().ok()?), until),
-        [who, "until", until] => (who, None, until),
+    let (voter, from, until) = match *words.as_slice() {
+        [voter, "from", from, "until", until] => (voter, Some(from.parse().ok()?), until),
+        [voter, "until", until] => (voter, None, until),
         _ => return None,
     };
     let until = Some(until.parse().ok()?);
     (from < until).then_some(Deputy {
         from,
         until,
-        ..Deputy::always(parse_eligible(who)?)
+        ..Deputy::always(parse_eligible(voter)?)
     })
 }
 
 fn parse_escalation(text: &str) -> Option<Deputy> {
     let words: Vec<_> = text.split_whitespace().collect();
-    let [who, "after", share] = *words.as_slice() else {
+    let [voter, "after", share] = *words.as_slice() else {
         return None;
     };
     let percent = u32::try_from(parse_number(share.strip_suffix('%')?)?).ok()?;
     (percent < 100).then_some(Deputy {
         after_percent: Some(percent),
-        ..Deputy::always(parse_eligible(who)?)
+        ..Deputy::always(parse_eligible(voter)?)
     })
 }
 

@@ -1,4 +1,5 @@
-//! The approval that a step needs: the strictest combination of the requirements of the deciding policies.
+//! Computes the approval rule for a step: the strictest combination of the requirements of the policies that
+//! determined its verdict.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +16,8 @@ pub const APPROVE_GRANT: &str = "execution.approve";
 /// The default lifetime of an approval request: 24 hours, which covers a working day and a night.
 pub const EXPIRES_AFTER_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// Maximum number of deputy periods in one rule. Overlapping periods multiply with each policy, and every verdict
-/// repeats them.
+/// Maximum number of deputy periods in one approval rule. The number of overlapping periods multiplies with each
+/// combined policy, and every verdict stores all of them.
 const DEPUTIES_MAX: usize = 256;
 
 /// The reason why the approval required by the deciding policies can never be given.
@@ -47,8 +48,9 @@ pub fn default_rule(tier: RiskTier) -> ApprovalRule {
     }
 }
 
-/// Combines the largest quorum, the approvers that every policy accepts, and the shortest expiry. A deputy may vote
-/// only while every policy that specifies approvers accepts them.
+/// Combines the annotations of the deciding policies into one rule, with the largest quorum, the approvers that
+/// every policy accepts, and the shortest expiry. A deputy may vote only during periods in which every policy that
+/// specifies approvers accepts that deputy.
 pub(crate) fn strictest<'a>(
     deciding: impl Iterator<Item = &'a Annotations>,
     tier: RiskTier,
@@ -58,16 +60,21 @@ pub(crate) fn strictest<'a>(
     let mut voters: Option<BTreeSet<Deputy>> = None;
     let mut expires_after_ms: Option<u64> = None;
     let mut may_edit: Option<bool> = None;
-    for said in deciding {
-        // One policy can allow editing, and any other can veto it.
-        may_edit = may_edit.into_iter().chain(said.edit_and_approve).min();
-        rule.quorum = rule.quorum.max(said.quorum.unwrap_or(1));
-        if let Some(approvers) = &said.approvers {
+    for annotations in deciding {
+        // Edit-and-approve requires that at least one policy allows it and that no policy disallows it.
+        may_edit = may_edit
+            .into_iter()
+            .chain(annotations.edit_and_approve)
+            .min();
+        rule.quorum = rule.quorum.max(annotations.quorum.unwrap_or(1));
+        if let Some(approvers) = &annotations.approvers {
             let approvers = approvers.iter().cloned().map(Deputy::always);
-            let own = approvers.chain(said.all_deputies().cloned()).collect();
+            let own = approvers
+                .chain(annotations.all_deputies().cloned())
+                .collect();
             voters = Some(match voters {
                 None => own,
-                Some(before) => intersect_voters(&before, &own),
+                Some(previous) => intersect_voters(&previous, &own),
             });
             if voters
                 .iter()
@@ -79,8 +86,8 @@ pub(crate) fn strictest<'a>(
                 return Err(UnsatisfiableApproval::TooManyDeputies);
             }
         }
-        if let Some(ms) = said.expires_after_ms {
-            expires_after_ms = Some(expires_after_ms.map_or(ms, |before| before.min(ms)));
+        if let Some(ms) = annotations.expires_after_ms {
+            expires_after_ms = Some(expires_after_ms.map_or(ms, |previous| previous.min(ms)));
         }
     }
     rule.edit_and_approve = may_edit == Some(true) && tier < RiskTier::High;

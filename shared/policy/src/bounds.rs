@@ -1,8 +1,8 @@
-//! Size limits for a submitted bundle. They are checked before Cedar parses it, because Cedar's representation can
-//! be thousands of times larger than the source.
+//! Size limits for a submitted bundle. They are checked before Cedar parses the bundle, because Cedar's
+//! representation can be thousands of times larger than the source.
 //!
-//! A recorded bundle met the limits of its time and is always loaded, regardless of the current limits. These
-//! checks are therefore kept out of the engine, so that verdicts never change.
+//! A bundle in the event log met the limits that applied when it was submitted, and must always load. These checks
+//! are therefore kept out of the engine, so that changing a limit never changes a past verdict.
 
 use contracts::bundle::{Bundle, BundleFinding};
 
@@ -18,8 +18,8 @@ const BYTES_MAX: usize = 1024 * 1024;
 /// Maximum number of policies across all files.
 const POLICIES_MAX: usize = 1_000;
 
-/// Maximum number of comma-separated items in a schema. If every type in a list is a member of a list of other
-/// types, Cedar stores every pair.
+/// Maximum number of comma-separated items in a schema. If a list of types is declared `in` another list of types,
+/// Cedar stores every pair, so memory use grows quadratically.
 const SCHEMA_ITEMS_MAX: usize = 2_000;
 
 /// Maximum size of a string literal: enough for 100 approvers, each of whom appears in every verdict.
@@ -41,8 +41,8 @@ pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
     for (file, text) in &bundle.policies {
         let size = nesting::size_of_policies(text);
         if size.longest_string > STRING_BYTES_MAX {
-            let fault = limit_exceeded("bytes in one string literal", STRING_BYTES_MAX);
-            findings.push(fault.finding_at(policy_path(file)));
+            let error = limit_exceeded("bytes in one string literal", STRING_BYTES_MAX);
+            findings.push(error.finding_at(policy_path(file)));
         }
         policies.statements += size.statements;
         policies.operators += size.operators;
@@ -51,26 +51,29 @@ pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
         findings.push(limit_exceeded("policies", POLICIES_MAX).finding_at("/policies"));
     }
     if nesting::size_of_schema(&bundle.schema).commas > SCHEMA_ITEMS_MAX {
-        let what = "comma-separated names and fields";
-        findings.push(limit_exceeded(what, SCHEMA_ITEMS_MAX).finding_at("/schema"));
+        let item_kind = "comma-separated names and fields";
+        findings.push(limit_exceeded(item_kind, SCHEMA_ITEMS_MAX).finding_at("/schema"));
     }
     // Let Cedar parse the schema only if no other limit was exceeded.
     if findings.is_empty()
         && policies.operators.saturating_mul(count_type_pairs(bundle)) > CHECKS_MAX
     {
-        let what =
+        let item_kind =
             "operators, counted once for each pair of types that the schema's actions apply to";
-        findings.push(limit_exceeded(what, CHECKS_MAX).finding_at("/policies"));
+        findings.push(limit_exceeded(item_kind, CHECKS_MAX).finding_at("/policies"));
     }
     findings
 }
 
-fn limit_exceeded(what: &'static str, max: usize) -> BundleError {
-    BundleError::TooManyItems { what, max }
+fn limit_exceeded(item_kind: &'static str, max: usize) -> BundleError {
+    BundleError::TooManyItems {
+        what: item_kind,
+        max,
+    }
 }
 
-/// Returns the number of principal and resource type pairs across all actions. An invalid schema counts as zero,
-/// and the engine reports it.
+/// Returns the number of principal and resource type pairs across all actions. Returns 0 for an invalid schema,
+/// which the engine reports later.
 fn count_type_pairs(bundle: &Bundle) -> usize {
     let Ok(schema) = load::load_schema(bundle) else {
         return 0;

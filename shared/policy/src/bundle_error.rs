@@ -63,7 +63,7 @@ pub enum BundleError {
         quorum: u32,
         approvers: usize,
     },
-    /// Deputies require explicit approvers. Otherwise they could vote at any time.
+    /// `@deputies` and `@escalate` require `@approvers`. Without it, deputies could vote at any time.
     #[error(
         "{at}policy `{policy}`: `@deputies` and `@escalate` extend a policy's approvers; list those with \
          `@approvers`"
@@ -93,7 +93,7 @@ pub enum BundleError {
          or be a Cedar keyword, `actor`, `skill` or `currency`"
     )]
     InputName { name: String },
-    /// A limit name must be an identifier, so that it can be read as `context.limits.<name>`.
+    /// A limit name must be an identifier, so that policies can read the limit as `context.limits.<name>`.
     #[error(
         "invalid limit name `{name}`: use 1 to 64 letters, digits and `_`; it must not start with a digit \
          or be a Cedar keyword"

@@ -40,8 +40,8 @@ pub fn generated_types(bundle: &Bundle) -> String {
     thresholds_schema(&bundle.thresholds) + &limits::check::schema(&bundle.inputs, &bundle.limits)
 }
 
-/// Returns the part of a bundle that can be declared. Names that are not identifiers are dropped here and reported
-/// elsewhere.
+/// Returns a bundle with only the thresholds, inputs and limits that can be declared in a Cedar schema. Entries
+/// whose names are not identifiers are dropped here and reported elsewhere.
 pub(crate) fn declarable_part(bundle: &Bundle, is_identifier: impl Fn(&str) -> bool) -> Bundle {
     let mut usable = Bundle {
         thresholds: bundle.thresholds.clone(),

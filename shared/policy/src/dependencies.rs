@@ -1,4 +1,5 @@
-//! Determines which possibly unknown facts a policy reads. A verdict must not depend on a fact while it is unknown.
+//! Determines which facts a policy reads, among those that may be unknown before a step starts. A verdict must not
+//! depend on a fact while that fact is unknown.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +26,7 @@ pub enum InputFact {
 
 /// Returns every fact that a policy of the bundle can read.
 pub fn all_facts(bundle: &Bundle) -> BTreeSet<InputFact> {
-    let usual = [
+    let built_in = [
         InputFact::Amount,
         InputFact::Signals,
         InputFact::Secrets,
@@ -33,7 +34,7 @@ pub fn all_facts(bundle: &Bundle) -> BTreeSet<InputFact> {
     ];
     let inputs = bundle.inputs.keys().cloned().map(InputFact::Input);
     let limits = bundle.limits.keys().flat_map(|name| limit_facts(name));
-    usual.into_iter().chain(inputs).chain(limits).collect()
+    built_in.into_iter().chain(inputs).chain(limits).collect()
 }
 
 pub(crate) fn limit_facts(name: &str) -> [InputFact; 2] {
@@ -53,15 +54,15 @@ pub fn facts_read_by(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<Inp
     let mut rest = vec![&tree];
     while let Some(node) = rest.pop() {
         match node {
-            Value::Object(members) => {
-                for (name, member) in members {
-                    match (name.as_str(), accessed_path(member)) {
+            Value::Object(fields) => {
+                for (name, child) in fields {
+                    match (name.as_str(), accessed_path(child)) {
                         (".", Some(path)) => reads.extend(facts_under_path(&path, all)),
                         ("has", Some(path)) => reads.extend(facts_tested_by_path(&path, all)),
-                        ("Var", _) if member == "context" => {
+                        ("Var", _) if child == "context" => {
                             reads.extend(facts_mentioned_by(&tree, all))
                         }
-                        _ => rest.push(member),
+                        _ => rest.push(child),
                     }
                 }
             }
@@ -72,7 +73,8 @@ pub fn facts_read_by(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<Inp
     reads
 }
 
-/// Returns the attribute path below `context`, if `operands` is an attribute access on such a path.
+/// Returns the attribute path, if `operands` belongs to an attribute access rooted at `context`. For example,
+/// `context.limits.refunds` yields `["limits", "refunds"]`.
 fn accessed_path(operands: &Value) -> Option<Vec<&str>> {
     let left = operands.get("left")?;
     let mut path = match left.get("Var") {
@@ -105,7 +107,8 @@ fn is_group(name: &str) -> bool {
 /// Returns the facts at or below a path. Using a container as a whole reads all facts in it.
 fn facts_under_path(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     let is_read = |fact: &&InputFact| match (fact, path) {
-        // The plan total is either known once the step's own amount is, or never known.
+        // `planAmount` is treated like the step's own amount: it either becomes known with that amount or is never
+        // known.
         (InputFact::Amount, ["amount" | "planAmount", ..])
         | (InputFact::Signals, ["inputSignals", ..])
         | (InputFact::Secrets, ["usesSecrets", ..])
@@ -125,7 +128,7 @@ fn facts_under_path(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> 
 fn facts_tested_by_path(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     match path {
         ["inputs" | "limits"] => Vec::new(),
-        // A limit is present exactly when its count is.
+        // `context.limits.<name>` exists exactly when its count is known, so testing for it reads the count.
         ["limits", name] => facts_under_path(&["limits", name, "count"], all),
         path => facts_under_path(path, all),
     }
@@ -165,14 +168,14 @@ impl Engine {
         unknown
     }
 
-    /// Returns the counts and sums that the step's policies read but that can never be determined. If there are
-    /// any, the step cannot run autonomously.
+    /// Returns the limit counts and sums that the step's policies read but that are still unknown after all inputs
+    /// are resolved. If there are any, the step cannot run autonomously.
     pub(crate) fn undeterminable_totals(&self, step: &StepFacts) -> BTreeSet<InputFact> {
         if !step.inputs_known {
             return BTreeSet::new();
         }
-        let untold = self.unknown_totals(step).into_iter();
-        untold
+        let unknown = self.unknown_totals(step).into_iter();
+        unknown
             .filter(|fact| self.reads(step, &BTreeSet::from([fact.clone()])))
             .collect()
     }
