@@ -70,13 +70,13 @@ pub enum StepResult<'a> {
     Skipped,
 }
 
-/// Returns a step's inputs with all output references resolved. Secrets remain references. `result_of` returns a
+/// Returns a step's inputs with all output references resolved. Secrets remain references. `step_result` returns a
 /// step's result, or `None` if the step has not finished.
 pub fn resolve<'a>(
     with: &Value,
-    result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
+    step_result: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<Value, Vec<ResolveError>> {
-    resolve_with_rules(Rules::NEWEST, with, result_of)
+    resolve_with_rules(Rules::NEWEST, with, step_result)
 }
 
 /// Like [`resolve`], but uses the specified version of the rules.
@@ -158,8 +158,8 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
         let ReferenceTarget::Output { step, pointer } = place else {
             return None;
         };
-        let result_of = (self.step_result)(step);
-        let output = match result_of {
+        let step_result = (self.step_result)(step);
+        let output = match step_result {
             Some(StepResult::Output(output)) => output.pointer(pointer),
             Some(StepResult::Skipped) | None => None,
         };
@@ -184,7 +184,7 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
                 None
             }
             (Some(found), _) => Some(found),
-            (None, Some(default)) if result_of.is_some() => Some(default),
+            (None, Some(default)) if step_result.is_some() => Some(default),
             (None, _) => {
                 self.errors.push(ResolveError::MissingValue {
                     path,
