@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::report::Report;
 
-/// One figure from both reports.
+/// The values of one metric in the two reports, and their ratio.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FigureComparison {
@@ -14,7 +14,7 @@ pub struct FigureComparison {
     pub ratio: f64,
 }
 
-/// The name of a figure and a function that reads it from a report.
+/// The name of a metric and a function that reads the metric from a report.
 type NamedFigure = (&'static str, fn(&Report) -> Option<f64>);
 
 const FIGURES: [NamedFigure; 12] = [
@@ -38,7 +38,7 @@ const FIGURES: [NamedFigure; 12] = [
     }),
 ];
 
-/// Compares the figures that are present in both reports.
+/// Compares the metrics that are present in both reports.
 pub fn figures(before: &Report, after: &Report) -> Vec<FigureComparison> {
     let both = FIGURES.iter().filter_map(|(figure, of)| {
         let (before, after) = (of(before)?, of(after)?);

@@ -1,10 +1,10 @@
 //! `bench`: measures the cost of an execution on this machine. The same run also measures a baseline (the floor):
 //! the same broker messages without any service logic. Every figure can therefore be read as a ratio.
 //!
-//! The regular services run on a dedicated broker. The only concession to the benchmark is that submissions go
+//! The regular services run on a dedicated broker. The only difference from normal operation is that submissions go
 //! directly to intake. They bypass the gateway of `up`, which is only a stand-in for a cluster's ingress.
 //!
-//! The `bench` crate implements the baseline and the statistics. This module starts the processes under test.
+//! The rest of this crate implements the baseline and the statistics. This module starts the processes under test.
 //!
 //! * [`conditions`]: the command-line options of a benchmark
 //! * [`load`]: submits executions at a fixed concurrency or rate and tracks each to completion
@@ -104,7 +104,7 @@ struct Run {
 }
 
 impl Run {
-    /// Returns the baseline traffic pattern for executions with these events, under the same conditions.
+    /// Returns the traffic pattern with which the baseline imitates an execution that consists of `events`.
     fn pattern(&self, events: Vec<PatternEvent>) -> Pattern {
         let conditions = &self.conditions;
         Pattern {
@@ -117,7 +117,11 @@ impl Run {
     }
 
     /// Returns the conditions in the form used by the report.
-    fn report_conditions(&self, over: ApiTransport, at_first: LogSize) -> report::Conditions {
+    fn report_conditions(
+        &self,
+        transport: ApiTransport,
+        initial_size: LogSize,
+    ) -> report::Conditions {
         let conditions = &self.conditions;
         let machine = Machine::now();
         report::Conditions {
@@ -127,7 +131,7 @@ impl Run {
             plan: conditions.plan,
             size: conditions.size,
             through: conditions.through,
-            over: match over {
+            over: match transport {
                 ApiTransport::Http => "http".to_owned(),
                 ApiTransport::Nats => "nats".to_owned(),
             },
@@ -135,7 +139,7 @@ impl Run {
             servers: conditions.servers.number(),
             streams: conditions.streams.get(),
             consumer_state: self.consumer_state,
-            events_before: at_first.events,
+            events_before: initial_size.events,
             cores: machine.cores,
             machine_load: machine.load,
             build: machine.build,
@@ -172,7 +176,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         Some(Command::Worker(args)) => return Ok(worker_process::run(args, WORKER).await?),
     };
     let stop = Stop::on_signals()?;
-    // Always use a new directory that is removed afterwards, never an existing control plane's.
+    // Always use a new temporary directory, so that the benchmark never touches the data of an existing control
+    // plane.
     let mut temporary = tempfile::Builder::new();
     let temporary = temporary.prefix("control-plane-bench-");
     let temporary = match &run.conditions.data {
@@ -181,20 +186,20 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     let temporary = temporary.context("cannot create a temporary directory")?;
     let directory = Directory::open(&temporary.path().join("data"))?;
-    let mut stage = BenchEnvironment {
+    let mut environment = BenchEnvironment {
         screen: global.screen(),
         directory,
         services: Children::new(global.screen().with_notes_to_stderr(), stop.force_token()),
         baseline: Children::new(global.screen().with_notes_to_stderr(), stop.force_token()),
     };
     let measured = stop
-        .run_until_stopped(Box::pin(stage.measure(
+        .run_until_stopped(Box::pin(environment.measure(
             &run,
             only_floor,
             global.transport(),
         )))
         .await;
-    stage.finish().await;
+    environment.finish().await;
     let report = measured?;
     global.screen().print_result(&report, || report.to_string());
     Ok(())
@@ -213,7 +218,7 @@ impl BenchEnvironment {
         &mut self,
         run: &Run,
         only_floor: bool,
-        over: ApiTransport,
+        transport: ApiTransport,
     ) -> Result<Report, Failure> {
         let conditions = &run.conditions;
         let screen = self.screen.with_notes_to_stderr();
@@ -226,7 +231,7 @@ impl BenchEnvironment {
         let mut load = Load::new(
             submitters
                 .iter()
-                .map(|identity| Api::for_identity(&context, identity, over))
+                .map(|identity| Api::for_identity(&context, identity, transport))
                 .collect::<Result<_, _>>()?,
             JetStreamJournal::connect(&ops::log::reader_options(&plane.context)?)
                 .await
@@ -245,36 +250,38 @@ impl BenchEnvironment {
         load.run(warm_up, at_once).await?;
         self.prefill(&mut load, run.prefill).await?;
         let stored = load.log_size().await?;
-        let mut report = Report::new(run.report_conditions(over, stored), stored);
-        let mut bare = if run.no_floor {
+        let mut report = Report::new(run.report_conditions(transport, stored), stored);
+        let mut baseline_generator = if run.no_floor {
             None
         } else {
             let pattern = run.pattern(load.pattern().await?);
-            let bare =
+            let baseline_generator =
                 baseline::start(&self.directory, conditions, &pattern, &mut self.baseline).await?;
-            Some(bare)
+            Some(baseline_generator)
         };
-        if let Some(bare) = &mut bare {
-            bare.generate(warm_up, conditions.concurrency).await?;
-            report.raw_appends_per_second = Some(bare.measure_append_rate().await?);
+        if let Some(baseline_generator) = &mut baseline_generator {
+            baseline_generator
+                .generate(warm_up, conditions.concurrency)
+                .await?;
+            report.raw_appends_per_second = Some(baseline_generator.measure_append_rate().await?);
         }
-        let of_one = conditions.executions.div_ceil(conditions.rounds);
+        let per_unit = conditions.executions.div_ceil(conditions.rounds);
         let pace = run.rate.map_or(at_once, Pace::PerSecond);
         for number in 1..=conditions.rounds {
             screen.note("round", &format!("{number} of {}", conditions.rounds));
             let mut round = Round::default();
             if !only_floor {
                 let before = Usage::now()?;
-                let took = load.run(of_one as usize, pace).await?;
+                let timings = load.run(per_unit as usize, pace).await?;
                 load.wait_for_read_model().await?;
-                round.services = Some(Measurement::compute(&took, &before, &Usage::now()?));
+                round.services = Some(Measurement::compute(&timings, &before, &Usage::now()?));
             }
-            if let Some(bare) = &mut bare {
+            if let Some(baseline_generator) = &mut baseline_generator {
                 let before = Usage::now()?;
-                let took = bare
-                    .generate(of_one as usize, conditions.concurrency)
+                let timings = baseline_generator
+                    .generate(per_unit as usize, conditions.concurrency)
                     .await?;
-                round.floor = Some(Measurement::compute(&took, &before, &Usage::now()?));
+                round.floor = Some(Measurement::compute(&timings, &before, &Usage::now()?));
             }
             report.rounds.push(round);
         }
@@ -291,9 +298,9 @@ impl BenchEnvironment {
         match conditions.servers {
             ServerCount::One => up::start(&self.directory, &args, screen, &mut self.services).await,
             ServerCount::Three => {
-                let ground = LocalSetup::resolve(&self.directory, &args, screen).await?;
-                let broker = cluster::start(&ground, &mut self.services).await?;
-                up::start_on(ground, broker, &mut self.services).await
+                let setup = LocalSetup::resolve(&self.directory, &args, screen).await?;
+                let broker = cluster::start(&setup, &mut self.services).await?;
+                up::start_on(setup, broker, &mut self.services).await
             }
         }
     }
@@ -308,8 +315,8 @@ impl BenchEnvironment {
             if stored.events >= events {
                 break;
             }
-            let of_one = load.events_per_execution().await?;
-            let missing = (events - stored.events).min(SLICE).div_ceil(of_one);
+            let per_unit = load.events_per_execution().await?;
+            let missing = (events - stored.events).min(SLICE).div_ceil(per_unit);
             let number = usize::try_from(missing).unwrap_or(usize::MAX);
             load.run(number, Pace::Concurrent(AT_ONCE)).await?;
             screen.note("prefill", &format!("{} of {events} events", stored.events));
@@ -387,8 +394,8 @@ fn up_args(conditions: &Conditions, data: &Path) -> Result<up::Args, Failure> {
     })
 }
 
-/// Returns a context that addresses the services directly. The gateway runs in this process, which also generates
-/// the load.
+/// Returns a context that addresses the services directly. This bypasses the gateway, which shares this process
+/// with the load generator.
 fn direct_context(plane: &LocalControlPlane) -> Context {
     let at = |service: Service| {
         let metrics = plane.metrics.get(&service)?;

@@ -12,7 +12,7 @@ pub enum ProcessRole {
     Verifier,
     Executor,
     Projector,
-    /// Responds to calls.
+    /// Responds to the baseline executor's calls.
     Worker,
 }
 

@@ -52,8 +52,8 @@ pub enum StepRunner {
 }
 
 /// Returns the request body used for every submission.
-pub fn body(workspace: &WorkspaceId, size: Size, width: StepLayout, through: StepRunner) -> Value {
-    let action = match through {
+pub fn body(workspace: &WorkspaceId, size: Size, layout: StepLayout, runner: StepRunner) -> Value {
+    let action = match runner {
         StepRunner::Builtin => "core.echo/echo".to_owned(),
         StepRunner::Nats => format!("{SKILL}/echo"),
     };
@@ -61,12 +61,12 @@ pub fn body(workspace: &WorkspaceId, size: Size, width: StepLayout, through: Ste
     let filler = " and".repeat(usize::from(size.payload_kib) * 256);
     let steps: Vec<Value> = (1..=size.steps)
         .map(|number| {
-            let needs: Vec<String> = match width {
+            let needs: Vec<String> = match layout {
                 StepLayout::Sequence if number > 1 => vec![id(number - 1)],
                 StepLayout::Sequence | StepLayout::Parallel => Vec::new(),
             };
-            let says = format!("this is what step {number} says{filler}");
-            let inputs = json!({ "message": says });
+            let message = format!("this is what step {number} says{filler}");
+            let inputs = json!({ "message": message });
             json!({ "id": id(number), "uses": action, "needs": needs, "with": inputs })
         })
         .collect();

@@ -43,7 +43,7 @@ pub struct RoleArgs {
 fn parse_role(text: &str) -> Result<ProcessRole, String> {
     let known = ProcessRole::ALL
         .into_iter()
-        .find(|part| part.as_str() == text);
+        .find(|role| role.as_str() == text);
     known.ok_or_else(|| "unknown part".to_owned())
 }
 
@@ -72,13 +72,14 @@ pub async fn run(args: RoleArgs) -> anyhow::Result<()> {
             .map_err(failed);
     }
     print_line(READY);
-    let mut orders = BufReader::new(stdin()).lines();
-    while let Some(line) = orders.next_line().await? {
-        let order: GeneratorCommand = serde_json::from_str(&line)?;
-        let generated = match order {
-            GeneratorCommand::Generate { number, at_once } => {
-                traffic.generate(number, at_once, new_id).await
-            }
+    let mut commands = BufReader::new(stdin()).lines();
+    while let Some(line) = commands.next_line().await? {
+        let command: GeneratorCommand = serde_json::from_str(&line)?;
+        let generated = match command {
+            GeneratorCommand::Generate {
+                number,
+                at_once: concurrency,
+            } => traffic.generate(number, concurrency, new_id).await,
             GeneratorCommand::AppendOnly { number, in_flight } => {
                 let took = traffic.measure_appends(number, in_flight, new_id).await;
                 took.map(|took| GeneratorResult {
@@ -99,10 +100,10 @@ pub fn print_line(line: &str) {
 }
 
 /// Returns the command that starts one baseline process.
-pub fn command(part: ProcessRole, url: &str, pattern: &Path) -> Command {
+pub fn command(role: ProcessRole, url: &str, pattern: &Path) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap_or_default());
     command
-        .args(["bench", "part", part.as_str(), url])
+        .args(["bench", "part", role.as_str(), url])
         .arg(pattern);
     command
 }
@@ -136,10 +137,13 @@ impl Generator {
         Ok(generator)
     }
 
-    pub async fn generate(&mut self, number: usize, at_once: u32) -> anyhow::Result<Timings> {
-        let at_once = at_once as usize;
+    pub async fn generate(&mut self, number: usize, concurrency: u32) -> anyhow::Result<Timings> {
+        let concurrency = concurrency as usize;
         let generated = self
-            .request(GeneratorCommand::Generate { number, at_once })
+            .request(GeneratorCommand::Generate {
+                number,
+                at_once: concurrency,
+            })
             .await?;
         Ok(Timings {
             elapsed: generated.took,
@@ -150,23 +154,23 @@ impl Generator {
 
     /// Measures appends per second when appends do not wait for each other.
     pub async fn measure_append_rate(&mut self) -> anyhow::Result<f64> {
-        let order = GeneratorCommand::AppendOnly {
+        let command = GeneratorCommand::AppendOnly {
             number: RAW_APPENDS,
             in_flight: RAW_IN_FLIGHT,
         };
-        let generated = self.request(order).await?;
+        let generated = self.request(command).await?;
         #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
         let number = RAW_APPENDS as f64;
         Ok(number / generated.took.max(Duration::from_millis(1)).as_secs_f64())
     }
 
-    async fn request(&mut self, order: GeneratorCommand) -> anyhow::Result<GeneratorResult> {
-        let mut line = serde_json::to_string(&order)?;
+    async fn request(&mut self, command: GeneratorCommand) -> anyhow::Result<GeneratorResult> {
+        let mut line = serde_json::to_string(&command)?;
         line.push('\n');
         let sent = self.commands.write_all(line.as_bytes()).await;
         sent.context("the baseline load generator has exited")?;
-        let answer = self.read_response().await?;
-        Ok(serde_json::from_str(&answer)?)
+        let response = self.read_response().await?;
+        Ok(serde_json::from_str(&response)?)
     }
 
     async fn read_response(&mut self) -> anyhow::Result<String> {

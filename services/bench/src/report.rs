@@ -23,7 +23,7 @@ pub struct Report {
     pub figures: Figures,
     pub raw_appends_per_second: Option<f64>,
     pub events_per_execution: f64,
-    /// The size in the log's streams, as reported by the broker.
+    /// The bytes that one execution occupies in the log's streams, as reported by the broker.
     pub stored_bytes_per_execution: f64,
     /// The resident memory of each process at the end of the run.
     pub memory_mib: BTreeMap<String, f64>,
@@ -50,7 +50,8 @@ pub struct Conditions {
     #[serde(default = "one")]
     pub servers: u8,
     pub streams: u8,
-    /// Absent if the services were also measured, in which case consumer state is on disk.
+    /// Where the baseline's consumers store their state. Absent if the services were also measured, in which case
+    /// the state is on disk.
     pub consumer_state: Option<ConsumerState>,
     pub events_before: u64,
     pub cores: usize,
@@ -174,10 +175,10 @@ impl Measurement {
     pub fn compute(timings: &Timings, before: &Usage, after: &Usage) -> Self {
         #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
         let number = timings.completion_times.len().max(1) as f64;
-        let is_bare =
+        let is_baseline =
             timings.response_times.is_empty() && timings.rate_limited + timings.timed_out == 0;
         let each = after.since(before).into_iter();
-        let each = each.filter(|(name, _)| name.starts_with("floor ") == is_bare);
+        let each = each.filter(|(name, _)| name.starts_with("floor ") == is_baseline);
         let cpu_ms_by_process: BTreeMap<_, _> =
             each.map(|(name, cpu)| (name, cpu / number)).collect();
         Self {
@@ -195,7 +196,7 @@ impl Measurement {
 }
 
 impl Report {
-    pub fn new(conditions: Conditions, at_first: LogSize) -> Self {
+    pub fn new(conditions: Conditions, initial_size: LogSize) -> Self {
         Self {
             conditions,
             figures: Figures::default(),
@@ -204,7 +205,7 @@ impl Report {
             stored_bytes_per_execution: 0.0,
             memory_mib: BTreeMap::new(),
             rounds: Vec::new(),
-            at_first,
+            at_first: initial_size,
         }
     }
 
@@ -247,11 +248,17 @@ impl Figures {
             floor_cpu_ms_per_execution: median(floors.clone().map(cpu)),
             floor_cpu_ms_by_process: by_process(&floors),
             floor_latency_ms: Percentiles::median(floors.filter_map(|it| it.latency_ms)),
-            cpu_ratio: median(both.clone().map(|(ours, bare)| cpu(ours) / cpu(bare))),
-            throughput_ratio: median(both.clone().map(|(ours, bare)| rate(ours) / rate(bare))),
-            latency_ratio: median(
-                both.filter_map(|(ours, bare)| Some(ours.latency_ms?.p50 / bare.latency_ms?.p50)),
+            cpu_ratio: median(
+                both.clone()
+                    .map(|(ours, baseline)| cpu(ours) / cpu(baseline)),
             ),
+            throughput_ratio: median(
+                both.clone()
+                    .map(|(ours, baseline)| rate(ours) / rate(baseline)),
+            ),
+            latency_ratio: median(both.filter_map(|(ours, baseline)| {
+                Some(ours.latency_ms?.p50 / baseline.latency_ms?.p50)
+            })),
         }
     }
 }

@@ -97,22 +97,22 @@ impl Display for Report {
             figures.cpu_ratio,
         )?;
         for process in PROCESSES {
-            let ours = figures.cpu_ms_by_process.get(process).copied();
-            let bare = format!("floor {process}");
-            let bare = figures.floor_cpu_ms_by_process.get(&bare).copied();
-            write_comparison(f, &format!("  {process}"), ours, bare)?;
+            let services = figures.cpu_ms_by_process.get(process).copied();
+            let baseline = format!("floor {process}");
+            let baseline = figures.floor_cpu_ms_by_process.get(&baseline).copied();
+            write_comparison(f, &format!("  {process}"), services, baseline)?;
         }
-        let (ours, bare) = (figures.latency_ms, figures.floor_latency_ms);
-        write_percentiles(f, "end-to-end latency, ms", ours, bare)?;
+        let (services, baseline) = (figures.latency_ms, figures.floor_latency_ms);
+        write_percentiles(f, "end-to-end latency, ms", services, baseline)?;
         write_percentiles(f, "submit latency, ms", figures.submit_ms, None)?;
         let client = figures.client_cpu_ms_per_execution;
         write_comparison(f, "client CPU per execution, ms", client, None)?;
-        for (what, number) in [
+        for (label, number) in [
             ("rate-limited (429)", figures.refused),
             ("timed out", figures.unanswered),
         ] {
             if number > 0 {
-                row(f, what, [number.to_string(), String::new(), String::new()])?;
+                row(f, label, [number.to_string(), String::new(), String::new()])?;
             }
         }
         write_comparison(
@@ -141,17 +141,17 @@ impl Display for Report {
 
 fn write_percentiles(
     f: &mut Formatter<'_>,
-    what: &str,
-    ours: Option<Percentiles>,
-    bare: Option<Percentiles>,
+    label: &str,
+    services: Option<Percentiles>,
+    baseline: Option<Percentiles>,
 ) -> fmt::Result {
     let each = |it: Option<Percentiles>| match it {
         Some(Percentiles { p50, p95, p99 }) => [Some(p50), Some(p95), Some(p99)],
         None => [None; 3],
     };
-    let figures = each(ours).into_iter().zip(each(bare));
-    for (name, (ours, bare)) in ["p50", "p95", "p99"].into_iter().zip(figures) {
-        write_comparison(f, &format!("{what}, {name}"), ours, bare)?;
+    let figures = each(services).into_iter().zip(each(baseline));
+    for (name, (services, baseline)) in ["p50", "p95", "p99"].into_iter().zip(figures) {
+        write_comparison(f, &format!("{label}, {name}"), services, baseline)?;
     }
     Ok(())
 }
@@ -159,31 +159,33 @@ fn write_percentiles(
 /// Writes two figures and their ratio, unless neither was measured.
 fn write_comparison(
     f: &mut Formatter<'_>,
-    what: &str,
-    ours: Option<f64>,
-    bare: Option<f64>,
+    label: &str,
+    services: Option<f64>,
+    baseline: Option<f64>,
 ) -> fmt::Result {
-    if ours.or(bare).is_none() {
+    if services.or(baseline).is_none() {
         return Ok(());
     }
-    let ratio = ours.zip(bare).map(|(ours, bare)| ours / bare);
-    line(f, what, ours, bare, ratio)
+    let ratio = services
+        .zip(baseline)
+        .map(|(services, baseline)| services / baseline);
+    line(f, label, services, baseline, ratio)
 }
 
 fn line(
     f: &mut Formatter<'_>,
-    what: &str,
-    ours: Option<f64>,
-    bare: Option<f64>,
+    label: &str,
+    services: Option<f64>,
+    baseline: Option<f64>,
     ratio: Option<f64>,
 ) -> fmt::Result {
     let cell = |figure: Option<f64>| figure.map_or_else(String::new, format_figure);
-    row(f, what, [cell(ours), cell(bare), cell(ratio)])
+    row(f, label, [cell(services), cell(baseline), cell(ratio)])
 }
 
-fn row(f: &mut Formatter<'_>, what: &str, cells: [String; 3]) -> fmt::Result {
-    let [ours, bare, ratio] = cells;
-    let line = format!("{what:<32} {ours:>10} {bare:>13} {ratio:>8}");
+fn row(f: &mut Formatter<'_>, label: &str, cells: [String; 3]) -> fmt::Result {
+    let [services, baseline, ratio] = cells;
+    let line = format!("{label:<32} {services:>10} {baseline:>13} {ratio:>8}");
     writeln!(f, "{}", line.trim_end())
 }
 

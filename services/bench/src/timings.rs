@@ -17,9 +17,9 @@ pub struct Timings {
 }
 
 impl Timings {
-    pub fn add(&mut self, to_answer: Duration, to_end: Duration) {
-        self.response_times.push(to_answer);
-        self.completion_times.push(to_end);
+    pub fn add(&mut self, response_time: Duration, completion_time: Duration) {
+        self.response_times.push(response_time);
+        self.completion_times.push(completion_time);
     }
 }
 
@@ -28,7 +28,7 @@ impl Timings {
 pub struct LogSize {
     /// The number of events, including archived ones.
     pub events: u64,
-    /// The number of live events. `live_bytes` is their total size.
+    /// The number of events that are still in the streams (not archived). `live_bytes` is their total size.
     pub live: u64,
     pub live_bytes: u64,
 }

@@ -1,10 +1,10 @@
-//! The baseline: an execution's message traffic without any service logic. It measures what the same messages cost
-//! between the same number of processes in the broker and its client library alone. The cost of the services is
-//! reported as a ratio to this floor.
+//! The baseline: an execution's message traffic without any service logic. It measures the cost of the broker and
+//! its client library alone, with the same messages and the same number of processes. The cost of the services is
+//! reported as a ratio to this baseline.
 //!
-//! Each part runs in its own process. The first process appends the first event of each execution, and that event
-//! wakes the next process, as with the real services. Appends use the log's optimistic concurrency checks, and
-//! deliveries are acknowledged. Nothing is encoded, hashed, folded, decided or validated.
+//! Each `ProcessRole` runs in its own process. The first process appends the first event of each execution, and
+//! that event triggers the next process, as with the real services. Appends use the log's optimistic concurrency
+//! checks, and deliveries are acknowledged. Nothing is encoded, hashed, folded, decided or validated.
 //!
 //! The baseline deliberately omits authentication, retries, and everything else that makes the real system correct.
 
@@ -115,10 +115,10 @@ impl Traffic {
         }))
     }
 
-    /// Handles this part's messages for as long as the broker runs. Calls `ready` once it is subscribed.
+    /// Handles the messages for the given role for as long as the broker runs. Calls `ready` after subscribing.
     pub async fn serve(self: Arc<Self>, part: ProcessRole, ready: impl Fn()) -> anyhow::Result<()> {
         match part {
-            // Intake generates executions instead, in `Self::generate`.
+            // Intake consumes no messages. It starts executions in `Self::generate`.
             ProcessRole::Intake => Ok(()),
             ProcessRole::Planner => self.consume(0, DELIVERY_CONCURRENCY, part, ready).await,
             ProcessRole::Verifier => self.consume(1, DELIVERY_CONCURRENCY, part, ready).await,
@@ -136,19 +136,19 @@ impl Traffic {
         new_id: fn() -> ExecutionId,
     ) -> anyhow::Result<GeneratorResult> {
         let mut ended = self.completions().await?;
-        let room = Arc::new(Semaphore::new(at_once));
-        let (begun, mut beginnings) = mpsc::unbounded_channel();
+        let semaphore = Arc::new(Semaphore::new(at_once));
+        let (started, mut start_times) = mpsc::unbounded_channel();
         let start = Instant::now();
-        let beginning = {
-            let (traffic, room) = (Arc::clone(self), Arc::clone(&room));
+        let producer = {
+            let (traffic, semaphore) = (Arc::clone(self), Arc::clone(&semaphore));
             tokio::spawn(async move {
                 for _ in 0..number {
-                    room.acquire().await?.forget();
-                    let (traffic, begun) = (Arc::clone(&traffic), begun.clone());
+                    semaphore.acquire().await?.forget();
+                    let (traffic, started) = (Arc::clone(&traffic), started.clone());
                     tokio::spawn(async move {
                         let id = new_id();
                         // The receiver is dropped only if the measurement has already failed.
-                        let _ = begun.send((id.to_string(), Instant::now()));
+                        let _ = started.send((id.to_string(), Instant::now()));
                         if let Err(error) = traffic.append(&id, 0).await {
                             tracing::error!(%error, "cannot start an execution");
                         }
@@ -163,15 +163,15 @@ impl Traffic {
             let id = timeout(COMPLETION_TIMEOUT, ended.recv())
                 .await?
                 .context("the stream of completion events closed")?;
-            while let Ok((id, at)) = beginnings.try_recv() {
+            while let Ok((id, at)) = start_times.try_recv() {
                 open.insert(id, at);
             }
             if let Some(at) = open.remove(&id) {
                 latencies.push(at.elapsed());
-                room.add_permits(1);
+                semaphore.add_permits(1);
             }
         }
-        beginning.await??;
+        producer.await??;
         Ok(GeneratorResult {
             took: start.elapsed(),
             latencies,
@@ -218,22 +218,22 @@ impl Traffic {
 
     async fn consume(
         self: Arc<Self>,
-        waking: usize,
+        trigger_index: usize,
         at_once: usize,
         part: ProcessRole,
         ready: impl Fn(),
     ) -> anyhow::Result<()> {
-        let woken_by = self
+        let trigger = self
             .pattern
             .events
-            .get(waking)
+            .get(trigger_index)
             .context("the pattern has too few events")?;
         let mut consumers = JoinSet::new();
         for stream in self.log_streams() {
             let config = pull::Config {
                 durable_name: Some(part.as_str().to_owned()),
                 ack_policy: AckPolicy::Explicit,
-                filter_subject: event_filter(woken_by.name),
+                filter_subject: event_filter(trigger.name),
                 max_ack_pending: 10_000,
                 memory_storage: self.pattern.state_in_memory,
                 // Zero means as many replicas as the stream has.
@@ -250,16 +250,18 @@ impl Traffic {
                 .await?;
             let traffic = Arc::clone(&self);
             consumers.spawn(async move {
-                let room = Arc::new(Semaphore::new(at_once));
+                let semaphore = Arc::new(Semaphore::new(at_once));
                 while let Some(message) = messages.next().await {
                     let message = message?;
-                    let place = Arc::clone(&room).acquire_owned().await?;
+                    let permit = Arc::clone(&semaphore).acquire_owned().await?;
                     let traffic = Arc::clone(&traffic);
                     tokio::spawn(async move {
-                        if let Err(error) = traffic.handle_delivery(&message, waking, part).await {
+                        if let Err(error) =
+                            traffic.handle_delivery(&message, trigger_index, part).await
+                        {
                             tracing::error!(%error, "cannot advance an execution");
                         }
-                        drop(place);
+                        drop(permit);
                     });
                 }
                 Ok::<_, anyhow::Error>(())
@@ -272,8 +274,9 @@ impl Traffic {
         Ok(())
     }
 
-    /// Waits until the consumer responds. In a cluster, the connected server may not yet know where a new consumer
-    /// is, and requests have no responders until it does. This probe cannot lose a message, because none exist yet.
+    /// Waits until the consumer responds. In a cluster, the connected server may not yet know which server hosts a
+    /// new consumer, so requests fail with "no responders" at first. The probe is a pull request, but it cannot
+    /// consume a message because the stream is still empty.
     async fn wait_for_consumer(
         &self,
         consumer: &consumer::Consumer<pull::Config>,
@@ -281,10 +284,10 @@ impl Traffic {
         let info = consumer.cached_info();
         let (stream, name) = (&info.stream_name, &info.name);
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}");
-        let asked = Bytes::from_static(br#"{"batch":1,"no_wait":true}"#);
-        let asking = async {
+        let payload = Bytes::from_static(br#"{"batch":1,"no_wait":true}"#);
+        let probe = async {
             loop {
-                match self.client.request(subject.clone(), asked.clone()).await {
+                match self.client.request(subject.clone(), payload.clone()).await {
                     Ok(_) => return Ok(()),
                     Err(error) if error.kind() == RequestErrorKind::NoResponders => {
                         sleep(RETRY_INTERVAL).await;
@@ -293,13 +296,13 @@ impl Traffic {
                 }
             }
         };
-        timeout(COMPLETION_TIMEOUT, asking).await?
+        timeout(COMPLETION_TIMEOUT, probe).await?
     }
 
     async fn handle_delivery(
         &self,
         message: &jetstream::Message,
-        waking: usize,
+        trigger_index: usize,
         part: ProcessRole,
     ) -> anyhow::Result<()> {
         let id = message.subject.split('.').nth(4).unwrap_or_default();
@@ -307,9 +310,9 @@ impl Traffic {
         let to = if part == ProcessRole::Executor {
             self.pattern.events.len()
         } else {
-            waking + 2
+            trigger_index + 2
         };
-        for index in waking + 1..to {
+        for index in trigger_index + 1..to {
             self.append(&id, index).await?;
             self.call_after(index).await?;
         }
@@ -344,20 +347,20 @@ impl Traffic {
         let headers: HeaderMap =
             header_map(guards.into_iter().chain(own)).context("invalid message header")?;
         let payload = self.payloads.get(index).cloned().unwrap_or_default();
-        let mut turn = None;
-        if let Some(gathering) = &self.batching {
+        let mut permit = None;
+        if let Some(batching) = &self.batching {
             let headers = headers.clone();
-            let gathered = gathering.append(&aggregate, subject.clone(), headers, payload.clone());
-            match gathered.await {
+            let grouped = batching.append(&aggregate, subject.clone(), headers, payload.clone());
+            match grouped.await {
                 GroupAppendOutcome::Stored => return Ok(()),
-                GroupAppendOutcome::Ungrouped(alone) => turn = alone,
+                GroupAppendOutcome::Ungrouped(alone) => permit = alone,
             }
         }
         let publishing = self
             .jetstream
             .publish_with_headers(subject, headers, payload);
         publishing.await?.await?;
-        drop(turn);
+        drop(permit);
         Ok(())
     }
 
@@ -365,8 +368,8 @@ impl Traffic {
     async fn call_after(&self, index: usize) -> anyhow::Result<()> {
         let event = self.pattern.events.get(index);
         if self.pattern.calls && event.is_some_and(|event| event.name == EventName::StepStarted) {
-            let asked = self.payloads.get(index).cloned().unwrap_or_default();
-            self.client.request(CALL_SUBJECT, asked).await?;
+            let payload = self.payloads.get(index).cloned().unwrap_or_default();
+            self.client.request(CALL_SUBJECT, payload).await?;
         }
         Ok(())
     }
@@ -403,26 +406,26 @@ impl Traffic {
     }
 
     /// Measures the maximum append rate of the streams. Appends the pattern's last event `number` times, each to a
-    /// new execution, with `in_flight` concurrent appends. This event does not wake any other part.
+    /// new execution, with `in_flight` concurrent appends. That event triggers no work in the other processes.
     pub async fn measure_appends(
         self: &Arc<Self>,
         number: usize,
         in_flight: usize,
         new_id: fn() -> ExecutionId,
     ) -> anyhow::Result<Duration> {
-        let room = Arc::new(Semaphore::new(in_flight));
+        let semaphore = Arc::new(Semaphore::new(in_flight));
         let last = self.pattern.events.len().saturating_sub(1);
         let start = Instant::now();
         let mut appends = JoinSet::new();
         for _ in 0..number {
-            let place = Arc::clone(&room).acquire_owned().await?;
+            let permit = Arc::clone(&semaphore).acquire_owned().await?;
             let traffic = Arc::clone(self);
             while let Some(ended) = appends.try_join_next() {
                 ended??;
             }
             appends.spawn(async move {
                 let stored = traffic.append(&new_id(), last).await;
-                drop(place);
+                drop(permit);
                 stored
             });
         }

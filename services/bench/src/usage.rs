@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 
 use anyhow::Context as _;
 
-/// The fragment of its configuration path that identifies the baseline's broker.
+/// A substring of the configuration path that identifies the baseline's broker in a command line.
 const FLOOR_BROKER: &str = "/broker/floor/";
 
 /// The resources that a process has used since it started.
@@ -87,7 +87,7 @@ impl Stat {
     }
 }
 
-/// Returns the name of a worker or baseline process. Baseline processes are named after their part.
+/// Returns the name of a worker or baseline process. Baseline processes are named after their `ProcessRole`.
 fn name(process: &Path) -> Option<String> {
     let line = fs::read(process.join("cmdline")).ok()?;
     if String::from_utf8_lossy(&line).contains(FLOOR_BROKER) {
@@ -98,8 +98,8 @@ fn name(process: &Path) -> Option<String> {
     }
     let mut words = line.split(|byte| *byte == 0);
     words.find(|word| word == b"part")?;
-    let part = String::from_utf8_lossy(words.next()?).into_owned();
-    Some(format!("floor {part}"))
+    let role = String::from_utf8_lossy(words.next()?).into_owned();
+    Some(format!("floor {role}"))
 }
 
 #[expect(

@@ -31,28 +31,28 @@ pub async fn start(
 ) -> Result<Generator, Failure> {
     let url = start_broker(directory, conditions, children).await?;
     let options = ConnectOptions::new(&url, "floor").streams(conditions.streams);
-    let asked = InstallOptions {
+    let install_options = InstallOptions {
         replicas: Some(conditions.servers.number()),
         ..InstallOptions::new(conditions.streams)
     };
-    jetstream::install(&options, asked)
+    jetstream::install(&options, install_options)
         .await
         .map_err(connection_error)?;
     let file = directory.run().join("floor.json");
     let text = serde_json::to_vec(pattern).map_err(anyhow::Error::new)?;
     fs::write(&file, text).context("cannot write the traffic pattern")?;
-    for part in ProcessRole::ALL {
-        if part == ProcessRole::Intake || (part == ProcessRole::Worker && !pattern.calls) {
+    for role in ProcessRole::ALL {
+        if role == ProcessRole::Intake || (role == ProcessRole::Worker && !pattern.calls) {
             continue;
         }
         let (url, file) = (url.clone(), file.clone());
-        let recipe = ChildSpec {
-            name: format!("floor-{}", part.as_str()),
-            log: directory.log(&format!("floor-{}", part.as_str())),
+        let spec = ChildSpec {
+            name: format!("floor-{}", role.as_str()),
+            log: directory.log(&format!("floor-{}", role.as_str())),
             readiness: ReadinessCheck::Logged(READY),
-            command: Box::new(move || command(part, &url, &file)),
+            command: Box::new(move || command(role, &url, &file)),
         };
-        children.start_other(recipe).ready().await?;
+        children.start_other(spec).ready().await?;
     }
     let mut intake = command(ProcessRole::Intake, &url, &file);
     die_with_parent(&mut intake);
@@ -90,7 +90,7 @@ async fn start_broker(
     let file = root.join("nats-server.conf");
     fs::write(&file, config(&root.join("data")))
         .context("cannot write the broker configuration")?;
-    let recipe = ChildSpec {
+    let spec = ChildSpec {
         name: NAME.to_owned(),
         log: directory.log(NAME),
         readiness: ReadinessCheck::Broker { run: run.clone() },
@@ -99,6 +99,6 @@ async fn start_broker(
             move || server::command(&binary, &file, &run)
         }),
     };
-    children.start_broker(recipe).ready().await?;
+    children.start_broker(spec).ready().await?;
     broker_address(&run)
 }

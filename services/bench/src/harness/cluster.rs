@@ -40,16 +40,16 @@ impl ServerCount {
 }
 
 /// Starts the cluster that the services use.
-pub async fn start(ground: &LocalSetup<'_>, children: &mut Children) -> Result<Broker, Failure> {
-    let passwords = Passwords(ground.directory.secrets());
+pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Broker, Failure> {
+    let passwords = Passwords(setup.directory.secrets());
     let cluster = Cluster {
         name: "nats-server",
-        root: ground.directory.broker(),
-        binary: broker::find(ground.args.nats_server.as_deref(), ground.screen).await?,
+        root: setup.directory.broker(),
+        binary: broker::find(setup.args.nats_server.as_deref(), setup.screen).await?,
     };
-    let config = |store: &Path| Ok(broker::config(ground, &passwords, store)?.render());
-    let url = cluster.start(ground.directory, config, children).await?;
-    ground.screen.note("nats-server", &url);
+    let config = |store: &Path| Ok(broker::config(setup, &passwords, store)?.render());
+    let url = cluster.start(setup.directory, config, children).await?;
+    setup.screen.note("nats-server", &url);
     Ok(Broker {
         url,
         passwords: Some(passwords),
@@ -76,8 +76,8 @@ impl Cluster {
         config: impl Fn(&Path) -> Result<String, Failure>,
         children: &mut Children,
     ) -> Result<String, Failure> {
-        let held = reserve_ports(ServerCount::Three.number()).context("no free ports")?;
-        let ports: Vec<u16> = held.iter().map(|(_, port)| *port).collect();
+        let reserved = reserve_ports(ServerCount::Three.number()).context("no free ports")?;
+        let ports: Vec<u16> = reserved.iter().map(|(_, port)| *port).collect();
         let routes = ports
             .iter()
             .map(|port| format!("\"nats-route://127.0.0.1:{port}\""));

@@ -77,31 +77,35 @@ impl Load {
         let scope = Scope::Live(vec![EventName::ExecutionCompleted]);
         let tail = journal.tail(&after, scope).await;
         let tail = tail.map_err(|error| Failure::unreachable("cannot follow the log", error))?;
-        let mut hearing = JoinSet::new();
-        hearing.spawn(read_completions(tail, Arc::clone(&ends)));
+        let mut reader = JoinSet::new();
+        reader.spawn(read_completions(tail, Arc::clone(&ends)));
         Ok(Self {
             submitters,
             journal,
             body: Arc::new(body),
             completions: ends,
-            _reader: hearing,
+            _reader: reader,
         })
     }
 
     pub async fn run(&mut self, number: usize, pace: Pace) -> Result<Timings, Failure> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let mut timings = match pace {
-            Pace::Concurrent(at_once) => self.run_concurrently(number, at_once).await?,
+            Pace::Concurrent(concurrency) => self.run_concurrently(number, concurrency).await?,
             Pace::PerSecond(rate) => self.run_at_rate(number, rate).await?,
         };
-        timings.elapsed = begun.elapsed();
+        timings.elapsed = started.elapsed();
         Ok(timings)
     }
 
-    async fn run_concurrently(&self, number: usize, at_once: usize) -> Result<Timings, Failure> {
+    async fn run_concurrently(
+        &self,
+        number: usize,
+        concurrency: usize,
+    ) -> Result<Timings, Failure> {
         let next = Arc::new(AtomicUsize::new(0));
         let mut users = JoinSet::new();
-        for user in 0..at_once.min(number) {
+        for user in 0..concurrency.min(number) {
             let (one, next) = (self.submitter(user), Arc::clone(&next));
             users.spawn(async move {
                 let mut all = Vec::new();
@@ -112,9 +116,9 @@ impl Load {
             });
         }
         let mut timings = Timings::default();
-        while let Some(ended) = users.join_next().await {
-            for (to_answer, to_end) in ended.map_err(anyhow::Error::new)?? {
-                timings.add(to_answer, to_end);
+        while let Some(joined) = users.join_next().await {
+            for (response_time, completion_time) in joined.map_err(anyhow::Error::new)?? {
+                timings.add(response_time, completion_time);
             }
         }
         Ok(timings)
@@ -129,9 +133,9 @@ impl Load {
             executions.spawn(async move { one.execute().await });
         }
         let mut timings = Timings::default();
-        while let Some(ended) = executions.join_next().await {
-            match ended.map_err(anyhow::Error::new)? {
-                Ok((to_answer, to_end)) => timings.add(to_answer, to_end),
+        while let Some(joined) = executions.join_next().await {
+            match joined.map_err(anyhow::Error::new)? {
+                Ok((response_time, completion_time)) => timings.add(response_time, completion_time),
                 Err(failure) if is_rate_limited(&failure) => timings.rate_limited += 1,
                 Err(Failure::Unreachable { .. }) => timings.timed_out += 1,
                 Err(failure) => return Err(failure),
@@ -178,15 +182,15 @@ impl Load {
             "limit": 1,
             "atLeast": reached.to_string(),
         });
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
-            let answer: Result<Value, Failure> =
+            let response: Result<Value, Failure> =
                 api.call(OperationName::ExecutionList, &input).await;
-            match answer {
+            match response {
                 Ok(_) => return Ok(()),
-                // The read model lags by more than a query is willing to wait.
-                Err(Failure::Rejected(refusal))
-                    if refusal.status == 503 && begun.elapsed() < COMPLETION_TIMEOUT => {}
+                // The query timed out while it waited for the read model to catch up, so retry it.
+                Err(Failure::Rejected(rejection))
+                    if rejection.status == 503 && started.elapsed() < COMPLETION_TIMEOUT => {}
                 Err(failure) => return Err(failure),
             }
         }
@@ -300,7 +304,7 @@ async fn read_completions(mut tail: Box<dyn Tail>, ends: Arc<Completions>) {
     }
 }
 
-/// A submitter.
+/// A client that submits executions as one principal and waits for their completion.
 struct Submitter {
     api: Option<Api>,
     body: Arc<Value>,
@@ -310,10 +314,10 @@ struct Submitter {
 impl Submitter {
     /// Like [`Self::execute`], but retries while the submission is rate-limited.
     async fn execute_with_retry(&self) -> Result<(Duration, Duration), Failure> {
-        let mut refused = 0;
+        let mut retries = 0;
         loop {
             match self.execute().await {
-                Err(failure) if is_rate_limited(&failure) && refused < RETRIES_MAX => refused += 1,
+                Err(failure) if is_rate_limited(&failure) && retries < RETRIES_MAX => retries += 1,
                 done => return done,
             }
             tokio::time::sleep(RETRY_DELAY).await;
@@ -322,20 +326,20 @@ impl Submitter {
 
     /// Runs an execution. Returns the time until the response and the time until completion.
     async fn execute(&self) -> Result<(Duration, Duration), Failure> {
-        let nobody = || Failure::Unsuccessful("no submitter is configured".to_owned());
-        let api = self.api.as_ref().ok_or_else(nobody)?;
-        let begun = Instant::now();
+        let no_submitter = || Failure::Unsuccessful("no submitter is configured".to_owned());
+        let api = self.api.as_ref().ok_or_else(no_submitter)?;
+        let started = Instant::now();
         let output: SubmitOutput = api
             .call(OperationName::IntentSubmit, self.body.as_ref())
             .await?;
-        let to_answer = begun.elapsed();
+        let response_time = started.elapsed();
         let id = output.execution_id;
-        let hangs = || Failure::Unsuccessful(format!("execution {id} did not complete"));
-        let at = self.completions.wait_for(id).await.ok_or_else(hangs)?;
-        Ok((to_answer, at.duration_since(begun)))
+        let timed_out = || Failure::Unsuccessful(format!("execution {id} did not complete"));
+        let at = self.completions.wait_for(id).await.ok_or_else(timed_out)?;
+        Ok((response_time, at.duration_since(started)))
     }
 }
 
 fn is_rate_limited(failure: &Failure) -> bool {
-    matches!(failure, Failure::Rejected(refusal) if refusal.status == 429)
+    matches!(failure, Failure::Rejected(rejection) if rejection.status == 429)
 }

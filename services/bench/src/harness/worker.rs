@@ -38,7 +38,7 @@ pub async fn start(
             "the broker has no worker user".to_owned(),
         ));
     };
-    let recipe = ChildSpec {
+    let spec = ChildSpec {
         name: WORKER.to_owned(),
         log: directory.log(WORKER),
         readiness: ReadinessCheck::Logged(READY),
@@ -51,7 +51,7 @@ pub async fn start(
             command
         }),
     };
-    children.start_other(recipe).ready().await?;
+    children.start_other(spec).ready().await?;
     let manifest = manifest(PUBLISHER, DEVELOPMENT);
     let manifest: SkillManifest = serde_json::from_value(manifest).map_err(anyhow::Error::new)?;
     let key = directory.keys().join(format!("{PUBLISHER}.pem"));
