@@ -35,7 +35,7 @@ pub struct Engine {
     pub(crate) policies: BTreeMap<String, LoadedPolicy>,
     /// The IDs of the publishers in the bundle's trust document.
     pub(crate) publishers: BTreeSet<String>,
-    /// The inputs that are visible to policies, and the limits.
+    /// The step inputs that the bundle exposes to policies, by name.
     pub(crate) inputs: BTreeMap<String, InputType>,
     pub(crate) limits: BTreeMap<String, Limit>,
     pub(crate) zone: TimeZone,
@@ -55,7 +55,7 @@ pub(crate) struct LoadedPolicy {
     pub reads: BTreeSet<InputFact>,
 }
 
-/// The result of the policies for a step, before tier and mode are applied.
+/// The combined result of the Cedar policies for a step, before the risk tier and execution mode are applied.
 #[derive(Debug)]
 pub(crate) struct Ruling {
     pub verdict: Verdict,
@@ -72,7 +72,8 @@ pub(crate) struct Ruling {
 /// The result of one Cedar authorization request.
 struct AuthorizationResult {
     allowed: bool,
-    /// The deciding policies: all that permit, or all that forbid.
+    /// The IDs of the policies that determined the result: the matching `permit` policies if allowed, otherwise the
+    /// matching `forbid` policies.
     deciding: BTreeSet<String>,
     /// Policies that failed to evaluate. Cedar skips them, so a failing `forbid` would otherwise fail open.
     failed: BTreeMap<String, String>,
@@ -87,13 +88,16 @@ impl Engine {
     /// Returns the quorum and the eligible approvers of each policy that specifies either.
     pub fn approvers(&self) -> impl Iterator<Item = (&str, u32, BTreeSet<Eligible>)> {
         self.policies.iter().filter_map(|(id, policy)| {
-            let said = &policy.annotations;
-            if said.quorum.is_none() && said.approvers.is_none() {
+            let annotations = &policy.annotations;
+            if annotations.quorum.is_none() && annotations.approvers.is_none() {
                 return None;
             }
-            let usual = || BTreeSet::from([Eligible::Grant(APPROVE_GRANT.to_owned())]);
-            let eligible = said.approvers.clone().unwrap_or_else(usual);
-            Some((id.as_str(), said.quorum.unwrap_or(1), eligible))
+            let default_approvers = || BTreeSet::from([Eligible::Grant(APPROVE_GRANT.to_owned())]);
+            let eligible = annotations
+                .approvers
+                .clone()
+                .unwrap_or_else(default_approvers);
+            Some((id.as_str(), annotations.quorum.unwrap_or(1), eligible))
         })
     }
 
@@ -112,8 +116,8 @@ impl Engine {
             .resources()
             .filter(|(_, kind, name)| *kind != entity_type_of(name));
         misused.map(|(id, kind, name)| {
-            let meant = entity_type_of(&name);
-            format!("policy `{id}` references `{kind}::{name:?}`, which matches nothing: use `{meant}::{name:?}`")
+            let expected = entity_type_of(&name);
+            format!("policy `{id}` references `{kind}::{name:?}`, which matches nothing: use `{expected}::{name:?}`")
         })
     }
 
@@ -170,8 +174,8 @@ impl Engine {
         policies.any(|policy| !policy.reads.is_disjoint(facts))
     }
 
-    /// Returns whether the step's policies read the time or a limit covers it. If so, it is re-evaluated right
-    /// before it starts.
+    /// Returns whether the step's policies read the time or a budget covers the step. Such a step is re-evaluated
+    /// right before it starts.
     pub(crate) fn is_time_dependent(&self, step: &StepFacts) -> bool {
         self.covering_limits(step).next().is_some() || self.reads_time(step)
     }
@@ -181,7 +185,8 @@ impl Engine {
     }
 
     /// Evaluates the policies for a step. `provisional` means that the step will be re-evaluated because some facts
-    /// are not known yet. Those facts can make the verdict `assist`, but never `blocked`.
+    /// are not known yet. A policy that depends on an unknown fact can make the verdict `assist`, but never
+    /// `blocked`.
     pub(crate) fn evaluate_policies(
         &self,
         facts: &Facts,
@@ -189,29 +194,29 @@ impl Engine {
         step: &StepFacts,
         provisional: bool,
     ) -> Result<Ruling, RequestBuildError> {
-        let seen = self.bundle_facts(step);
-        let situation =
+        let bundle_facts = self.bundle_facts(step);
+        let prepared =
             self.vocabulary
-                .prepare(facts, moved, step, &seen, &self.thresholds, None)?;
+                .prepare(facts, moved, step, &bundle_facts, &self.thresholds, None)?;
         let context = self
             .vocabulary
-            .context(&situation, &InputContext::of(step))?;
-        let slice = |question| {
-            self.slices(question)
+            .context(&prepared, &InputContext::of(step))?;
+        let slice = |cedar_action| {
+            self.slices(cedar_action)
                 .for_action(&step.uses.key, &step.action)
         };
-        let ask = |question, context: Context| {
-            self.authorize(&situation, question, context, &slice(question).all)
+        let run_query = |cedar_action, context: Context| {
+            self.authorize(&prepared, cedar_action, context, &slice(cedar_action).all)
         };
-        let autonomous = ask(CedarAction::RunAutonomous, context.clone())?;
-        let assisted = ask(CedarAction::RunAssisted, context.clone())?;
+        let autonomous = run_query(CedarAction::RunAutonomous, context.clone())?;
+        let assisted = run_query(CedarAction::RunAssisted, context.clone())?;
 
         let unknown = if provisional {
             self.unresolved_facts(step)
         } else {
             BTreeSet::new()
         };
-        let rests_on_unknown = |id: &str| {
+        let depends_on_unknown = |id: &str| {
             self.policies
                 .get(id)
                 .is_some_and(|policy| !policy.reads.is_disjoint(&unknown))
@@ -226,9 +231,9 @@ impl Engine {
             .iter()
             .chain(&assisted.deciding)
             .cloned()
-            .partition(|id| rests_on_unknown(id));
+            .partition(|id| depends_on_unknown(id));
         if !assisted.allowed && !unsettled.is_empty() {
-            for id in self.unconditional_forbids(&situation, step, &unsettled, &unknown)? {
+            for id in self.unconditional_forbids(&prepared, step, &unsettled, &unknown)? {
                 if unsettled.remove(&id) {
                     settled.insert(id);
                 }
@@ -236,29 +241,29 @@ impl Engine {
         }
 
         let mut reasons = Vec::new();
-        let mut faulty = autonomous.failed;
-        faulty.extend(assisted.failed);
-        let (faulty_unsettled, faulty_settled): (BTreeSet<&String>, BTreeSet<&String>) =
-            faulty.keys().partition(|id| rests_on_unknown(id));
-        for (id, error) in &faulty {
+        let mut failed = autonomous.failed;
+        failed.extend(assisted.failed);
+        let (failed_provisional, failed_definite): (BTreeSet<&String>, BTreeSet<&String>) =
+            failed.keys().partition(|id| depends_on_unknown(id));
+        for (id, error) in &failed {
             reasons.push(format!("policy `{id}` could not be evaluated: {error}"));
         }
 
-        let asked = match (autonomous.allowed, assisted.allowed) {
+        let result = match (autonomous.allowed, assisted.allowed) {
             (true, true) => Verdict::Autonomous,
             (false, true) => Verdict::Assist,
             (_, false) => Verdict::Blocked,
         };
-        let verdict = if !faulty_settled.is_empty() {
+        let verdict = if !failed_definite.is_empty() {
             Verdict::Blocked
-        } else if asked == Verdict::Blocked {
+        } else if result == Verdict::Blocked {
             let forbidden = assisted.deciding.iter().any(|id| settled.contains(id));
             // Check for a permit that applies now, or may apply once the inputs are known.
             let may_be_permitted = || {
                 let permits = &slice(CedarAction::RunAssisted).permits;
-                let now = self.authorize(&situation, CedarAction::RunAssisted, context, permits)?;
+                let now = self.authorize(&prepared, CedarAction::RunAssisted, context, permits)?;
                 let mut ids = permits.policies().map(cedar_policy::Policy::id);
-                Ok(now.allowed || ids.any(|id| rests_on_unknown(id.as_ref())))
+                Ok(now.allowed || ids.any(|id| depends_on_unknown(id.as_ref())))
             };
             if provisional && !forbidden && may_be_permitted()? {
                 let when = if step.inputs_known {
@@ -276,10 +281,10 @@ impl Engine {
                 }
                 Verdict::Blocked
             }
-        } else if faulty_unsettled.is_empty() {
-            asked
+        } else if failed_provisional.is_empty() {
+            result
         } else {
-            asked.max(Verdict::Assist)
+            result.max(Verdict::Assist)
         };
         Ok(Ruling {
             verdict,
@@ -291,7 +296,8 @@ impl Engine {
     }
 
     /// Finds a policy that depends on one of `facts` to decide whether the step may run with approval. If those
-    /// facts cannot be determined, that policy cannot be evaluated, and an approver must not override it.
+    /// facts cannot be determined, the caller blocks the step, so that an approver cannot override a policy that
+    /// was never evaluated.
     pub(crate) fn find_dependent_policy<'a>(
         &'a self,
         facts: &BTreeSet<InputFact>,
@@ -302,27 +308,27 @@ impl Engine {
             let policy = self.policies.get(id);
             policy.filter(|policy| !policy.reads.is_disjoint(facts))
         };
-        let asked = self.slices(CedarAction::RunAssisted);
-        let asked = asked
+        let result = self.slices(CedarAction::RunAssisted);
+        let result = result
             .for_action(&step.uses.key, &step.action)
             .all
             .policies();
-        let mut ids: Vec<&str> = asked.map(|policy| policy.id().as_ref()).collect();
+        let mut ids: Vec<&str> = result.map(|policy| policy.id().as_ref()).collect();
         ids.sort_unstable();
         let forbids = ids
             .into_iter()
             .find(|id| reads(id).is_some_and(|policy| policy.effect == Effect::Forbid));
         let permits = || {
             let mut permits = ruling.assisted_by.iter();
-            // A policy that does not read the facts permits the step regardless of them.
+            // If any matching `permit` does not read `facts`, the step is permitted regardless of their values.
             let all_read = permits.clone().all(|id| reads(id).is_some());
             all_read.then(|| permits.next()).flatten()
         };
         forbids.or_else(|| permits().map(String::as_str))
     }
 
-    fn slices(&self, question: CedarAction) -> &Slices {
-        match question {
+    fn slices(&self, cedar_action: CedarAction) -> &Slices {
+        match cedar_action {
             CedarAction::RunAutonomous => &self.autonomous,
             CedarAction::RunAssisted => &self.assisted,
         }
@@ -330,15 +336,15 @@ impl Engine {
 
     fn authorize(
         &self,
-        situation: &PreparedRequest,
-        question: CedarAction,
+        prepared: &PreparedRequest,
+        cedar_action: CedarAction,
         context: Context,
         policies: &PolicySet,
     ) -> Result<AuthorizationResult, RequestBuildError> {
         let request = self
             .vocabulary
-            .request(situation, question, context, None)?;
-        let response = Authorizer::new().is_authorized(&request, policies, situation.entities());
+            .request(prepared, cedar_action, context, None)?;
+        let response = Authorizer::new().is_authorized(&request, policies, prepared.entities());
         let diagnostics = response.diagnostics();
         Ok(AuthorizationResult {
             allowed: response.decision() == Decision::Allow,
@@ -353,22 +359,23 @@ impl Engine {
         })
     }
 
-    /// Returns the policies in `unsettled` that forbid `runAssisted` with the signals and secrets found so far, and
-    /// with any superset of them. Policies that read any other fact in `unknown` are never included.
+    /// Returns the policies in `unsettled` that forbid `runAssisted` even if the unresolved inputs turn out to
+    /// contain more text signals or secrets. Policies that read any other fact in `unknown` are never included.
     fn unconditional_forbids(
         &self,
-        situation: &PreparedRequest,
+        prepared: &PreparedRequest,
         step: &StepFacts,
         unsettled: &BTreeSet<String>,
         unknown: &BTreeSet<InputFact>,
     ) -> Result<BTreeSet<String>, RequestBuildError> {
-        let reads = |id: &String, is_it: &dyn Fn(&InputFact) -> bool| {
+        let reads = |id: &String, predicate: &dyn Fn(&InputFact) -> bool| {
             let policy = self.policies.get(id);
-            policy.is_none_or(|policy| policy.reads.iter().any(is_it))
+            policy.is_none_or(|policy| policy.reads.iter().any(predicate))
         };
-        let is_tried = |fact: &InputFact| matches!(fact, InputFact::Signals | InputFact::Secrets);
+        let is_enumerated =
+            |fact: &InputFact| matches!(fact, InputFact::Signals | InputFact::Secrets);
         let mut blocking = unsettled.clone();
-        blocking.retain(|id| !reads(id, &|fact| unknown.contains(fact) && !is_tried(fact)));
+        blocking.retain(|id| !reads(id, &|fact| unknown.contains(fact) && !is_enumerated(fact)));
         let mut secrets = BTreeSet::from([step.uses_secrets]);
         if blocking
             .iter()
@@ -389,10 +396,10 @@ impl Engine {
                     uses_secrets,
                     ..InputContext::of(step)
                 };
-                let context = self.vocabulary.context(situation, &inputs)?;
-                let answer =
-                    self.authorize(situation, CedarAction::RunAssisted, context, &slice.all)?;
-                blocking.retain(|id| !answer.allowed && answer.deciding.contains(id));
+                let context = self.vocabulary.context(prepared, &inputs)?;
+                let response =
+                    self.authorize(prepared, CedarAction::RunAssisted, context, &slice.all)?;
+                blocking.retain(|id| !response.allowed && response.deciding.contains(id));
             }
         }
         Ok(blocking)

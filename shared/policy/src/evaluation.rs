@@ -43,7 +43,7 @@ pub fn evaluate_plan(engine: Option<&Engine>, facts: &Facts, plan: &Plan) -> Pla
     evaluate_remaining(engine, facts, plan, BTreeMap::new())
 }
 
-/// Like [`evaluate_plan`], where `steps` already contains the verdicts of [`initial_verdict`] for some steps.
+/// Like [`evaluate_plan`], but reuses the results of [`initial_verdict`] that are already in `steps`.
 pub(crate) fn evaluate_remaining(
     engine: Option<&Engine>,
     facts: &Facts,
@@ -91,7 +91,8 @@ pub fn evaluate_step(
         return blocked(step, vec![reason]);
     }
     let mut verdict = evaluate_cached(engine, plan_facts, step_id, step, false);
-    // The effect is fixed by the pin. A catalog that now reports a weaker effect must not lower the tier.
+    // A pinned skill version cannot change its effect. If the catalog now reports a weaker effect, block the step
+    // instead of lowering its risk tier.
     let floor =
         tier::for_effect(planned.effect).max(tier::for_declared_risk(planned.declared_risk));
     if verdict.tier < floor {
@@ -165,10 +166,10 @@ fn evaluate_cached(
         };
     };
     let moved = flow::total_amount(facts, id, step);
-    let judge = || evaluate_uncached(engine, facts, moved.as_ref(), step, dynamic);
+    let evaluate = || evaluate_uncached(engine, facts, moved.as_ref(), step, dynamic);
     engine
         .verdict_cache
-        .get_or_evaluate(facts, moved.as_ref(), step, dynamic, judge)
+        .get_or_evaluate(facts, moved.as_ref(), step, dynamic, evaluate)
 }
 
 fn evaluate_uncached(
@@ -229,17 +230,17 @@ fn verdict_from_ruling(
     }
     if !step.unread_amount.is_empty() {
         let amount = BTreeSet::from([InputFact::Amount]);
-        let by = engine.find_dependent_policy(&amount, step, ruling);
+        let dependent_policy = engine.find_dependent_policy(&amount, step, ruling);
         reasons.push(reason_text::describe_unreadable_amount(
             &step.unread_amount,
-            by,
+            dependent_policy,
         ));
-        if by.is_some() {
+        if dependent_policy.is_some() {
             verdict = Verdict::Blocked;
         }
     }
     if !blind.is_empty() {
-        let by = engine.find_dependent_policy(&blind, step, ruling);
+        let dependent_policy = engine.find_dependent_policy(&blind, step, ruling);
         reasons.extend(describe::unknown_totals(
             engine,
             &facts.actor,
@@ -247,15 +248,15 @@ fn verdict_from_ruling(
             &blind,
             ruling,
         ));
-        if by.is_some() {
+        if dependent_policy.is_some() {
             verdict = Verdict::Blocked;
         }
     }
     if verdict == Verdict::Autonomous && tier == RiskTier::High {
         verdict = Verdict::Assist;
-        let because = causes.iter().filter(|cause| cause.tier == tier);
+        let matching_causes = causes.iter().filter(|cause| cause.tier == tier);
         reasons
-            .extend(because.map(|cause| {
+            .extend(matching_causes.map(|cause| {
                 format!("high-risk steps always require approval: {}", cause.because)
             }));
     }
@@ -270,9 +271,9 @@ fn verdict_from_ruling(
     if verdict == Verdict::Assist {
         match approval_rule(engine, facts, ruling, tier) {
             Ok(rule) => approval = Some(rule),
-            Err(impossible) => {
+            Err(error) => {
                 verdict = Verdict::Blocked;
-                reasons.push(impossible.to_string());
+                reasons.push(error.to_string());
             }
         }
     }
@@ -290,8 +291,8 @@ fn verdict_from_ruling(
     }
 }
 
-/// Returns the approval rule. Requirements of policies that depend on unknown facts must not block the step, so if
-/// they conflict with the others, they are ignored until the step is re-evaluated.
+/// Returns the strictest approval rule of the deciding policies. If the rule cannot be satisfied, policies that
+/// depend on unknown facts are ignored until the step is re-evaluated, so that they do not block it.
 fn approval_rule(
     engine: &Engine,
     facts: &Facts,
@@ -299,13 +300,15 @@ fn approval_rule(
     tier: RiskTier,
 ) -> Result<contracts::facts::ApprovalRule, approval::UnsatisfiableApproval> {
     let settled = || ruling.definite.iter();
-    let said = |id: &String| engine.policies.get(id).map(|policy| &policy.annotations);
-    let all = settled().chain(&ruling.provisional).filter_map(said);
-    approval::strictest(all, tier, &facts.actor).or_else(|impossible| {
+    let annotations_of = |id: &String| engine.policies.get(id).map(|policy| &policy.annotations);
+    let all = settled()
+        .chain(&ruling.provisional)
+        .filter_map(annotations_of);
+    approval::strictest(all, tier, &facts.actor).or_else(|error| {
         if ruling.provisional.is_empty() {
-            return Err(impossible);
+            return Err(error);
         }
-        approval::strictest(settled().filter_map(said), tier, &facts.actor)
+        approval::strictest(settled().filter_map(annotations_of), tier, &facts.actor)
     })
 }
 
@@ -316,11 +319,11 @@ fn policy_reasons(engine: &Engine, ruling: &Ruling) -> Vec<String> {
             continue;
         };
         let reason = policy.annotations.reason.clone().unwrap_or_else(|| {
-            let does = match policy.effect {
+            let verb = match policy.effect {
                 cedar_policy::Effect::Permit => "permits",
                 cedar_policy::Effect::Forbid => "forbids",
             };
-            format!("policy `{id}` {does} it")
+            format!("policy `{id}` {verb} it")
         });
         if !reasons.contains(&reason) {
             reasons.push(reason);

@@ -38,7 +38,7 @@ pub struct StepExplanation {
     pub considered: Vec<String>,
 }
 
-/// A deciding policy.
+/// A policy that determined the verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyExplanation {
@@ -97,11 +97,11 @@ pub fn explain_step(
         })
         .collect();
     let mut causes = tier::causes_from_facts(plan_facts, step);
-    let blind = engine.map(|engine| engine.undeterminable_totals(step));
-    causes.extend(tier::cause_from_limits(&blind.unwrap_or_default()));
+    let unknown_totals = engine.map(|engine| engine.undeterminable_totals(step));
+    causes.extend(tier::cause_from_limits(&unknown_totals.unwrap_or_default()));
     for PolicyExplanation { id, policy } in &policies {
-        let said = policy.as_ref().and_then(|policy| policy.annotations.risk);
-        causes.extend(said.map(|tier| tier::Cause {
+        let declared_risk = policy.as_ref().and_then(|policy| policy.annotations.risk);
+        causes.extend(declared_risk.map(|tier| tier::Cause {
             tier: tier.min(verdict.tier),
             because: format!("policy `{id}` sets this risk"),
         }));

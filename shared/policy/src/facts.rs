@@ -1,4 +1,4 @@
-//! The facts of a plan and of a step, version 1.
+//! Derives the facts (version 1) that policies see about a plan and its steps.
 //!
 //! Effect, risk, labels and publisher come from the pinned skill in the catalog, never from the plan. If the
 //! current version of the skill declares the action more strictly, that applies too, so that a plan cannot evade
@@ -33,7 +33,7 @@ use crate::{
     flow, signals,
 };
 
-/// Labels that indicate risk. An action that has one must not lose it.
+/// Labels that indicate risk. If either the pinned or the current version of an action has one, the step gets it.
 pub(crate) const RISK_LABELS: [&str; 5] = [
     "external",
     "money",
@@ -80,8 +80,8 @@ pub fn for_plan(
     for step in &plan.steps {
         // Unwrap literals, so that policy sees the data as the worker will, regardless of field names.
         let inputs = binding::resolve_constants(BindingForms::All, &step.with);
-        let stated = |pointer: &_| amount::extract_planned(pointer, &step.with);
-        let facts = step_facts(rules, step, &inputs, workspace, catalogue, stated)?;
+        let extract_amount = |pointer: &_| amount::extract_planned(pointer, &step.with);
+        let facts = step_facts(rules, step, &inputs, workspace, catalogue, extract_amount)?;
         steps.insert(step.id.clone(), facts);
     }
     let sightings = signals::in_text(&intent.text);
@@ -109,19 +109,20 @@ pub fn for_step(
     let planned = plan
         .step(step)
         .ok_or_else(|| StepFactsError::Step(step.clone()))?;
-    let stated = |pointer: &_| amount::extract_resolved(pointer, inputs);
-    let mut facts = step_facts(rules, planned, inputs, workspace, catalogue, stated)?;
+    let extract_amount = |pointer: &_| amount::extract_resolved(pointer, inputs);
+    let mut facts = step_facts(rules, planned, inputs, workspace, catalogue, extract_amount)?;
     facts.inputs_known = true;
-    // If the output of an earlier step references a secret, this step would receive that secret.
-    let (asked, given) = (
+    // A secret reference that is not in the plan came from an earlier step's output. Flag it, because this step
+    // would receive that secret.
+    let (planned_secrets, resolved_secrets) = (
         referenced_secrets(&planned.with),
         referenced_secrets(inputs),
     );
-    if asked != given {
+    if asked != resolved_secrets {
         facts.uses_secrets = true;
         facts.signals.insert(TextSignal::SecretRequest);
-        let posing = given.difference(&asked).next();
-        facts.sightings.extend(posing.map(|(input, _)| Sighting {
+        let injected = resolved_secrets.difference(&planned_secrets).next();
+        facts.sightings.extend(injected.map(|(input, _)| Sighting {
             signal: TextSignal::SecretRequest,
             input: Some(input.clone()),
             words: "$secret".to_owned(),
@@ -168,7 +169,7 @@ fn step_facts(
     inputs: &Value,
     workspace: &WorkspaceId,
     catalogue: &Catalogue,
-    stated: impl Fn(&AmountPointer) -> ExtractedAmount,
+    extract_amount: impl Fn(&AmountPointer) -> ExtractedAmount,
 ) -> Result<StepFacts, UnknownPin> {
     let (skill, action): (_, &ActionDefinition) = catalogue
         .action(workspace, &step.uses, &step.action)
@@ -181,16 +182,16 @@ fn step_facts(
     let current = current.filter(|_| rules.inherit_raised_effects());
     let current = current.unwrap_or(action);
     let mut labels = action.labels.clone();
-    let cautions = current.labels.iter();
+    let current_labels = current.labels.iter();
     labels.extend(
-        cautions
+        current_labels
             .filter(|it| RISK_LABELS.contains(&it.as_str()))
             .cloned(),
     );
-    let is_clear =
+    let is_unambiguous =
         |pointer: &String| !(rules.distrust_similar_fields() && has_lookalike(inputs, pointer));
-    let mut visible_inputs = extract_visible_inputs(current, inputs, is_clear);
-    visible_inputs.extend(extract_visible_inputs(action, inputs, is_clear));
+    let mut visible_inputs = extract_visible_inputs(current, inputs, is_unambiguous);
+    visible_inputs.extend(extract_visible_inputs(action, inputs, is_unambiguous));
     let readings = [&current.amount, &action.amount]
         .into_iter()
         .flatten()
@@ -198,9 +199,9 @@ fn step_facts(
             [&it.minor, &it.decimal, &it.currency]
                 .into_iter()
                 .flatten()
-                .all(is_clear)
+                .all(is_unambiguous)
         })
-        .map(stated);
+        .map(extract_amount);
     let ExtractedAmount {
         amount,
         unreadable: unread,
@@ -239,8 +240,8 @@ fn stricter_amount(current: ExtractedAmount, pinned: ExtractedAmount) -> Extract
     }
 }
 
-/// Removes the visible inputs that policies did not see under these rules: integers beyond ±2⁵³
-/// before rules 3.
+/// Hides the inputs that policies could not see under `rules`, so that old verdicts replay identically. Before
+/// rules version 3, integers beyond ±2⁵³ were hidden.
 fn restrict_to_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
     if rules.canonical() == Version::SafeIntegers {
         step.inputs.retain(|_, input| {
@@ -270,7 +271,7 @@ fn has_lookalike(inputs: &Value, pointer: &str) -> bool {
 fn extract_visible_inputs(
     action: &ActionDefinition,
     inputs: &Value,
-    is_clear: impl Fn(&String) -> bool,
+    is_unambiguous: impl Fn(&String) -> bool,
 ) -> VisibleInputs {
     let value = |pointer| match inputs.pointer(pointer)? {
         Value::Bool(value) => Some(InputValue::Boolean(*value)),
@@ -284,7 +285,7 @@ fn extract_visible_inputs(
     let visible = action
         .visible
         .iter()
-        .filter(|(_, pointer)| is_clear(pointer));
+        .filter(|(_, pointer)| is_unambiguous(pointer));
     visible
         .filter_map(|(name, pointer)| Some((name.clone(), value(pointer)?)))
         .collect()
@@ -296,13 +297,13 @@ fn referenced_secrets(document: &Value) -> BTreeSet<(String, String)> {
     let mut rest = vec![(String::new(), document)];
     while let Some((path, value)) = rest.pop() {
         match value {
-            Value::Object(members) => {
-                if let Some(name) = members.get("$secret") {
+            Value::Object(fields) => {
+                if let Some(name) = fields.get("$secret") {
                     found.insert((path.clone(), name.to_string()));
                 }
-                for (name, member) in members {
+                for (name, field) in fields {
                     let name = name.replace('~', "~0").replace('/', "~1");
-                    rest.push((format!("{path}/{name}"), member));
+                    rest.push((format!("{path}/{name}"), field));
                 }
             }
             Value::Array(items) => {

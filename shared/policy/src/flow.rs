@@ -108,7 +108,8 @@ fn carrying_sensitive_data<'a>(
 
 enum Source {
     Step(StepId),
-    /// A binding that references no step is treated as referencing every step. The compiler rejects such bindings.
+    /// A binding that references no step. It is treated as referencing every step, although the compiler rejects
+    /// such bindings.
     Unknown,
 }
 

@@ -45,11 +45,11 @@ pub mod verifier;
 /// different result.
 pub const ENGINE_VERSION: &str = "policy-4+cedar-4.14.1";
 
-/// Earlier engines whose verdicts this engine reproduces when given their recorded facts. They derived different
-/// facts from the same text.
+/// Earlier engine versions whose verdicts this engine can reproduce, but only from their recorded facts, because
+/// they derived different facts from the same text.
 const COMPATIBLE_ENGINES: [&str; 2] = ["policy-2+cedar-4.14.1", "policy-3+cedar-4.14.1"];
 
-/// Returns whether this build can reproduce that engine's verdicts from its recorded facts.
+/// Returns whether this build can reproduce the verdicts of `engine_version` from the recorded facts.
 pub fn can_reproduce(engine_version: &str) -> bool {
     engine_version == ENGINE_VERSION || COMPATIBLE_ENGINES.contains(&engine_version)
 }

@@ -1,4 +1,4 @@
-//! Budgets (a bundle's `limits`): which steps they cover, and a step's usage of them.
+//! Budgets (a bundle's `limits`): which steps they cover, and how much of each budget a step uses.
 //!
 //! Each limit has one counter per key value and time window. A [`BudgetCounter`] identifies one such counter, and a
 //! [`domain::budget::Budget`] records its usage.
@@ -6,8 +6,8 @@
 //! * [`window`]: hours, days and months in a time zone
 //! * [`backtest`]: evaluates past steps against the limits of a different bundle
 //! * [`resets`]: budgets that a new bundle would reset to zero
-//! * `check`: validates a bundle's limits and generates their part of the schema
-//! * `context`: limits as Cedar sees them
+//! * `check`: validates a bundle's limits and generates their Cedar types
+//! * `context`: converts limits to Cedar context attributes
 //! * [`describe`]: human-readable descriptions of limits
 
 pub mod backtest;

@@ -24,7 +24,7 @@ use crate::{
     verdict_cache::VerdictCache,
 };
 
-/// Maximum number of policies in a bundle. Policies that slicing cannot exclude are all evaluated.
+/// Maximum number of policies in a bundle. It bounds evaluation time when every policy applies to the same action.
 const POLICIES_MAX: usize = 1_000;
 
 /// Maximum combined size of all policy text: an order of magnitude more than a person can review.
@@ -70,7 +70,7 @@ pub fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
         return Err(sort_findings(findings));
     };
     let found = found.into_iter().zip(reads).collect();
-    assemble(bundle, found, &schema).map_err(|fault| vec![fault.finding_at("/schema")])
+    assemble(bundle, found, &schema).map_err(|error| vec![error.finding_at("/schema")])
 }
 
 fn sort_findings(mut findings: Vec<BundleFinding>) -> Vec<BundleFinding> {
@@ -123,8 +123,8 @@ pub(crate) fn load_schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
     let usable = defaults::declarable_part(bundle, is_identifier);
     // The schema of an older bundle declares neither inputs nor limits, and may define its own types with those
     // names.
-    let names_none = bundle.inputs.is_empty() && bundle.limits.is_empty();
-    if !bundle.schema.is_empty() && names_none {
+    let declares_none = bundle.inputs.is_empty() && bundle.limits.is_empty();
+    if !bundle.schema.is_empty() && declares_none {
         let declared = defaults::thresholds_schema(&usable.thresholds);
         match parse_schema(text, &declared) {
             Err(error) if ["Inputs", "Limits"].iter().any(|name| error.contains(name)) => {}
@@ -139,7 +139,7 @@ pub(crate) fn load_schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
 
 fn parse_schema(text: &str, declared: &str) -> Result<Schema, String> {
     match Schema::from_cedarschema_str(&format!("{text}\n{declared}")) {
-        // Warnings are about names that shadow others, such as those of Cedar's own types.
+        // Treat warnings as errors. They report names that shadow others, such as Cedar's built-in types.
         Ok((schema, warnings)) => match warnings.map(|warning| warning.to_string()).min() {
             None => Ok(schema),
             Some(error) => Err(error),
@@ -148,8 +148,9 @@ fn parse_schema(text: &str, declared: &str) -> Result<Schema, String> {
     }
 }
 
-/// Describes a schema error deterministically, because findings are recorded. Cedar reports names in hash map
-/// order, so lists of names are sorted, and a name that is only one of several candidates is omitted.
+/// Describes a schema error deterministically, because findings are stored in the event log. Cedar reports names in
+/// hash map order, so lists of names are sorted, and errors that name an arbitrary one of several declarations get
+/// a generic message.
 fn schema_error(error: &CedarSchemaError, text: &str) -> String {
     match error {
         CedarSchemaError::Schema(
@@ -157,9 +158,9 @@ fn schema_error(error: &CedarSchemaError, text: &str) -> String {
             | SchemaError::ActionNotDefined(_)
             | SchemaError::UndeclaredEntityTypes(_),
         ) => {
-            let said = error.to_string();
-            let Some((what, names)) = said.split_once(": ") else {
-                return said;
+            let message = error.to_string();
+            let Some((what, names)) = message.split_once(": ") else {
+                return message;
             };
             let mut names: Vec<&str> = names.split(", ").collect();
             names.sort_unstable();
@@ -302,11 +303,11 @@ fn validate_policies(
             return ("/policies".to_owned(), String::new());
         };
         let text = bundle.policies.get(found.file).map_or("", String::as_str);
-        let place = diagnostic_location(fault, text);
-        let at = if place.is_empty() {
+        let location = diagnostic_location(fault, text);
+        let at = if location.is_empty() {
             found.location.clone()
         } else {
-            place
+            location
         };
         (policy_path(found.file), at)
     };
@@ -323,7 +324,7 @@ fn validate_policies(
             BundleError::Validation { at, error }.finding_at(path)
         })
         .collect();
-    // Warnings about an invalid policy add nothing.
+    // Skip warnings about policies that already have an error.
     let misleading = result
         .validation_warnings()
         .filter(|warning| !invalid.contains(warning.policy_id()));
@@ -386,9 +387,9 @@ fn assemble(
     let actions: Entities = schema
         .action_entities()
         .map_err(|error| incompatible_schema(&error))?;
-    let slices = |question| {
+    let slices = |cedar_action| {
         let policies = found.iter().map(|(found, _)| &found.policy);
-        Slices::new(policies, question, &vocabulary, &actions)
+        Slices::new(policies, cedar_action, &vocabulary, &actions)
             .map_err(|error| incompatible_schema(&error))
     };
     let autonomous = slices(CedarAction::RunAutonomous)?;

@@ -1,11 +1,12 @@
-//! Evaluates past steps against the limits of a bundle that did not decide them.
+//! Evaluates past steps against the limits of a bundle other than the one that was active.
 //!
 //! A limit's usage depends on every step that counted earlier, which in turn depends on the bundle. The steps are
 //! therefore processed in their original evaluation order, and each counts if the bundle would have allowed it to
 //! start.
 //!
-//! Only the last verdict on each step is available here, which omits repetitions. A budget that the active bundle
-//! also had therefore keeps its recorded totals until the new bundle would have counted a step differently.
+//! Only the last verdict on each step is available, so a step that ran several times would be counted once. To
+//! avoid undercounting, a budget that exists in both bundles keeps its recorded totals until the new bundle would
+//! have counted a step differently.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,7 +42,7 @@ pub struct PastStep {
     pub at: Timestamp,
     pub recorded_verdict: Verdict,
     pub has_started: bool,
-    /// The budgets in which its last verdict made a reservation.
+    /// The names of the budgets that the step's last verdict reserved from.
     pub reserved_budgets: BTreeSet<String>,
 }
 
@@ -85,47 +86,48 @@ pub fn simulate_usage(engine: &Engine, mut steps: Vec<PastStep>) -> UsageByStep 
     let recorded = steps.iter().flat_map(|step| step.facts.limits.values());
     let mut unchanged: BTreeSet<Digest> = recorded.filter_map(|it| Some(it.source?.id)).collect();
     let mut forecast = Forecast::default();
-    let mut standings = UsageByStep::new();
+    let mut usage = UsageByStep::new();
     for step in steps {
         let PastStep { plan, at, .. } = &step;
-        // The recorded totals are those of the bundle that was active.
+        // Discard the recorded totals, because they belong to the bundle that was active at the time.
         let unlimited = StepFacts {
             limits: BTreeMap::new(),
             ..step.facts.clone()
         };
         let mut facts = forecast.predict(engine, &plan.actor, unlimited, *at);
-        let slots: Vec<_> = engine.counters(&plan.actor, &step.facts, *at).collect();
-        for (slot, _) in &slots {
-            let recorded = step.facts.limits.get(&slot.name);
+        let counters: Vec<_> = engine.counters(&plan.actor, &step.facts, *at).collect();
+        for (counter, _) in &counters {
+            let recorded = step.facts.limits.get(&counter.name);
             let recorded = recorded.filter(|it| {
-                it.window == slot.window && it.source.is_none_or(|it| it.id == slot.digest)
+                it.window == counter.window && it.source.is_none_or(|it| it.id == counter.digest)
             });
-            if let Some(recorded) = recorded.filter(|_| unchanged.contains(&slot.digest)) {
-                facts.limits.insert(slot.name.clone(), recorded.clone());
+            if let Some(recorded) = recorded.filter(|_| unchanged.contains(&counter.digest)) {
+                facts.limits.insert(counter.name.clone(), recorded.clone());
             }
         }
         let verdict = evaluation::evaluate_resolved(engine, plan, &step.id, &facts);
-        let leave = step.authorization(verdict.verdict);
-        for (slot, limit) in &slots {
-            let counts = leave.is_some_and(|it| counts_toward(limit, it));
-            let did_count = step.reserved_budgets.contains(&slot.name);
-            // The limit's definition decides whether it covers the step, and whether approved steps count.
-            let was_covered = step.facts.limits.contains_key(&slot.name);
+        let authorizer = step.authorization(verdict.verdict);
+        for (counter, limit) in &counters {
+            let counts = authorizer.is_some_and(|it| counts_toward(limit, it));
+            let did_count = step.reserved_budgets.contains(&counter.name);
+            // A verdict can be unchanged and still count differently, because the limit's definition decides
+            // whether it covers the step and whether approved steps count.
+            let was_covered = step.facts.limits.contains_key(&counter.name);
             let is_same_verdict =
                 verdict.verdict == step.recorded_verdict && leave != Some(Authorizer::Approvers);
             if !(was_covered && is_same_verdict) && counts != did_count {
-                unchanged.remove(&slot.digest);
+                unchanged.remove(&counter.digest);
             }
         }
-        if let Some(leave) = leave {
-            forecast.assume_started(engine, &plan.actor, &facts, *at, leave);
+        if let Some(authorizer) = authorizer {
+            forecast.assume_started(engine, &plan.actor, &facts, *at, authorizer);
         }
-        standings.insert((step.execution, step.id), facts.limits);
+        usage.insert((step.execution, step.id), facts.limits);
     }
-    standings
+    usage
 }
 
-/// Reorders the steps within each budget by the budget version that their verdicts reference.
+/// Sorts the steps of each budget into reservation order, using the budget version that each verdict recorded.
 fn order_by_reservation(steps: &mut [PastStep]) {
     let mut budgets: BTreeMap<Digest, Vec<(usize, u64, PastStep)>> = BTreeMap::new();
     for (position, step) in steps.iter().enumerate() {
@@ -136,11 +138,12 @@ fn order_by_reservation(steps: &mut [PastStep]) {
     }
     for mut budget in budgets.into_values() {
         let positions: Vec<usize> = budget.iter().map(|it| it.0).collect();
-        // A step that reserved nothing references the version of the preceding reservation.
+        // A step that reserved nothing has the same version as the preceding reservation, so sort it after that
+        // reservation.
         budget.sort_by_key(|(_, version, step)| (*version, step.reserved_budgets.is_empty()));
         for (position, (.., step)) in positions.into_iter().zip(budget) {
-            if let Some(place) = steps.get_mut(position) {
-                *place = step;
+            if let Some(entry) = steps.get_mut(position) {
+                *entry = step;
             }
         }
     }
@@ -154,10 +157,10 @@ impl Engine {
         (execution, id): (ExecutionId, &StepId),
         step: StepFacts,
         at: Timestamp,
-        standings: &UsageByStep,
+        usage: &UsageByStep,
     ) -> Option<StepFacts> {
         let is_covered = self.covering_limits(&step).next().is_some();
-        let limits = match standings.get(&(execution, id.clone())) {
+        let limits = match usage.get(&(execution, id.clone())) {
             Some(limits) => limits.clone(),
             None if is_covered => return None,
             None => BTreeMap::new(),

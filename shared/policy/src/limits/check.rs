@@ -30,7 +30,7 @@ pub(crate) fn schema(
     }
     schema += "};\ntype Limits = {\n";
     for name in limits.keys() {
-        // The schema of an older bundle may lack the type `Amount`.
+        // Inline the record type, because the schema of an older bundle may not define `Amount`.
         let limit = "{ count: Long, amount?: { minor: Long, currency: String } }";
         schema.extend(["  ", name, "?: ", limit, ",\n"]);
     }
@@ -43,7 +43,7 @@ pub(crate) fn findings(
     is_identifier: impl Fn(&str) -> bool,
 ) -> Vec<BundleFinding> {
     let mut findings = Vec::new();
-    let mut add = |fault: BundleError, path: String| findings.push(fault.finding_at(path));
+    let mut add = |error: BundleError, path: String| findings.push(error.finding_at(path));
     if let Some(name) = &bundle.time_zone
         && window::find_zone(name).is_none()
     {
@@ -85,8 +85,8 @@ pub(crate) fn findings(
             }
         }
         for (index, by) in limit.by.iter().enumerate() {
-            let is_usual = BUILT_IN_KEYS.contains(&by.as_str());
-            if !is_usual && !bundle.inputs.contains_key(by) {
+            let is_built_in = BUILT_IN_KEYS.contains(&by.as_str());
+            if !is_built_in && !bundle.inputs.contains_key(by) {
                 let by = by.chars().take(200).collect();
                 add(
                     BundleError::LimitKeyInvalid { by },
@@ -122,9 +122,9 @@ pub(crate) fn unused_limit_findings<'a>(
         .collect()
 }
 
-fn json_pointer(member: &str, name: &str) -> String {
+fn json_pointer(field: &str, name: &str) -> String {
     let name = name.replace('~', "~0").replace('/', "~1");
-    format!("/{member}/{name}")
+    format!("/{field}/{name}")
 }
 
 fn is_skill_or_action(text: &str) -> bool {

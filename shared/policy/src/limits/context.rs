@@ -38,11 +38,11 @@ impl Engine {
 impl BundleFacts<'_> {
     /// Returns the context attributes. A bundle that uses no inputs, time or limits gets none.
     pub(crate) fn attributes(&self) -> Result<Vec<(String, Value)>, RequestBuildError> {
-        let mut members = Vec::new();
+        let mut fields = Vec::new();
         if !self.inputs.is_empty() {
             let inputs = self.inputs.iter();
             let inputs = inputs.map(|(name, value)| pair(name, input_to_cedar(value)));
-            members.push(pair("inputs", record(inputs)?));
+            fields.push(pair("inputs", record(inputs)?));
         }
         if let Some(LocalTime {
             hour,
@@ -52,17 +52,17 @@ impl BundleFacts<'_> {
         {
             let parts = [("hour", hour), ("minute", minute), ("weekday", weekday)];
             let parts = parts.map(|(name, part)| pair(name, Value::new_long(part.into())));
-            members.push(pair("time", record(parts)?));
+            fields.push(pair("time", record(parts)?));
         }
         if !self.limits.is_empty() {
             let limits: Result<Vec<_>, RequestBuildError> = self
                 .limits
                 .iter()
-                .map(|(name, standing)| Ok(pair(name, limit_to_cedar(standing)?)))
+                .map(|(name, usage)| Ok(pair(name, limit_to_cedar(usage)?)))
                 .collect();
-            members.push(pair("limits", record(limits?)?));
+            fields.push(pair("limits", record(limits?)?));
         }
-        Ok(members)
+        Ok(fields)
     }
 }
 

@@ -18,7 +18,7 @@ use crate::{
 /// Describes what each budget of a bundle counts.
 pub fn bundle_budgets(bundle: &Bundle) -> Vec<String> {
     let zone = bundle.time_zone.as_deref().unwrap_or("UTC");
-    let told = |(name, limit): (&String, &Limit)| {
+    let describe = |(name, limit): (&String, &Limit)| {
         let by = limit.by.iter().map(|by| match by.as_str() {
             ACTOR => " per actor".to_owned(),
             SKILL => " per skill".to_owned(),
@@ -32,34 +32,34 @@ pub fn bundle_budgets(bundle: &Bundle) -> Vec<String> {
             Window::Day => "day",
             Window::Month => "month",
         };
-        let alone = if limit.autonomous {
+        let scope = if limit.autonomous {
             " (automatic steps only)"
         } else {
             ""
         };
         let by = by.collect::<String>();
         format!(
-            "`{}` counts {of}{alone}{by} per {per} ({zone})",
+            "`{}` counts {of}{scope}{by} per {per} ({zone})",
             sanitize_text(name)
         )
     };
-    bundle.limits.iter().map(told).collect()
+    bundle.limits.iter().map(describe).collect()
 }
 
 /// Describes a step's usage of each budget that covers it.
 pub(crate) fn step_usage(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec<String> {
     let limits = engine.covering_limits(step);
-    let told = limits.filter_map(|(name, limit)| {
-        let standing = step.limits.get(name)?;
+    let describe = limits.filter_map(|(name, limit)| {
+        let usage = step.limits.get(name)?;
         Some(self::describe_usage(
             engine,
             (name, limit),
             actor,
             step,
-            standing,
+            usage,
         ))
     });
-    told.collect()
+    describe.collect()
 }
 
 /// Describes the total that a step would result in: “budget `refunds` of `bot` on 2026-03-02 would reach 3 steps
@@ -104,7 +104,7 @@ pub(crate) fn unknown_totals(
     unknown: &BTreeSet<InputFact>,
     ruling: &Ruling,
 ) -> Vec<String> {
-    let told = |(name, limit): (&String, &Limit)| {
+    let describe = |(name, limit): (&String, &Limit)| {
         let mut facts = BTreeSet::from(dependencies::limit_facts(name));
         facts.retain(|fact| unknown.contains(fact));
         let policy = engine.find_dependent_policy(&facts, step, ruling);
@@ -112,16 +112,16 @@ pub(crate) fn unknown_totals(
             format!(", and policy `{id}` depends on it")
         });
         let missing = |by: &&String| engine.key_value(by, actor, step).is_none();
-        let why = match limit.by.iter().find(missing) {
+        let cause = match limit.by.iter().find(missing) {
             Some(missing) => format!("the step has no readable `{missing}`"),
             None if step.amount.is_none() || limit.by.iter().any(|by| by == CURRENCY) => "an amount could not be read".to_owned(),
             None => "an amount could not be read, or there are several currencies; add `currency` to the budget's \
                      `by` to count each one separately".to_owned(),
         };
         (!facts.is_empty())
-            .then(|| format!("the total of budget `{name}` is unknown{policy}: {why}"))
+            .then(|| format!("the total of budget `{name}` is unknown{policy}: {cause}"))
     };
-    engine.covering_limits(step).filter_map(told).collect()
+    engine.covering_limits(step).filter_map(describe).collect()
 }
 
 fn describe_window(per: Window, window: &str) -> String {

@@ -52,8 +52,8 @@ pub(crate) fn start_at(zone: &TimeZone, per: Window, now: Timestamp) -> Timestam
         Window::Day => (now.date(), 0),
         Window::Month => (now.date().first_of_month(), 0),
     };
-    let begins = zone.to_timestamp(date.at(hour, 0, 0, 0));
-    Timestamp::from_millis(begins.map_or(0, jiff::Timestamp::as_millisecond))
+    let start = zone.to_timestamp(date.at(hour, 0, 0, 0));
+    Timestamp::from_millis(start.map_or(0, jiff::Timestamp::as_millisecond))
 }
 
 pub(crate) fn local_time(zone: &TimeZone, now: Timestamp) -> LocalTime {
@@ -67,6 +67,8 @@ pub(crate) fn local_time(zone: &TimeZone, now: Timestamp) -> LocalTime {
 }
 
 fn zoned_date_time(zone: &TimeZone, now: Timestamp) -> ZonedDateTime {
-    let instant = jiff::Timestamp::from_millisecond(now.as_millis());
-    instant.unwrap_or_default().to_zoned_datetime(zone.clone())
+    let timestamp = jiff::Timestamp::from_millisecond(now.as_millis());
+    timestamp
+        .unwrap_or_default()
+        .to_zoned_datetime(zone.clone())
 }
