@@ -20,7 +20,8 @@ use std::time::Duration;
 
 use worker::Failure;
 
-/// The maximum output size in bytes. It leaves room in the reply for a native result of the same size.
+/// The maximum output size in bytes. It leaves room in the reply for the tool's original result, which may be
+/// equally large.
 pub const OUTPUT_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX / 2;
 
 /// Returns a non-retryable failure with an unknown outcome: the effect may have happened, and another attempt would

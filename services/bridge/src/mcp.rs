@@ -52,7 +52,8 @@ const BUSY: &str = "TOOL_OCCUPIED";
 
 const UNREACHABLE: &str = "TOOL_UNREACHABLE";
 
-/// The code of a call that is returned because connecting took too long. The next attempt is sent immediately.
+/// The error code for a call that was not sent because connecting took longer than `CALL_AGE_MAX`. The control
+/// plane resends the call immediately.
 pub const JUST_READY: &str = "TOOL_JUST_READY";
 
 /// The `_meta` field that carries the idempotency key, for tools that deduplicate calls.
@@ -91,15 +92,15 @@ impl Server {
     /// Waits for the first successful connection, and warns about tools that have changed.
     pub async fn wait_until_connected(&self) {
         let mut pause = RECONNECT_MIN;
-        let link = loop {
-            if let Ok(link) = self.connection().await {
-                break link;
+        let connection = loop {
+            if let Ok(connection) = self.connection().await {
+                break connection;
             }
             sleep(pause).await;
             pause = (pause * 2).min(RECONNECT_MAX);
         };
         for (action, known) in self.actions.iter().filter(|(_, it)| it.method.is_tool()) {
-            let listed = link.tool(&known.tool).await.ok().flatten();
+            let listed = connection.tool(&known.tool).await.ok().flatten();
             if listed.is_none_or(|listed| Some(listed.digest) != known.digest) {
                 tracing::warn!(
                     %action,
@@ -111,27 +112,27 @@ impl Server {
     }
 
     pub async fn close(&self) {
-        if let Some(link) = self.connection.lock().await.take() {
-            link.close().await;
+        if let Some(connection) = self.connection.lock().await.take() {
+            connection.close().await;
         }
     }
 
     /// Sends an action's request and reports the outcome within the given time.
     pub async fn call(&self, call: &Call, within: Duration, progress: &Progress) -> Response {
-        let Some(known) = self.action(&call.action) else {
+        let Some(mcp_action) = self.action(&call.action) else {
             let message = format!("this bridge has no tool for `{}`", call.action);
             return Reply::Error(Failure::permanent("NOT_SERVED", message)).into();
         };
-        let until = Instant::now() + within;
-        let mut response = match self.lock_exclusive(known, within).await {
-            Ok(_turn) => self.send(known, call, until, progress).await,
+        let deadline = Instant::now() + within;
+        let mut response = match self.lock_exclusive(mcp_action, within).await {
+            Ok(_turn) => self.send(mcp_action, call, deadline, progress).await,
             Err(failure) => Reply::Error(failure).into(),
         };
         if let Reply::Error(failure) = &mut response.reply {
             failure.message = self.endpoint.redact(&failure.message);
             let wait = match failure.code.as_str() {
                 UNREACHABLE | "CREDENTIALS_UNAVAILABLE" => Some(self.endpoint.start_timeout),
-                // The server may have used all of its start timeout.
+                // Wait longer, because connecting may already have used the whole start timeout.
                 JUST_READY => Some(self.endpoint.start_timeout * 3),
                 BUSY => Some(BUSY_WAIT),
                 _ => None,
@@ -156,88 +157,92 @@ impl Server {
     /// Acquires the lock for an exclusive call, leaving at least half of the call's time for the tool.
     async fn lock_exclusive(
         &self,
-        known: &McpAction,
+        mcp_action: &McpAction,
         within: Duration,
     ) -> Result<Option<MutexGuard<'_, ()>>, Failure> {
-        if !known.exclusive {
+        if !mcp_action.exclusive {
             return Ok(None);
         }
-        let turn = timeout(QUEUE_MAX.min(within / 2), self.exclusive.lock()).await;
+        let guard = timeout(QUEUE_MAX.min(within / 2), self.exclusive.lock()).await;
         let message = "the MCP server is still running another write";
-        turn.map(Some)
+        guard
+            .map(Some)
             .map_err(|_| Failure::transient(BUSY, message))
     }
 
     async fn send(
         &self,
-        known: &McpAction,
+        mcp_action: &McpAction,
         call: &Call,
-        until: Instant,
+        deadline: Instant,
         progress: &Progress,
     ) -> Response {
         let mut may_resend = true;
         loop {
-            let (link, has_output_schema) = match self.prepare(known, until).await {
+            let (connection, has_output_schema) = match self.prepare(mcp_action, deadline).await {
                 Ok(prepared) => prepared,
                 Err(failure) => return Reply::Error(failure).into(),
             };
             let secrets = self.endpoint.secrets();
             let arguments = call.inputs.as_object().cloned().unwrap_or_default();
-            let result = if known.method == McpMethod::CallTool {
+            let result = if mcp_action.method == McpMethod::CallTool {
                 let report = |done, total, message: Option<String>| {
                     let message = message.map(|message| secrets.mask(&message));
                     progress.report(call, done, total, message)
                 };
-                let called = link.call_tool(&known.tool, arguments, meta(call), until, report);
+                let called =
+                    connection.call_tool(&mcp_action.tool, arguments, meta(call), deadline, report);
                 called.await
             } else {
-                link.read(known.method, &known.tool, arguments, until).await
+                connection
+                    .read(mcp_action.method, &mcp_action.tool, arguments, deadline)
+                    .await
             };
             if may_resend && result.as_ref().is_err_and(http_client::was_not_handled) {
                 may_resend = false;
-                link.invalidate();
+                connection.invalidate();
                 continue;
             }
-            return outcome::classify_result(result, known, has_output_schema, secrets);
+            return outcome::classify_result(result, mcp_action, has_output_schema, secrets);
         }
     }
 
     /// Connects and checks that the tool matches the signed one. Also returns whether it has an output schema.
     async fn prepare(
         &self,
-        known: &McpAction,
-        until: Instant,
+        mcp_action: &McpAction,
+        deadline: Instant,
     ) -> Result<(McpConnection, bool), Failure> {
         let unreachable = |cause: &dyn Display| {
             Failure::transient(UNREACHABLE, format!("cannot reach the MCP server: {cause}"))
         };
         let prepared = async {
-            let link = self.connection().await.map_err(|error| match error {
+            let connection = self.connection().await.map_err(|error| match error {
                 OpenError::Credentials(failure) => failure,
                 OpenError::Start { .. }
                 | OpenError::Handshake(_)
                 | OpenError::List(..)
                 | OpenError::Timeout(_) => unreachable(&error),
             })?;
-            if !known.method.is_tool() {
-                return Ok((link, false));
+            if !mcp_action.method.is_tool() {
+                return Ok((connection, false));
             }
-            match link.tool(&known.tool).await {
-                Ok(Some(tool)) if Some(tool.digest) == known.digest => {
-                    Ok((link, tool.has_output_schema))
+            match connection.tool(&mcp_action.tool).await {
+                Ok(Some(tool)) if Some(tool.digest) == mcp_action.digest => {
+                    Ok((connection, tool.has_output_schema))
                 }
-                Ok(found) => Err(tool_changed_failure(&known.tool, found.is_some())),
+                Ok(found) => Err(tool_changed_failure(&mcp_action.tool, found.is_some())),
                 Err(error) => {
-                    link.invalidate();
+                    connection.invalidate();
                     Err(unreachable(&format!("failed to list its tools: {error}")))
                 }
             }
         };
-        let began = Instant::now();
-        let until = until.min(began + self.endpoint.start_timeout);
-        let prepared = timeout_at(until, prepared).await;
+        let started_at = Instant::now();
+        let deadline = deadline.min(started_at + self.endpoint.start_timeout);
+        let prepared = timeout_at(deadline, prepared).await;
         let prepared = prepared.map_err(|_| unreachable(&"it did not respond in time"))??;
-        if began.elapsed() > CALL_AGE_MAX {
+        if started_at.elapsed() > CALL_AGE_MAX {
             let message = "the call was not sent because the MCP server has only just become ready";
             return Err(Failure::transient(JUST_READY, message));
         }
@@ -247,21 +252,21 @@ impl Server {
     /// Returns the connection. Reopens it if it was lost or if the child process's secrets have changed.
     async fn connection(&self) -> Result<McpConnection, OpenError> {
         let mut current = self.connection.lock().await;
-        if let Some(link) = current
+        if let Some(connection) = current
             .as_ref()
-            .filter(|link| link.is_usable(&self.endpoint))
+            .filter(|connection| connection.is_usable(&self.endpoint))
         {
-            return Ok(link.clone());
+            return Ok(connection.clone());
         }
         if let Some(lost) = current.take() {
             lost.close().await;
         }
-        let link = McpConnection::open(&self.endpoint)
+        let connection = McpConnection::open(&self.endpoint)
             .await
             .inspect_err(|error| {
                 tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
             })?;
-        Ok(current.insert(link).clone())
+        Ok(current.insert(connection).clone())
     }
 }
 
@@ -279,13 +284,13 @@ fn meta(call: &Call) -> RequestMetaObject {
 }
 
 fn tool_changed_failure(tool: &str, is_listed: bool) -> Failure {
-    let what = if is_listed {
+    let problem = if is_listed {
         "differs from the signed one"
     } else {
         "no longer exists on its server"
     };
     let message = format!(
-        "the tool `{tool}` {what}: run `controlplane skill import mcp` again, review and install the new \
+        "the tool `{tool}` {problem}: run `controlplane skill import mcp` again, review and install the new \
          version, and then retry the call"
     );
     Failure::permanent("TOOL_CHANGED", message)

@@ -1,6 +1,6 @@
 //! Media types, grouped by how their content is encoded.
 
-/// The groups, in the order in which the importer prefers them for a request body.
+/// A group of media types. The variants are in the importer's order of preference for a request body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Media {
     Json,

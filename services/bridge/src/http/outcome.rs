@@ -141,7 +141,8 @@ fn is_sign_in(location: &str) -> bool {
         .any(|word| WORDS.contains(&word))
 }
 
-/// Builds a rejection that includes the full response, of which the message quotes only the start.
+/// Builds the failure for a rejected request and attaches the full response, because the failure message quotes
+/// only its start.
 fn rejection(failure: Failure, output: Option<&Value>) -> Response {
     let response = Response::from(Reply::Error(failure));
     let Some(output) = output else {

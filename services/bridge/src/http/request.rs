@@ -61,8 +61,8 @@ pub fn build(
     Ok(request)
 }
 
-/// Copies a request for a URL and adds credentials. They replace headers of the same name, so that no input
-/// can override them.
+/// Copies a request, sets its URL and adds credentials. Credential headers replace any header of the same name, so
+/// that no input can override them.
 pub fn with_credentials(
     request: &Request,
     url: &Url,

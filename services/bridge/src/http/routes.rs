@@ -8,8 +8,8 @@ use percent_encoding::percent_decode_str;
 
 use crate::file::{HttpAction, HttpApi};
 
-/// The longest segment that is matched exactly. To bound the cost, a longer segment matches any multi-piece pattern
-/// whose literal prefix and suffix it has.
+/// The longest path segment that is fully matched against a pattern such as `{id}.{format}`. To bound the cost, a
+/// longer segment is compared only with the pattern's literal prefix and suffix.
 const SEGMENT_BYTES_MAX: usize = 256;
 
 /// All operations of an API, including those that the bridge does not serve.
@@ -19,7 +19,8 @@ struct Route {
     method: String,
     path: String,
     segments: Vec<Vec<Piece>>,
-    /// The total length of the literal text. Routers prefer the route with more.
+    /// The number of segments plus the total length of the literal text. Routers prefer the route with the higher
+    /// value.
     specificity: usize,
 }
 
@@ -39,7 +40,8 @@ impl Routes {
         Self(all.map(|(method, path)| Route::new(method, path)).collect())
     }
 
-    /// Checks the path of a request, which is percent-encoded and relative to the server's URL.
+    /// Checks that the server would route `path` to `action` and not to a more specific operation. `path` is
+    /// percent-encoded and relative to the server's URL.
     pub fn check(&self, action: &HttpAction, path: &str) -> Result<(), String> {
         let own = Route::new(&action.method, &action.path);
         let decoded = percent_decode_str(path).decode_utf8_lossy();
@@ -78,8 +80,8 @@ impl Route {
         }
     }
 
-    /// Returns whether a request for `own` matches this route. A document does not specify which parameters span
-    /// several segments, so the last parameter of either route is assumed to be able to.
+    /// Returns whether the path `segments`, built for the route `own`, also matches this route. OpenAPI does not
+    /// specify which parameters may contain `/`, so this assumes that the last parameter of either route may.
     fn matches_request(&self, own: &Self, segments: &[&str]) -> bool {
         if segments.len() < self.segments.len() {
             return false;

@@ -137,7 +137,8 @@ impl McpConnection {
             };
             let connect = |mode| connect(endpoint, &environment, &is_lost, mode);
             let service = match connect(newest).await {
-                // An older server may respond to an unknown request in arbitrary ways.
+                // An older server may respond to the newer discovery request with any error, so fall back to the
+                // `initialize` handshake.
                 Err(OpenError::Handshake(_) | OpenError::Credentials(_)) => {
                     connect(ClientLifecycleMode::Initialize).await?
                 }
@@ -183,7 +184,8 @@ impl McpConnection {
         self.service.peer()
     }
 
-    /// Returns the current listing of a tool, or `None` if the server has no such tool.
+    /// Returns a tool from the server's tool list, refreshing the list if it is stale. Returns `None` if the server
+    /// has no such tool.
     pub async fn tool(&self, name: &str) -> Result<Option<ListedTool>, ServiceError> {
         let mut listed = self.tool_cache.lock().await;
         let has_changed = &self.service.service().has_changed;
@@ -203,14 +205,14 @@ impl McpConnection {
         name: &str,
         arguments: JsonObject,
         meta: RequestMetaObject,
-        until: Instant,
+        deadline: Instant,
         report: impl Fn(f64, Option<f64>, Option<String>) -> F,
     ) -> Result<ServerResult, ServiceError> {
         let mut params = CallToolRequestParams::new(name.to_owned()).with_arguments(arguments);
         params.meta = Some(meta);
         let mut notifications = self.service.service().progress.subscribe();
         let request = ClientRequest::CallToolRequest(CallToolRequest::new(params));
-        let handle = self.send(request, until).await?;
+        let handle = self.send(request, deadline).await?;
         let token = handle.progress_token.clone();
         let mut response = pin!(handle.await_response());
         let result = loop {
@@ -223,7 +225,8 @@ impl McpConnection {
                 }
             }
         };
-        // Other tasks handle notifications, so the response may have arrived before the last ones.
+        // Forward the remaining progress notifications. Other tasks receive them, so the response may have
+        // overtaken the last ones.
         tokio::task::yield_now().await;
         while let Ok(it) = notifications.try_recv() {
             if it.progress_token == token {
@@ -239,7 +242,7 @@ impl McpConnection {
         method: McpMethod,
         name: &str,
         arguments: JsonObject,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<ServerResult, ServiceError> {
         let request = match method {
             McpMethod::GetPrompt => {
@@ -253,24 +256,24 @@ impl McpConnection {
                 ClientRequest::ReadResourceRequest(ReadResourceRequest::new(params))
             }
             McpMethod::ListResources => {
-                let timeout = until - Instant::now();
-                let listed = timeout_at(until, self.peer().list_all_resources()).await;
+                let timeout = deadline - Instant::now();
+                let listed = timeout_at(deadline, self.peer().list_all_resources()).await;
                 let listed = listed.map_err(|_| ServiceError::Timeout { timeout })??;
                 let listed = ListResourcesResult::with_all_items(listed);
                 return Ok(ServerResult::ListResourcesResult(listed));
             }
             McpMethod::CallTool => return Err(ServiceError::UnexpectedResponse),
         };
-        self.send(request, until).await?.await_response().await
+        self.send(request, deadline).await?.await_response().await
     }
 
     /// Sends a request. If it times out, the server receives a cancellation.
     async fn send(
         &self,
         request: ClientRequest,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<RequestHandle<RoleClient>, ServiceError> {
-        let options = PeerRequestOptions::with_timeout(until - Instant::now());
+        let options = PeerRequestOptions::with_timeout(deadline - Instant::now());
         self.peer().send_request_with_option(request, options).await
     }
 

@@ -51,7 +51,7 @@ impl Endpoint {
             kind,
             start_timeout: start_timeout_ms.map_or(START_TIMEOUT_DEFAULT, Duration::from_millis),
         };
-        // Report a missing secret when the bridge starts.
+        // Resolve the environment now, so that a missing secret is reported when the bridge starts.
         endpoint.environment()?;
         Ok(endpoint)
     }

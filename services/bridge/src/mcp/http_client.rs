@@ -157,7 +157,8 @@ impl StreamableHttpClient for HttpClient {
         } else if posted.is_err() {
             posted
         } else {
-            // Such an error often has no ID, so the request would otherwise wait until it times out.
+            // An internal error often has no request ID. Fail the request now, because it would otherwise wait
+            // until it times out.
             let message = "the server reported an internal error and lost the session";
             Err(Error::UnexpectedServerResponse(message.into()))
         }

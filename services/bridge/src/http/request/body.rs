@@ -71,9 +71,9 @@ pub fn encode(
     }
 }
 
-/// Rejects values that a form would drop. Forms cannot represent `null` or an empty list, and omit them. If the
-/// operation also accepts JSON, where these values clear a field, omitting them would change the meaning of the
-/// request.
+/// Rejects a body with `null` or an empty list if it would be sent as a form, which silently omits those values.
+/// The check applies only if the operation also accepts JSON: there, such a value clears a field, so omitting it
+/// would change the meaning of the request.
 fn check_no_dropped_values(
     formats: &[BodyFormat],
     format: &BodyFormat,

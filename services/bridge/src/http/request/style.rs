@@ -144,7 +144,8 @@ pub fn json(value: &Value) -> String {
 /// An escaped array item, or an object field with its name.
 type Part = (Option<String>, String);
 
-/// Splits a value into parts. No style defines nested objects, so they are serialized as JSON.
+/// Splits a value into its array items or object fields. No style defines nested objects, so those are serialized
+/// as JSON.
 fn parts(value: &Value, escape: Escape) -> Vec<Part> {
     let whole = |value| vec![(None, escape.apply(&text(value)))];
     match value {

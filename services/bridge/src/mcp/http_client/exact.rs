@@ -27,7 +27,8 @@ pub fn body(message: &ClientJsonRpcMessage) -> Option<String> {
     (is_call || json.contains(decimal::TAG)).then(|| decimal::untag(&json).into_owned())
 }
 
-/// Posts a request. A JSON response is tagged here; a stream must be passed to [`tag_events`].
+/// Posts a request and tags the long numbers in a JSON response. If the response is an event stream, the caller
+/// must pass it to [`tag_events`].
 pub async fn post(
     client: &Client,
     url: &str,
@@ -90,7 +91,7 @@ fn failure(status: StatusCode) -> Error {
     Error::UnexpectedServerResponse(format!("HTTP {status}").into())
 }
 
-/// Tags the messages in a stream of events.
+/// Tags the long numbers in each server-sent event, so that they are not rounded.
 pub fn tag_events(events: Events) -> Events {
     let tag = |data: String| String::from_utf8(numbers::read(data.into_bytes())).ok();
     let events = events.map_ok(move |mut event| {
