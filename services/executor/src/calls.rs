@@ -28,7 +28,7 @@ pub struct Calls {
     attempts: HashMap<Id, (StepId, u32)>,
     /// Outcomes that have not been stored yet.
     finished: Vec<FinishedAttempt>,
-    /// An index of the attempt numbers in `attempts` and `brought`, because each decision looks up every started
+    /// An index of the attempt numbers in `attempts` and `finished`, because each decision looks up every started
     /// step.
     in_flight: HashMap<StepId, Vec<u32>>,
 }
@@ -42,9 +42,9 @@ impl Calls {
     }
 
     /// Adds the outcome of an attempt that was not dispatched.
-    pub fn add_finished(&mut self, brought: FinishedAttempt) {
-        self.mark_in_flight(&brought.step, brought.attempt);
-        self.finished.push(brought);
+    pub fn add_finished(&mut self, finished: FinishedAttempt) {
+        self.mark_in_flight(&finished.step, finished.attempt);
+        self.finished.push(finished);
     }
 
     fn mark_in_flight(&mut self, step: &StepId, attempt: u32) {
@@ -67,10 +67,10 @@ impl Calls {
 
     /// Waits until an attempt has an outcome, or forever if none is running. Cancel-safe.
     pub async fn next(&mut self) {
-        let Some(ended) = self.running.join_next_with_id().await else {
+        let Some(joined) = self.running.join_next_with_id().await else {
             return std::future::pending().await;
         };
-        let (id, outcome, span) = match ended {
+        let (id, outcome, span) = match joined {
             Ok((id, CallResult { outcome, span })) => (id, outcome, Some(span)),
             Err(error) => (
                 error.id(),
@@ -100,10 +100,10 @@ impl Calls {
 
     /// Removes the outcome last returned by [`Self::to_store`], after it has been stored or rejected.
     pub fn mark_stored(&mut self) {
-        if let Some(brought) = self.finished.pop()
-            && let Some(numbers) = self.in_flight.get_mut(&brought.step)
+        if let Some(finished) = self.finished.pop()
+            && let Some(numbers) = self.in_flight.get_mut(&finished.step)
         {
-            numbers.retain(|number| *number != brought.attempt);
+            numbers.retain(|number| *number != finished.attempt);
         }
     }
 

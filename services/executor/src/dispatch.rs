@@ -73,7 +73,7 @@ impl Call {
         let outcome = self.outcome().await;
         drop(in_flight);
         failpoint::reach("after-dispatch");
-        let brought = match &outcome {
+        let call_outcome = match &outcome {
             Outcome::Completed(_) => SkillCallOutcome::Completed,
             Outcome::Accepted { .. } => SkillCallOutcome::Accepted,
             Outcome::Failed(failure) => match failure.outcome {
@@ -81,7 +81,9 @@ impl Call {
                 EffectOutcome::Unknown => SkillCallOutcome::Unknown,
             },
         };
-        self.metrics.executor.record_call(brought, began.elapsed());
+        self.metrics
+            .executor
+            .record_call(call_outcome, began.elapsed());
         let ended = self.ambient.now().max(began_at);
         self.record_span(&outcome, began_at, ended);
         let id = span::call_span_id(self.start_event);
@@ -95,8 +97,8 @@ impl Call {
     /// is not exported.
     fn context(&self) -> Option<SpanContext> {
         let context = span::context(self.traceparent.as_deref()?, self.tracestate.as_deref())?;
-        let told = self.tracer.is_some() && context.is_sampled();
-        told.then(|| span::context_in_trace(&context, span::call_span_id(self.start_event)))
+        let is_exported = self.tracer.is_some() && context.is_sampled();
+        is_exported.then(|| span::context_in_trace(&context, span::call_span_id(self.start_event)))
     }
 
     fn record_span(&self, outcome: &Outcome, began: Timestamp, ended: Timestamp) {
@@ -132,7 +134,7 @@ impl Call {
 
     async fn outcome(&self) -> Outcome {
         let Some(skill) = self.catalogue.skill(&self.workspace, &self.step.uses) else {
-            // Unreachable in practice: the start was decided on a catalog that contained the skill.
+            // Unreachable in practice: the step was started only because the catalog contained its skill.
             return failed(
                 "SKILL_MISSING",
                 "the skill is not in the catalog",
@@ -140,15 +142,15 @@ impl Call {
                 EffectOutcome::NotDone,
             );
         };
-        let answered = match &skill.entry_point {
+        let result = match &skill.entry_point {
             EntryPoint::Builtin(Builtin::Echo) => {
                 Ok(CallSuccess::Returned(self.inputs.clone().into()))
             }
-            // A wait needs no call. Its completion is decided by time.
+            // Wait and signal steps call no worker. They complete when their timer fires or their signal arrives.
             EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => std::future::pending().await,
             EntryPoint::Nats(name) => self.call(name).await,
         };
-        match answered {
+        match result {
             Ok(CallSuccess::Returned(returned)) => {
                 Outcome::of_output(Rules::NEWEST, Some(skill), &self.step, returned)
             }
@@ -171,8 +173,8 @@ fn broker_unavailable(error: &RequestError, outcome: EffectOutcome) -> Failure {
     }
 }
 
-/// Returns the failure for a reply that breaks its connection. The call used a dedicated connection, so no other
-/// reply can be the cause.
+/// Returns the failure for a malformed reply that caused the broker connection to close. The call used a dedicated
+/// connection, so no other call's reply can be the cause.
 fn unreadable_reply() -> Failure {
     Failure {
         code: "INVALID_REPLY".to_owned(),
@@ -191,14 +193,15 @@ pub fn lost_outcome(message: &str) -> Outcome {
 }
 
 /// Returns the outcome of an attempt that was not dispatched because the skill or the policy changed while its
-/// start was being stored. The step is then reevaluated.
+/// `StepStarted` event was being stored. The step is then reevaluated.
 pub fn outdated_outcome() -> Outcome {
     let message = "the skill or the policy changed before the step was dispatched";
     failed(FACTS_CHANGED, message, true, EffectOutcome::NotDone)
 }
 
-/// Returns the outcome of an attempt that was not dispatched because its run was stopped while its start was being
-/// stored. After a takeover, the effect may already have happened.
+/// Returns the outcome of an attempt that was not dispatched because its run was stopped while its `StepStarted`
+/// event was being stored. If the attempt was taken over from another process, that process may already have sent
+/// the call.
 pub fn cancelled_outcome(takeover: bool) -> Outcome {
     let message = "the run was stopped before the step was dispatched";
     let outcome = if takeover {

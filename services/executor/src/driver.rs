@@ -1,12 +1,12 @@
-//! Drives one execution from a wake-up until it is idle.
+//! Drives one execution, from the delivery of a `Wake` (an event or a fired timer) until the execution is idle.
 //!
-//! INVARIANT: a wake-up is acknowledged only after the outcome of every effect that this driver started is stored,
-//! and everything that the execution is waiting for has a durable wake-up. If the process crashes earlier, the
-//! wake-up is redelivered to another process, which takes over.
+//! INVARIANT: a `Wake` is acknowledged only after the outcome of every effect that this driver started is stored,
+//! and a later event or a durable timer will end each of the execution's waits. If the process crashes earlier, the
+//! `Wake` is redelivered to another process, which takes over.
 //!
 //! * [`decision_context`], [`storing`]: decide and store the execution's next events
 //! * [`sending`]: dispatches the effect of a stored start event
-//! * [`failures`]: handles wake-ups after a failure
+//! * [`failures`]: retries or postpones deliveries after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
 //! * [`waiting`]: sets timers before the execution goes idle
 
@@ -54,21 +54,23 @@ use crate::{
     turns::WriterTurns,
 };
 
-/// The maximum age of the catalog's confirmation when a step starts.
+/// A step may start only if the catalog was confirmed to be up to date within this time.
 const FACTS_AGE_MAX: Duration = contracts::hold::PROPAGATION_DELAY_MAX;
 
-/// The maximum age of a confirmation that is shared with other drivers. It leaves time for the append.
+/// How long a driver may reuse another driver's confirmation that the catalog is up to date. It is shorter than
+/// `FACTS_AGE_MAX`, to leave time for the append.
 const FACTS_SHARED_FOR: Duration = Duration::from_millis(500);
 
 /// How long a step's outcome waits for the catalog, so that it can be stored in one batch with the next events.
 const FACTS_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// How long the start events of one decision may be stored before deciding again. Their timeouts are measured from
-/// the decision.
+/// How long the driver keeps storing `StepStarted` events from one decision before it decides again. Step timeouts
+/// are measured from the decision, so a late start would shorten them.
 const DECISION_AGE_MAX: Duration = Duration::from_millis(100);
 
-/// The timer that wakes the execution's current driver after this process has stored an attempt's outcome. It is
-/// set before the outcome is stored, and fires after `RESUME_WITHIN_MS` unless this process triggers it earlier.
+/// The key of the timer that notifies the process now driving an execution that this process has stored an
+/// attempt's outcome. The timer is set before the outcome is stored, and fires after `RESUME_WITHIN_MS` unless this
+/// process triggers it earlier.
 const RESUME_TIMER: &str = "go-on";
 const RESUME_WITHIN_MS: u64 = 5_000;
 
@@ -112,7 +114,7 @@ pub async fn run(
                 driver.finish().await;
                 return fleet.remove_driver(&aggregate);
             }
-            Err(trouble) => driver.handle_failure(trouble).await,
+            Err(error) => driver.handle_failure(error).await,
         }
         if driver.calls.is_idle()
             && driver.held.is_empty()
@@ -145,13 +147,14 @@ struct Driver<'a> {
     /// The timers that this driver has set since the last delivery, plus all timers that keep their original due
     /// time.
     armed: BTreeMap<String, ArmedTimer>,
-    /// When the timer for a lifted hold was set. A hold lifted before then may not have woken this execution.
+    /// When this driver set the `HOLD_LIFTED` timer. Lifting a hold before that time may not have notified this
+    /// execution, so the catalog must be confirmed after it.
     awaits_lift_since: Option<Instant>,
     /// True if this process has stored an outcome since its last decision on the execution.
     has_stored_outcome: bool,
     /// The secret that completion tokens are derived from.
     token_secret: [u8; 32],
-    /// The kind of the latest wake-up, used as a metric label.
+    /// The kind of the latest `Wake`, used as a metric label.
     wake_kind: &'static str,
     /// True if the driver's log lines already include the trace ID.
     is_traced: bool,
@@ -165,12 +168,12 @@ impl Driver<'_> {
         let host = self.host;
         loop {
             self.held.expire(host.ack_wait);
-            while let Ok(woken) = wakes.try_recv() {
-                self.accept_wake(woken);
+            while let Ok(delivery) = wakes.try_recv() {
+                self.accept_wake(delivery);
             }
             // `biased` polls the branches in a fixed order, here and below, so that simulated runs are
             // deterministic.
-            let nap = {
+            let short_sleep = {
                 let mut settling = pin!(self.settle());
                 tokio::select! {
                     biased;
@@ -178,14 +181,14 @@ impl Driver<'_> {
                         let _ = timeout(APPEND_GRACE_PERIOD, settling).await;
                         return Ok(ExitReason::ShuttingDown);
                     }
-                    nap = &mut settling => nap?,
+                    short_sleep = &mut settling => short_sleep?,
                 }
             };
             self.held.expire(host.ack_wait);
-            if self.calls.is_idle() && nap.is_none() && wakes.is_empty() {
-                if let Some(known) = self.execution.state.valid_state() {
-                    crate::lifting::resume_next(host, known).await?;
-                    rollback::report_failure(host, &self.aggregate, known).await?;
+            if self.calls.is_idle() && short_sleep.is_none() && wakes.is_empty() {
+                if let Some(state) = self.execution.state.valid_state() {
+                    crate::lifting::resume_next(host, state).await?;
+                    rollback::report_failure(host, &self.aggregate, state).await?;
                 }
                 failpoint::reach("before-acknowledge");
                 return Ok(ExitReason::Idle);
@@ -193,20 +196,20 @@ impl Driver<'_> {
             tokio::select! {
                 biased;
                 () = host.shutdown.cancelled() => return Ok(ExitReason::ShuttingDown),
-                Some(woken) = wakes.recv() => self.accept_wake(woken),
+                Some(delivery) = wakes.recv() => self.accept_wake(delivery),
                 () = self.calls.next() => {}
-                due = sleep(nap) => self.due = self.due.max(Some(due)),
+                due = sleep(short_sleep) => self.due = self.due.max(Some(due)),
             }
         }
     }
 
-    fn accept_wake(&mut self, woken: WakeDelivery) {
+    fn accept_wake(&mut self, delivery: WakeDelivery) {
         let WakeDelivery {
             wake,
             delivered,
             received,
             handle,
-        } = woken;
+        } = delivery;
         if is_stale(received, self.host.ack_wait) {
             handle.release();
             return;
@@ -217,7 +220,7 @@ impl Driver<'_> {
         tracing::debug!(wake = %wake.id, version = wake.version, delivered, "woken");
         self.held.add(&wake, handle, received);
         self.due = self.due.max(wake.due());
-        // Another process may have replaced the timers in the meantime.
+        // Another process may have replaced the timers in the meantime, so forget them and set them again.
         self.armed.retain(|_, armed| armed.keeps_due_time);
         if let Some(timer) = wake.timer {
             self.armed.remove(&timer);
@@ -231,8 +234,8 @@ impl Driver<'_> {
             None => {}
         }
         if delivered > 1 {
-            // Another process may have received the wake-up in the meantime and taken over attempts that this
-            // process started.
+            // This is a redelivery. Another process may have received the message in the meantime and taken over
+            // this process's attempts, so reload the state.
             self.execution.invalidate();
         }
     }
@@ -248,10 +251,10 @@ impl Driver<'_> {
     /// in-process sleep if one of the waits is almost over.
     async fn settle(&mut self) -> Result<Option<ShortSleep>, ProcessingError> {
         self.refresh().await?;
-        let begun_at = self.execution.state.version();
+        let initial_version = self.execution.state.version();
         if !self.is_traced {
-            let known = self.execution.state.valid_state();
-            let traceparent = known.and_then(|known| known.traceparent.clone());
+            let state = self.execution.state.valid_state();
+            let traceparent = state.and_then(|state| state.traceparent.clone());
             self.attach_trace(traceparent.as_deref());
         }
         loop {
@@ -287,7 +290,7 @@ impl Driver<'_> {
         self.held.mark_considered();
         self.timers.clear();
         self.has_stored_outcome = false;
-        let appended = self.execution.state.version() > begun_at;
+        let appended = self.execution.state.version() > initial_version;
         let outcome = if appended {
             Outcome::Appended
         } else {
@@ -297,8 +300,9 @@ impl Driver<'_> {
         self.arm().await
     }
 
-    /// Pauses writing while other writers have a turn. Without turns, a cancellation would lose every race against
-    /// fast steps. This process writes at least once between two turns, so that neither side is starved.
+    /// Pauses writing while another writer, such as a cancellation request, has asked for priority (a "turn").
+    /// Otherwise that writer would lose every optimistic concurrency race against fast steps. This process writes
+    /// at least once between two pauses, so that neither side is starved.
     async fn wait_for_other_writers(&mut self) {
         if self.turns.wait_until_clear().await {
             self.execution.mark_stale();
@@ -312,7 +316,7 @@ impl Driver<'_> {
             while self.has_unrepeatable_effects() {
                 let stored = match self.refresh().await {
                     Ok(()) => self.store_outcome().await,
-                    Err(trouble) => Err(trouble),
+                    Err(error) => Err(error),
                 };
                 match stored {
                     Ok(true) => {}
@@ -330,21 +334,21 @@ impl Driver<'_> {
     }
 
     fn has_unrepeatable_effects(&self) -> bool {
-        let known = self.execution.state.valid_state();
-        let Some((known, run)) = known.and_then(|known| Some((known, known.run()?))) else {
+        let state = self.execution.state.valid_state();
+        let Some((state, run)) = state.and_then(|state| Some((state, state.run()?))) else {
             return false;
         };
         let mut steps = run.evaluated.compiled.plan.steps.iter();
         steps.any(|step| {
             let attempt = run.steps.get(&step.id).and_then(Step::attempt);
-            run.repeat_needs_confirmation(step, known.rules)
+            run.repeat_needs_confirmation(step, state.rules)
                 && attempt.is_some_and(|it| self.calls.is_in_flight(&step.id, it.number))
         })
     }
 
     /// Stores the outcome of one attempt. Returns `false` if there is none.
     async fn store_outcome(&mut self) -> Result<bool, ProcessingError> {
-        let Some(brought) = self.calls.to_store().cloned() else {
+        let Some(finished) = self.calls.to_store().cloned() else {
             return Ok(false);
         };
         let FinishedAttempt {
@@ -352,16 +356,16 @@ impl Driver<'_> {
             attempt,
             outcome,
             span,
-        } = brought;
-        let ahead = self.prepare_batch().await;
+        } = finished;
+        let batch = self.prepare_batch().await;
         let now = self.decision_timestamp();
         match attempt_outcome::finish_attempt(&self.execution.state, &step, attempt, &outcome, now)
         {
             Ok(event) => {
-                let lead = self.held.cause();
-                if lead.is_none() {
-                    // This process holds no wake-up. Without this timer, the execution would stall if the process
-                    // crashed right after storing the outcome.
+                let cause = self.held.cause();
+                if cause.is_none() {
+                    // This process holds no unacknowledged delivery, so nothing would be redelivered if it crashed
+                    // right after storing the outcome. The timer keeps the execution from stalling.
                     let timer = self.timer(
                         RESUME_TIMER.to_owned(),
                         self.last_event_time(),
@@ -370,19 +374,21 @@ impl Driver<'_> {
                     self.host.journal.arm(&timer).await?;
                 }
                 failpoint::reach("before-end-stored");
-                let parent = span.or(lead.map(|lead| lead.parent));
+                let parent = span.or(cause.map(|cause| cause.parent));
                 let parent = parent.unwrap_or(Parent::Trace);
-                if let Some((lead, facts)) = ahead {
-                    let stored = self.store_batch((event, parent), lead, &facts, now).await?;
+                if let Some((cause, facts)) = batch {
+                    let stored = self
+                        .store_batch((event, parent), cause, &facts, now)
+                        .await?;
                     if !stored.is_empty() {
                         self.calls.mark_stored();
                         self.has_stored_outcome = true;
                         failpoint::reach("after-end-stored");
                     }
-                    self.send_started(stored, lead, &facts).await?;
+                    self.send_started(stored, cause, &facts).await?;
                     return Ok(true);
                 }
-                let wake = lead.map(|lead| lead.wake);
+                let wake = cause.map(|cause| cause.wake);
                 let stored = self.append(event, wake, parent, now).await?;
                 if stored.is_some() {
                     self.calls.mark_stored();
@@ -391,7 +397,8 @@ impl Driver<'_> {
                 }
             }
             Err(refused) => {
-                // A rejection is also a decision, so it must not be based on stale state.
+                // The rejection may be due to stale state. Reload, and discard the outcome only if the state has
+                // not changed.
                 let version = self.execution.state.version();
                 self.reload().await?;
                 if self.execution.state.version() == version {
@@ -415,21 +422,22 @@ impl Driver<'_> {
         if events.is_empty() {
             return Ok(false);
         }
-        // Storing ahead repeats the decision for each start, which takes quadratic time when many steps are ready.
+        // Batching repeats the decision for each step start, which takes quadratic time. Skip it when many steps
+        // are ready.
         let is_start = |event: &&Event| matches!(event, Event::StepStarted(_));
         let is_wide = events.iter().filter(is_start).count() > BATCH_EVENTS_MAX;
         let decided = Instant::now();
         if self.host.journal.supports_batches() && is_fresh(&facts) && !is_wide {
-            if let (Some(lead), Some(first)) = (self.held.cause(), events.into_iter().next()) {
-                let first = (first, lead.parent);
-                let stored = self.store_batch(first, lead, &facts, now).await?;
-                self.send_started(stored, lead, &facts).await?;
+            if let (Some(cause), Some(first)) = (self.held.cause(), events.into_iter().next()) {
+                let first = (first, cause.parent);
+                let stored = self.store_batch(first, cause, &facts, now).await?;
+                self.send_started(stored, cause, &facts).await?;
             }
             return Ok(true);
         }
         let ConfirmedCatalogue {
             catalogue,
-            started: begun,
+            started: confirmed_at,
         } = facts;
         for event in events {
             let started = if let Event::StepStarted(started) = &event {
@@ -439,13 +447,13 @@ impl Driver<'_> {
             };
             if started.is_some() {
                 failpoint::reach("before-started-stored");
-                if begun.elapsed() > FACTS_AGE_MAX {
+                if confirmed_at.elapsed() > FACTS_AGE_MAX {
                     // Earlier appends took too long. Reevaluate the step against a newer catalog.
                     break;
                 }
             }
-            // INVARIANT: a start event references a wake-up that this process holds. Otherwise no process could
-            // take over the attempt.
+            // INVARIANT: a start event references a `Wake` that this process has not acknowledged yet. Its
+            // redelivery is what lets another process take over the attempt.
             let Some(CausingWake { wake, parent }) = self.held.cause() else {
                 break;
             };
@@ -460,7 +468,7 @@ impl Driver<'_> {
                     started,
                     event_id: stored,
                 };
-                self.send(start, wake, begun, &catalogue).await?;
+                self.send(start, wake, confirmed_at, &catalogue).await?;
                 if self.execution.state.version() > version {
                     // The remaining events were decided on a state that has since changed.
                     break;
@@ -505,9 +513,10 @@ impl Driver<'_> {
         head.map_or(Timestamp::from_millis(0), |head| head.time)
     }
 
-    /// Returns what is needed to store the next events in one batch with an attempt's outcome.
+    /// Returns the causing `Wake` and the catalog, which are needed to store the next events in one batch with an
+    /// attempt's outcome.
     ///
-    /// This is useful only if the journal combines several events into one commit. Returns `None` if another
+    /// Batching is useful only if the journal combines several events into one commit. Returns `None` if another
     /// process is driving the execution, if more outcomes are waiting, or if the catalog is not available within
     /// [`FACTS_TIMEOUT`], because the outcome must not be delayed.
     async fn prepare_batch(&self) -> Option<(CausingWake, ConfirmedCatalogue)> {
@@ -526,7 +535,7 @@ impl Driver<'_> {
     async fn send_started(
         &mut self,
         mut stored: Vec<RecordedEvent>,
-        lead: CausingWake,
+        cause: CausingWake,
         facts: &ConfirmedCatalogue,
     ) -> Result<(), ProcessingError> {
         let Some(last) = stored.pop() else {
@@ -539,7 +548,7 @@ impl Driver<'_> {
                 start,
                 ConfirmedCatalogue {
                     catalogue,
-                    started: begun,
+                    started: confirmed_at,
                 },
             ) = (
                 Start {
@@ -548,26 +557,27 @@ impl Driver<'_> {
                 },
                 facts,
             );
-            self.send(start, lead.wake, *begun, catalogue).await?;
+            self.send(start, cause.wake, *confirmed_at, catalogue)
+                .await?;
         }
         Ok(())
     }
 
-    /// Releases the wake-ups under which another process has taken over this process's attempts. That process
-    /// drives the execution until it is idle and acknowledges them. A newly arrived wake-up is kept, because it
-    /// allows this process to take over again.
+    /// Releases each delivery that another process has used to take over an attempt. That process drives the
+    /// execution until it is idle, and then acknowledges the delivery. A newly received delivery is kept, because
+    /// it allows this process to take the attempt back.
     fn yield_to_others(&self) {
         let Some(run) = self
             .execution
             .state
             .valid_state()
-            .and_then(|known| known.run())
+            .and_then(|state| state.run())
         else {
             return;
         };
         let fresh = self.held.fresh();
         let plan = &run.evaluated.compiled.plan;
-        let theirs: BTreeSet<EventId> = run
+        let taken_over: BTreeSet<EventId> = run
             .steps
             .iter()
             .filter_map(|(id, step)| Some((id, step.attempt()?)))
@@ -576,7 +586,7 @@ impl Driver<'_> {
             .filter_map(|(_, attempt)| attempt.trigger)
             .filter(|wake| !fresh.contains(wake))
             .collect();
-        self.held.release(&theirs);
+        self.held.release(&taken_over);
     }
 }
 

@@ -1,4 +1,5 @@
-//! One driver per active execution. A wake-up is routed to its execution's driver, which is started if necessary.
+//! Runs one driver per active execution. Each `Wake` (an event or a fired timer) is routed to its execution's
+//! driver, which is started if necessary.
 
 use std::{
     collections::BTreeMap,
@@ -47,13 +48,13 @@ const DRIVERS_MAX: usize = 2048;
 /// `DRIVERS_MAX`.
 const DRIVERS_HARD_MAX: usize = 2 * DRIVERS_MAX;
 
-/// The number of wake-ups that can be queued for one driver. Additional ones are redelivered later.
+/// The number of deliveries that can be queued for one driver. Additional ones are redelivered later.
 const WAKES_MAX: usize = 64;
 
-/// The redelivery delay for a wake-up that exceeded a capacity limit.
+/// The redelivery delay for a message that exceeded a capacity limit.
 const AT_CAPACITY_RETRY_AFTER: Duration = Duration::from_millis(250);
 
-/// A wake-up and its delivery metadata.
+/// A `Wake` and its delivery metadata.
 pub struct WakeDelivery {
     pub wake: Wake,
     /// The number of deliveries so far, including this one.
@@ -89,9 +90,9 @@ pub async fn run(host: Arc<Host>, specs: [ConsumerSpec; 5]) -> Result<(), Unavai
     let mut tasks = JoinSet::new();
     for (purpose, deliveries) in engine::consume_all(&host, specs).await? {
         let consumption = &host.metrics.consumption;
-        let counted = consumption.consumer(purpose, deliveries.outstanding_counter());
+        let consumer_metrics = consumption.consumer(purpose, deliveries.outstanding_counter());
         let fleet = Arc::clone(&fleet);
-        tasks.spawn(consume(fleet, deliveries, counted, purpose));
+        tasks.spawn(consume(fleet, deliveries, consumer_metrics, purpose));
     }
     let turns = host.journal.turns().await?;
     tasks.spawn(forward_turn_requests(Arc::clone(&fleet), turns));
@@ -109,8 +110,8 @@ pub async fn run(host: Arc<Host>, specs: [ConsumerSpec; 5]) -> Result<(), Unavai
 /// Reports the held deliveries to the broker as in progress, every quarter of `ack_wait`, even
 /// while their drivers are busy.
 async fn keep_alive(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
-    let every = fleet.host.ack_wait / 4;
-    let mut tick = tokio::time::interval_at(Instant::now() + every, every);
+    let interval = fleet.host.ack_wait / 4;
+    let mut tick = tokio::time::interval_at(Instant::now() + interval, interval);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -120,7 +121,10 @@ async fn keep_alive(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
         }
         let all: Vec<Deliveries> = {
             let drivers = fleet.drivers();
-            drivers.values().map(|awake| awake.held.clone()).collect()
+            drivers
+                .values()
+                .map(|driver_handle| driver_handle.held.clone())
+                .collect()
         };
         for held in all {
             held.keep_alive(fleet.host.ack_wait).await;
@@ -138,7 +142,7 @@ async fn stop(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
     Ok(())
 }
 
-/// Forwards turn requests to the drivers of their executions.
+/// Forwards other writers' requests for write priority (`Turns`) to the drivers of the affected executions.
 async fn forward_turn_requests(
     fleet: Arc<Fleet>,
     mut turns: Box<dyn Turns>,
@@ -149,8 +153,8 @@ async fn forward_turn_requests(
             () = fleet.host.shutdown.cancelled() => return Ok(()),
             turn = turns.next() => turn,
         };
-        if let Some(awake) = fleet.drivers().get(&turn.aggregate) {
-            awake.turns.update(turn.writer, turn.state);
+        if let Some(driver_handle) = fleet.drivers().get(&turn.aggregate) {
+            driver_handle.turns.update(turn.writer, turn.state);
         }
     }
 }
@@ -158,7 +162,7 @@ async fn forward_turn_requests(
 async fn consume(
     fleet: Arc<Fleet>,
     mut deliveries: Box<dyn journal::delivery::Deliveries>,
-    counted: Consumer,
+    consumer_metrics: Consumer,
     purpose: Purpose,
 ) -> Result<(), Unavailable> {
     let shutdown = fleet.host.shutdown.clone();
@@ -175,7 +179,7 @@ async fn consume(
             () = shutdown.cancelled() => break,
             delivery = next => delivery,
         };
-        counted.record_delivery(&delivery);
+        consumer_metrics.record_delivery(&delivery);
         fleet.receive(delivery, purpose);
     }
     // The drivers stop on the same signal, but some must finish an effect first. The remaining deliveries are
@@ -202,8 +206,8 @@ impl Fleet {
             return;
         }
         let Some(wake) = Wake::of(&delivery.message, delivery.epoch) else {
-            let trouble = processing_error::classify_unreadable(&delivery.message);
-            self.settle(delivery, Err(trouble));
+            let error = processing_error::classify_unreadable(&delivery.message);
+            self.settle(delivery, Err(error));
             return;
         };
         if wake.aggregate.kind() != AggregateKind::Execution {
@@ -213,7 +217,8 @@ impl Fleet {
         let may_wait = match purpose {
             Purpose::Drive | Purpose::OnDemand => true,
             Purpose::Steps | Purpose::Control | Purpose::Inbox => false,
-            // An execution's own timer is as urgent as a vote. A timer that replaces postponed work is not.
+            // A timer that the execution set is never postponed, like a vote. A timer that stands in for a
+            // postponed delivery can be postponed again.
             Purpose::Timers => is_postponed(&delivery),
         };
         if may_wait && self.is_over_share(&wake) {
@@ -221,13 +226,13 @@ impl Fleet {
             tokio::spawn(async move { processing_error::postpone(&host, &delivery).await });
             return;
         }
-        let woken = WakeDelivery {
+        let wake_delivery = WakeDelivery {
             wake,
             delivered: delivery.delivery_count,
             received: delivery.received,
             handle: Arc::clone(&delivery.handle),
         };
-        if self.route_to_driver(woken).is_err() {
+        if self.route_to_driver(wake_delivery).is_err() {
             tokio::spawn(async move { delivery.handle.retry_later(AT_CAPACITY_RETRY_AFTER).await });
         }
     }
@@ -243,7 +248,8 @@ impl Fleet {
         tokio::spawn(lifted.instrument(span));
     }
 
-    /// Settles a delivery in a separate task, so that the consumer is not blocked.
+    /// Acknowledges, retries or postpones a delivery according to `outcome`. Runs in a separate task, so that the
+    /// consumer is not blocked.
     fn settle(&self, delivery: Delivery, outcome: Result<(), ProcessingError>) {
         let host = Arc::clone(&self.host);
         let span = logging::message_span(&delivery.message);
@@ -252,26 +258,29 @@ impl Fleet {
         tokio::spawn(settled.instrument(span));
     }
 
-    /// Passes a wake-up to its execution's driver, starting the driver if necessary.
-    fn route_to_driver(self: &Arc<Self>, woken: WakeDelivery) -> Result<(), AtCapacity> {
+    /// Passes a delivery to its execution's driver, starting the driver if necessary.
+    fn route_to_driver(self: &Arc<Self>, wake_delivery: WakeDelivery) -> Result<(), AtCapacity> {
         let mut drivers = self.drivers();
-        let aggregate = woken.wake.aggregate.clone();
-        if let Some(awake) = drivers.get(&aggregate) {
-            return awake.wakes.try_send(woken).map_err(|_| AtCapacity);
+        let aggregate = wake_delivery.wake.aggregate.clone();
+        if let Some(driver_handle) = drivers.get(&aggregate) {
+            return driver_handle
+                .wakes
+                .try_send(wake_delivery)
+                .map_err(|_| AtCapacity);
         }
         if drivers.len() >= DRIVERS_HARD_MAX {
             return Err(AtCapacity);
         }
         let (wakes, receiver) = mpsc::channel(WAKES_MAX);
         // The channel is new and empty, so this cannot fail.
-        let _ = wakes.try_send(woken);
+        let _ = wakes.try_send(wake_delivery);
         let (held, turns) = (Deliveries::default(), WriterTurns::default());
-        let awake = DriverHandle {
+        let driver_handle = DriverHandle {
             wakes,
             held: held.clone(),
             turns: turns.clone(),
         };
-        drivers.insert(aggregate.clone(), awake);
+        drivers.insert(aggregate.clone(), driver_handle);
         let fleet = Arc::clone(self);
         let span = logging::aggregate_span(&aggregate, None);
         let driven = async move {
@@ -284,8 +293,8 @@ impl Fleet {
         Ok(())
     }
 
-    /// Removes a driver unless a wake-up has arrived for it in the meantime. The check runs under the same lock
-    /// that wake-ups are routed under.
+    /// Removes a driver unless a delivery has been queued for it in the meantime. The check holds the same lock as
+    /// `route_to_driver`, so no delivery is lost.
     pub fn remove_if_idle(
         &self,
         aggregate: &AggregateId,
@@ -301,7 +310,7 @@ impl Fleet {
         true
     }
 
-    /// Removes a stopped driver, even if wake-ups are still queued for it.
+    /// Removes a stopped driver, even if deliveries are still queued for it.
     pub fn remove_driver(&self, aggregate: &AggregateId) {
         self.drivers().remove(aggregate);
         self.driver_exited.notify_waiters();
@@ -327,7 +336,7 @@ impl Fleet {
         self.drivers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns `true` if the wake-up's workspace has used its fair share: half of the executions that one process
+    /// Returns `true` if the workspace of `wake` has used its fair share: half of the executions that one process
     /// can drive.
     fn is_over_share(&self, wake: &Wake) -> bool {
         let drivers = self.drivers();

@@ -34,7 +34,7 @@ const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 static DOWNLOADS: Semaphore = Semaphore::const_new(16);
 
 pub(super) enum ExchangeError {
-    /// A request failed, with the same meaning as for an unchunked call.
+    /// A broker request failed. The caller handles the error as it would for an unchunked call.
     Request(RequestError),
     /// The worker did not receive the whole call, so this request had no effect.
     NotDelivered(Failure),
@@ -74,22 +74,24 @@ impl Transfer<'_> {
         let mut reply = self.offer(&call).await?;
         let length = call.payload.len();
         for offset in (0..length).step_by(CHUNK_BYTES) {
-            // A worker that knows the idempotency key replies without the body.
+            // A worker that has already seen the idempotency key replies without requesting the body, so stop
+            // uploading.
             let Some(id) = reply.header(UPLOAD) else {
                 break;
             };
             let end = length.min(offset + CHUNK_BYTES);
-            let left = until.saturating_duration_since(Instant::now());
+            let remaining = until.saturating_duration_since(Instant::now());
             let mut chunk = self
                 .chunk(id, offset)
                 .map_err(ExchangeError::NotDelivered)?;
             chunk.payload = call.payload.slice(offset..end);
-            if left.is_zero() {
+            if remaining.is_zero() {
                 return Err(ExchangeError::NotDelivered(Failure::timed_out()));
             }
             let is_last = end == length;
             if is_last {
-                (chunk.timeout, chunk.dedicated_connection) = (left, call.dedicated_connection);
+                (chunk.timeout, chunk.dedicated_connection) =
+                    (remaining, call.dedicated_connection);
             }
             reply = match self.journal.request(chunk).await {
                 Ok(reply) => reply,
@@ -143,7 +145,7 @@ impl Transfer<'_> {
         let length: usize = length
             .ok_or_else(|| invalid("a chunked reply requires a numeric `Cp-Length` header"))?;
         if length > RESULT_BYTES_MAX {
-            // Requesting the end offset lets the worker release the reply.
+            // The reply is too large to download. Request its end offset, so that the worker frees it.
             let _ = self.journal.request(self.chunk(id, length)?).await;
             return Err(Failure::result_too_large(length));
         }
@@ -152,7 +154,8 @@ impl Transfer<'_> {
         while body.len() < length {
             let request = self.chunk(id, body.len())?;
             let chunk = match self.journal.request(request.clone()).await {
-                // The reply to another call may have closed the shared connection.
+                // A malformed reply to another call may have closed the shared connection, so retry on a dedicated
+                // one.
                 Err(RequestError::ConnectionClosed { .. }) => {
                     let apart = true;
                     self.journal
@@ -197,9 +200,9 @@ fn interrupted(error: &RequestError) -> ExchangeError {
     ExchangeError::NotDelivered(transfer_failure("call", error))
 }
 
-fn transfer_failure(what: &str, error: &RequestError) -> Failure {
+fn transfer_failure(kind: &str, error: &RequestError) -> Failure {
     let message = format!(
-        "the transfer of a large {what} was interrupted: {}",
+        "the transfer of a large {kind} was interrupted: {}",
         journal::format_error_chain(error)
     );
     Failure {

@@ -25,7 +25,8 @@ enum WorkerReply {
     Accepted(Accepted),
 }
 
-/// The holder of the token will complete the step later.
+/// A reply that accepts the call for asynchronous completion. The holder of the completion token reports the result
+/// later.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Accepted {
@@ -87,7 +88,7 @@ pub(super) fn parse_reply(payload: &[u8]) -> Result<ReplyStatus, Failure> {
 }
 
 fn failure(error: WorkerError, native: Option<Value>, unavailable: Option<Unavailable>) -> Failure {
-    // Short numbers take more space in an event than in JSON.
+    // Check the size again, because a number can take more bytes in the stored event than it did in the reply.
     let bytes = native.as_ref().map_or(0, json_size);
     if bytes > RESULT_BYTES_MAX {
         return Failure::result_too_large(bytes);

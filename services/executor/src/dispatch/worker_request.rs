@@ -59,12 +59,12 @@ impl Call {
     /// neither a failure nor a new attempt.
     pub(super) async fn call(&self, name: &str) -> Result<CallSuccess, Failure> {
         // Use monotonic time, so that the timeout is unaffected by clock changes.
-        let left = self.started.timeout_at.since_ms(self.ambient.now());
-        let left = Duration::from_millis(left.min(self.step.timeout_ms));
-        let until = Instant::now() + left;
-        let mut how = SendOptions {
-            // A call that must not be sent twice always uses a dedicated connection, so that no other reply can
-            // break it.
+        let remaining = self.started.timeout_at.since_ms(self.ambient.now());
+        let remaining = Duration::from_millis(remaining.min(self.step.timeout_ms));
+        let until = Instant::now() + remaining;
+        let mut options = SendOptions {
+            // A call that must not be sent twice always uses a dedicated connection, so that a malformed reply to
+            // another call cannot close its connection.
             dedicated_connection: self.step.ask_before_repeat,
             prior_requests: if self.started.takeover {
                 PriorRequests::ByPreviousOwner
@@ -73,33 +73,34 @@ impl Call {
             },
         };
         let mut asked = FuturesUnordered::new();
-        asked.push(self.send_request(name, until, how, Duration::ZERO));
+        asked.push(self.send_request(name, until, options, Duration::ZERO));
         let mut lost = pin!(self.wait_for_lost_reply(name));
         loop {
             tokio::select! {
                 biased;
-                Some(answered) = asked.next() => {
-                    let after = match answered.map_err(|failure| self.adjust_failure(failure, how.prior_requests))? {
+                Some(result) = asked.next() => {
+                    let after = match result.map_err(|failure| self.adjust_failure(failure, options.prior_requests))? {
                         ReplyStatus::Succeeded(done) => return Ok(done),
                         ReplyStatus::InProgress => POLL_INTERVAL,
-                        // The reply to another call may have closed the connection.
+                        // A malformed reply to another call may have closed the shared connection, so resend on a
+                        // dedicated one.
                         ReplyStatus::ConnectionClosed => {
-                            how.dedicated_connection = true;
+                            options.dedicated_connection = true;
                             Duration::ZERO
                         }
                     };
-                    if how.prior_requests != PriorRequests::ReplyLost {
-                        how.prior_requests = PriorRequests::ByThisProcess;
+                    if options.prior_requests != PriorRequests::ReplyLost {
+                        options.prior_requests = PriorRequests::ByThisProcess;
                     }
-                    asked.push(self.send_request(name, until, how, after));
+                    asked.push(self.send_request(name, until, options, after));
                 }
                 () = &mut lost => {
                     tracing::info!(
                         step = %self.started.step_id, attempt = self.started.attempt,
                         "resending the request: the reply may have been lost when a connection closed"
                     );
-                    how.prior_requests = PriorRequests::ReplyLost;
-                    asked.push(self.send_request(name, until, how, Duration::ZERO));
+                    options.prior_requests = PriorRequests::ReplyLost;
+                    asked.push(self.send_request(name, until, options, Duration::ZERO));
                     lost.set(self.wait_for_lost_reply(name));
                 }
             }
@@ -108,7 +109,7 @@ impl Call {
 
     /// Marks the outcome as unknown if an earlier reply was lost. That request may have succeeded, and the tool may
     /// have rejected the repeated request for exactly that reason.
-    fn adjust_failure(&self, failure: Failure, before: PriorRequests) -> Failure {
+    fn adjust_failure(&self, failure: Failure, prior_requests: PriorRequests) -> Failure {
         if before != PriorRequests::ReplyLost || self.is_read_only() {
             return failure;
         }
@@ -144,8 +145,8 @@ impl Call {
                 sleep(POLL_INTERVAL).await;
                 continue;
             };
-            let known = execution.valid_state().filter(|known| known.stop.is_none());
-            let run = known.and_then(|known| known.run());
+            let state = execution.valid_state().filter(|state| state.stop.is_none());
+            let run = state.and_then(|state| state.run());
             let step = run.and_then(|run| run.steps.get(&self.started.step_id));
             let attempt = step.and_then(Step::attempt);
             return attempt.is_some_and(|attempt| attempt.number == self.started.attempt);
@@ -157,7 +158,7 @@ impl Call {
         &self,
         name: &str,
         until: Instant,
-        how: SendOptions,
+        options: SendOptions,
         after: Duration,
     ) -> Result<ReplyStatus, Failure> {
         if !after.is_zero() {
@@ -167,7 +168,7 @@ impl Call {
         let SendOptions {
             dedicated_connection: apart,
             prior_requests: before,
-        } = how;
+        } = options;
         let timeout = until.saturating_duration_since(Instant::now());
         if timeout.is_zero() {
             return Err(Failure::timed_out());
@@ -182,7 +183,7 @@ impl Call {
                     failure
                 }
             }),
-            Err(ExchangeError::Request(error)) => interpret_no_reply(error, how),
+            Err(ExchangeError::Request(error)) => interpret_no_reply(error, options),
             Err(ExchangeError::Reply(failure)) => Err(failure),
             Err(ExchangeError::NotDelivered(failure)) => Err(Failure {
                 outcome: if asked {
@@ -249,15 +250,15 @@ impl Call {
 }
 
 /// Returns the failure for a request that did not reach a worker or tool. An earlier request may have reached one.
-fn unsent_failure(failure: Failure, before: PriorRequests) -> Failure {
+fn unsent_failure(failure: Failure, prior_requests: PriorRequests) -> Failure {
     Failure {
-        outcome: if before == PriorRequests::NotSent {
+        outcome: if prior_requests == PriorRequests::NotSent {
             EffectOutcome::NotDone
         } else {
             EffectOutcome::Unknown
         },
         unsent: matches!(
-            before,
+            prior_requests,
             PriorRequests::NotSent | PriorRequests::ByPreviousOwner
         ),
         ..failure
@@ -274,8 +275,8 @@ fn interpret_no_reply(
 ) -> Result<ReplyStatus, Failure> {
     let asked = before != PriorRequests::NotSent;
     match error {
-        // After a connection loss, the workers are also reconnecting, and one of them may still be handling the
-        // call.
+        // After a connection loss, the workers are also reconnecting and one of them may still be handling the
+        // call, so keep polling.
         RequestError::NoResponders { .. }
         | RequestError::NotConnected { .. }
         | RequestError::Unavailable(_)

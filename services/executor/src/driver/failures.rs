@@ -1,4 +1,4 @@
-//! Handles wake-ups after a transient or permanent failure.
+//! Retries, postpones or acknowledges a driver's deliveries after a transient or permanent failure.
 
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use host::{
 use super::Driver;
 
 impl Driver<'_> {
-    /// Handles a failure. After a transient error, the wake-ups are redelivered shortly. Otherwise the error is
-    /// reported and the wake-ups are postponed, or acknowledged if an incident was raised.
-    pub(super) async fn handle_failure(&mut self, trouble: ProcessingError) {
+    /// Handles a failure. After a transient error, the held messages are redelivered shortly. Otherwise the error
+    /// is reported and the messages are postponed, or acknowledged if an incident was raised.
+    pub(super) async fn handle_failure(&mut self, error: ProcessingError) {
         self.execution.invalidate();
-        if matches!(trouble, ProcessingError::Poison { .. }) {
+        if matches!(error, ProcessingError::Poison { .. }) {
             self.calls.abandon();
         }
         let (aggregate, wake) = (&self.aggregate, self.held.cause().map(|lead| lead.wake));
-        let about = |code, cause| Incident {
+        let build_incident = |code, cause| Incident {
             workspace: aggregate.workspace().clone(),
             subject_id: aggregate.id().to_owned(),
             code,
@@ -26,7 +26,7 @@ impl Driver<'_> {
             about: aggregate.to_string(),
             event: wake,
         };
-        match trouble.report(self.host, about).await {
+        match error.report(self.host, build_incident).await {
             ErrorAction::Acknowledge => self.held.acknowledge().await,
             ErrorAction::Retry => self.retry_later().await,
             ErrorAction::Postpone => self.postpone_with_timers().await,
@@ -37,8 +37,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns the wake-ups to the broker if no attempt is running. Otherwise keeps them, because this process must
-    /// finish the attempts that it started.
+    /// Returns the held deliveries to the broker if no attempt is running. Otherwise keeps them, because this
+    /// process must finish the attempts that it started.
     async fn retry_later(&self) {
         if self.calls.is_idle() {
             self.held
@@ -49,7 +49,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Replaces each wake-up with a timer. A wake-up whose redelivery is only delayed would still count as pending.
+    /// Replaces each held delivery with a timer and acknowledges it. Only delaying the redelivery would leave the
+    /// message counted as pending by the broker.
     async fn postpone_with_timers(&self) {
         if !self.calls.is_idle() {
             return self.retry_later().await;

@@ -18,9 +18,9 @@ const LISTED_MAX: usize = 3;
 pub(super) async fn report_failure(
     host: &Host,
     aggregate: &AggregateId,
-    known: &ExecutionState,
+    state: &ExecutionState,
 ) -> Result<(), ProcessingError> {
-    let Some(run) = known.run().filter(|_| known.is_finished()) else {
+    let Some(run) = state.run().filter(|_| state.is_finished()) else {
         return Ok(());
     };
     let mut failures = run.failed_compensations();
@@ -33,14 +33,15 @@ pub(super) async fn report_failure(
     }
     let prefix = format!("run {}: ", run.number);
     let incident = Incident {
-        workspace: known.workspace.clone(),
+        workspace: state.workspace.clone(),
         subject_id: aggregate.id().to_owned(),
         code: COMPENSATION_FAILED,
         cause: format!("{prefix}{}", failures.join("; ")),
         about: aggregate.to_string(),
         event: None,
     };
-    // Resolving the incident wakes the execution, which must not raise it again.
+    // Skip the incident if it was already raised for this run. Resolving it triggers the driver again, which would
+    // otherwise raise a duplicate.
     let is_known = |earlier: &Incidents| {
         let mut earlier = earlier.raised.values().map(|it| &it.raised);
         earlier.any(|it| it.code == COMPENSATION_FAILED && it.cause.starts_with(&prefix))

@@ -27,10 +27,10 @@ pub(super) struct Start {
     pub event_id: EventId,
 }
 
-/// The effect of a stored start event.
+/// The action to take after a `StepStarted` event has been stored.
 enum Effect {
     Call(Box<Call>),
-    /// The step completes without a call, and the execution waits for it.
+    /// Nothing is sent, because the step only waits for a timer or a signal.
     None,
     Undispatchable(&'static str),
 }
@@ -42,11 +42,11 @@ impl Driver<'_> {
         &mut self,
         start: Start,
         cause: EventId,
-        begun: Instant,
+        confirmed_at: Instant,
         catalogue: &Arc<Catalogue>,
     ) -> Result<(), ProcessingError> {
         let started = &start.started;
-        if begun.elapsed() <= FACTS_AGE_MAX || self.completes_without_call(started) {
+        if confirmed_at.elapsed() <= FACTS_AGE_MAX || self.completes_without_call(started) {
             self.dispatch(start, catalogue);
             return Ok(());
         }
@@ -57,8 +57,8 @@ impl Driver<'_> {
             return Ok(());
         }
         if !self.held.holds(cause, self.host.ack_wait) {
-            // This process stalled for so long after storing the start that it may have lost the wake-up. The
-            // process that receives the wake-up takes over the attempt.
+            // This process stalled for so long after storing the start event that the causing message may have
+            // been redelivered. The process that receives it takes over the attempt.
             return Ok(());
         }
         let unsent = if self.may_proceed(&started.step_id) {
@@ -84,17 +84,17 @@ impl Driver<'_> {
             .execution
             .state
             .valid_state()
-            .and_then(|known| known.run());
+            .and_then(|state| state.run());
         let step = run.and_then(|run| run.evaluated.compiled.plan.step(&started.step_id));
         step.is_some_and(steps::is_wait_only)
     }
 
     /// Returns `true` if the execution has not been stopped, or if the step is a compensation step.
     fn may_proceed(&self, step: &StepId) -> bool {
-        let known = self.execution.state.valid_state();
-        known.is_some_and(|known| {
-            let step = known.steps().and_then(|steps| steps.get(step));
-            step.is_some_and(|step| known.may_progress(step))
+        let state = self.execution.state.valid_state();
+        state.is_some_and(|state| {
+            let step = state.steps().and_then(|steps| steps.get(step));
+            step.is_some_and(|step| state.may_progress(step))
         })
     }
 
@@ -105,7 +105,7 @@ impl Driver<'_> {
             .execution
             .state
             .valid_state()
-            .and_then(|known| known.run());
+            .and_then(|state| state.run());
         let step = run.and_then(|run| run.steps.get(&started.step_id));
         let attempt = step.and_then(Step::attempt);
         Ok(attempt.is_some_and(|attempt| attempt.number == started.attempt))
@@ -126,7 +126,7 @@ impl Driver<'_> {
             .valid_state()
             .map(ExecutionState::requester);
         let is_held = |catalogue: &Catalogue| {
-            let hold = |asker| catalogue.covering_hold(workspace, asker, &started.pin);
+            let hold = |principal| catalogue.covering_hold(workspace, principal, &started.pin);
             requester.and_then(hold).is_some()
         };
         let enabled = |catalogue: &Catalogue| {
@@ -152,10 +152,10 @@ impl Driver<'_> {
                 self.calls.start(*call);
             }
             Effect::None => {}
-            Effect::Undispatchable(why) => self.calls.add_finished(FinishedAttempt {
+            Effect::Undispatchable(reason) => self.calls.add_finished(FinishedAttempt {
                 step,
                 attempt,
-                outcome: dispatch::undispatchable_outcome(why),
+                outcome: dispatch::undispatchable_outcome(reason),
                 span: None,
             }),
         }
@@ -166,30 +166,30 @@ impl Driver<'_> {
             started,
             event_id: stored,
         } = start;
-        let known = self.execution.state.valid_state();
-        let run = known.and_then(|known| known.run());
+        let state = self.execution.state.valid_state();
+        let run = state.and_then(|state| state.run());
         let step = run.and_then(|run| run.evaluated.compiled.plan.step(&started.step_id));
-        let (Some(known), Some(run), Some(step)) = (known, run, step) else {
+        let (Some(state), Some(run), Some(step)) = (state, run, step) else {
             return Effect::Undispatchable("the step is not in the plan");
         };
-        let skill = catalogue.skill(&known.workspace, &step.uses);
+        let skill = catalogue.skill(&state.workspace, &step.uses);
         if skill.is_some_and(|skill| skill.entry_point.is_wait_only()) {
             return Effect::None;
         }
-        // These are the same inputs that the start was decided on.
-        let Ok(inputs) = known.effective_for(step).inputs() else {
+        // These are the same inputs that were evaluated when the step was allowed to start.
+        let Ok(inputs) = state.effective_for(step).inputs() else {
             return Effect::Undispatchable("the step's inputs cannot be resolved");
         };
         Effect::Call(Box::new(Call {
             journal: Arc::clone(&self.host.journal),
             ambient: Arc::clone(&self.host.ambient),
-            workspace: known.workspace.clone(),
+            workspace: state.workspace.clone(),
             step: step.clone(),
-            may_repeat: !run.repeat_needs_confirmation(step, known.rules),
+            may_repeat: !run.repeat_needs_confirmation(step, state.rules),
             inputs,
             token: token(&self.token_secret, &started.step_id, started.attempt),
-            traceparent: known.traceparent.clone(),
-            tracestate: known.tracestate.clone(),
+            traceparent: state.traceparent.clone(),
+            tracestate: state.tracestate.clone(),
             catalogue: Arc::clone(catalogue),
             started,
             start_event: stored,

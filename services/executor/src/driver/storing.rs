@@ -19,12 +19,12 @@ use telemetry::trace::event_span::Parent;
 use super::{Driver, FACTS_AGE_MAX, decision_context::DecisionContext};
 use crate::held::CausingWake;
 
-/// The largest event whose values may be duplicated in memory. For larger events, a new copy of the state is made,
-/// which shares the values.
+/// The largest event size for which `speculative_state` is kept, since it duplicates the event's values in memory.
+/// After a larger event, the next batch clones the stored state instead, which shares the values.
 const DUPLICATED_BYTES_MAX: usize = 4096;
 
 impl Driver<'_> {
-    /// Refreshes the state if it may lag behind the held wake-ups or the leader.
+    /// Refreshes the state if it may be older than the held deliveries or the stream leader's state.
     pub(super) async fn refresh(&mut self) -> Result<(), ProcessingError> {
         let version = self.held.version();
         let refreshing = self.execution.refresh(self.host, &self.aggregate, version);
@@ -77,25 +77,26 @@ impl Driver<'_> {
     pub(super) async fn store_batch(
         &mut self,
         event: (Event, Parent),
-        lead: CausingWake,
+        causing_wake: CausingWake,
         facts: &ConfirmedCatalogue,
         now: Timestamp,
     ) -> Result<Vec<RecordedEvent>, ProcessingError> {
         let writer = Writer {
             host: self.host,
             aggregate: &self.aggregate,
-            cause: &self.cause(Some(lead.wake)),
+            cause: &self.cause(Some(causing_wake.wake)),
             parent: Parent::Cause,
             now,
         };
-        // Equal heads have equal hashes, so both states are folds of the same events.
-        let known = &self.execution.state;
-        let kept = self
+        // Reuse the speculative state if its head matches. Equal heads have equal hashes, so both states were
+        // built from the same events.
+        let current = &self.execution.state;
+        let cached = self
             .speculative_state
             .take()
-            .filter(|it| it.head() == known.head());
-        let (mut state, mut sealed) = (kept.unwrap_or_else(|| known.clone()), Vec::new());
-        let deciding = self.decision_context();
+            .filter(|it| it.head() == current.head());
+        let (mut state, mut sealed) = (cached.unwrap_or_else(|| current.clone()), Vec::new());
+        let context = self.decision_context();
         let mut next = Some(event);
         while let Some((event, parent)) = next {
             let is_start = matches!(event, Event::StepStarted(_));
@@ -106,13 +107,13 @@ impl Driver<'_> {
                 failpoint::reach("before-started-stored");
                 break;
             }
-            // Any other decided events are still due after this one.
-            let due = deciding.decide(&state, &facts.catalogue, now);
+            // Take only the first decided event. The next iteration decides the others again.
+            let due = context.decide(&state, &facts.catalogue, now);
             next = due
                 .into_iter()
                 .next()
                 .filter(|_| sealed.len() < BATCH_EVENTS_MAX)
-                .map(|event| (event, lead.parent));
+                .map(|event| (event, causing_wake.parent));
         }
         let is_small = sealed.iter().all(|it| it.bytes() <= DUPLICATED_BYTES_MAX);
         self.speculative_state = is_small.then_some(state);

@@ -10,7 +10,8 @@ use tokio::time::Instant;
 
 use super::Driver;
 
-/// The shortest wait that gets a durable timer. For shorter waits, the process sleeps and keeps its wake-up.
+/// The shortest wait that gets a durable timer. For shorter waits, the process sleeps and leaves its deliveries
+/// unacknowledged.
 const SLEEP_MS_MAX: u64 = 2000;
 
 impl Driver<'_> {
@@ -18,19 +19,19 @@ impl Driver<'_> {
     pub(super) async fn arm(&mut self) -> Result<Option<ShortSleep>, ProcessingError> {
         let ConfirmedCatalogue { catalogue, .. } = self.facts().await?;
         let now = self.decision_timestamp();
-        let mut nap: Option<Timestamp> = None;
+        let mut short_sleep: Option<Timestamp> = None;
         for Wait { due, kind } in waits::executor_timers(&self.execution.state, &catalogue) {
             let remaining = due.since_ms(now);
             if remaining < SLEEP_MS_MAX {
-                nap = Some(nap.map_or(due, |nap| nap.min(due)));
+                short_sleep = Some(short_sleep.map_or(due, |short_sleep| short_sleep.min(due)));
                 continue;
             }
             let timer = self.timer(kind.key(), due, 0);
             self.arm_once(timer.with_delay_since(now)).await?;
         }
-        for left in waits::remote_attempts(&self.execution.state, self.host.incarnation) {
-            let key = RemoteAttempt::key(&left.step, left.attempt);
-            let timer = self.timer(key, left.due, left.after_ms);
+        for remote in waits::remote_attempts(&self.execution.state, self.host.incarnation) {
+            let key = RemoteAttempt::key(&remote.step, remote.attempt);
+            let timer = self.timer(key, remote.due, remote.after_ms);
             self.arm_once(Timer {
                 // Other processes may set the same timer again, which must not postpone it.
                 keep_existing: true,
@@ -38,7 +39,7 @@ impl Driver<'_> {
             })
             .await?;
         }
-        Ok(nap.map(|due| ShortSleep {
+        Ok(short_sleep.map(|due| ShortSleep {
             // Sleep for at least a millisecond, so that the driver cannot busy-loop.
             duration: Duration::from_millis(due.since_ms(now).max(1)),
             due,
@@ -119,12 +120,12 @@ pub(super) struct ShortSleep {
     due: Timestamp,
 }
 
-/// Sleeps until the wait is over, or forever if `nap` is `None`.
-pub(super) async fn sleep(nap: Option<ShortSleep>) -> Timestamp {
-    match nap {
-        Some(nap) => {
-            tokio::time::sleep(nap.duration).await;
-            nap.due
+/// Sleeps for the given duration and returns its due time. Sleeps forever if the argument is `None`.
+pub(super) async fn sleep(short_sleep: Option<ShortSleep>) -> Timestamp {
+    match short_sleep {
+        Some(short_sleep) => {
+            tokio::time::sleep(short_sleep.duration).await;
+            short_sleep.due
         }
         None => std::future::pending().await,
     }
