@@ -308,12 +308,12 @@ impl Engine {
             let policy = self.policies.get(id);
             policy.filter(|policy| !policy.reads.is_disjoint(facts))
         };
-        let result = self.slices(CedarAction::RunAssisted);
-        let result = result
+        let slice = self.slices(CedarAction::RunAssisted);
+        let slice = slice
             .for_action(&step.uses.key, &step.action)
             .all
             .policies();
-        let mut ids: Vec<&str> = result.map(|policy| policy.id().as_ref()).collect();
+        let mut ids: Vec<&str> = slice.map(|policy| policy.id().as_ref()).collect();
         ids.sort_unstable();
         let forbids = ids
             .into_iter()

@@ -18,7 +18,7 @@ use crate::{
 /// Describes what each budget of a bundle counts.
 pub fn bundle_budgets(bundle: &Bundle) -> Vec<String> {
     let zone = bundle.time_zone.as_deref().unwrap_or("UTC");
-    let describe = |(name, limit): (&String, &Limit)| {
+    let description = |(name, limit): (&String, &Limit)| {
         let by = limit.by.iter().map(|by| match by.as_str() {
             ACTOR => " per actor".to_owned(),
             SKILL => " per skill".to_owned(),
@@ -43,13 +43,13 @@ pub fn bundle_budgets(bundle: &Bundle) -> Vec<String> {
             sanitize_text(name)
         )
     };
-    bundle.limits.iter().map(describe).collect()
+    bundle.limits.iter().map(description).collect()
 }
 
 /// Describes a step's usage of each budget that covers it.
 pub(crate) fn step_usage(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec<String> {
     let limits = engine.covering_limits(step);
-    let describe = limits.filter_map(|(name, limit)| {
+    let description = limits.filter_map(|(name, limit)| {
         let usage = step.limits.get(name)?;
         Some(self::describe_usage(
             engine,
@@ -59,7 +59,7 @@ pub(crate) fn step_usage(engine: &Engine, actor: &Actor, step: &StepFacts) -> Ve
             usage,
         ))
     });
-    describe.collect()
+    description.collect()
 }
 
 /// Describes the total that a step would result in: “budget `refunds` of `bot` on 2026-03-02 would reach 3 steps
@@ -104,7 +104,7 @@ pub(crate) fn unknown_totals(
     unknown: &BTreeSet<InputFact>,
     ruling: &Ruling,
 ) -> Vec<String> {
-    let describe = |(name, limit): (&String, &Limit)| {
+    let description = |(name, limit): (&String, &Limit)| {
         let mut facts = BTreeSet::from(dependencies::limit_facts(name));
         facts.retain(|fact| unknown.contains(fact));
         let policy = engine.find_dependent_policy(&facts, step, ruling);
@@ -121,7 +121,10 @@ pub(crate) fn unknown_totals(
         (!facts.is_empty())
             .then(|| format!("the total of budget `{name}` is unknown{policy}: {cause}"))
     };
-    engine.covering_limits(step).filter_map(describe).collect()
+    engine
+        .covering_limits(step)
+        .filter_map(description)
+        .collect()
 }
 
 fn describe_window(per: Window, window: &str) -> String {
