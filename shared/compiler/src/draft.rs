@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 use crate::{rules::Rules, schema::join};
 
-/// Maximum number of steps in a plan. A single event contains the verdicts and facts of all steps.
+/// Maximum number of steps in a plan. The verdicts and policy facts of all steps must fit in a single event.
 pub const STEPS_MAX: usize = 256;
 
 /// Upper bounds on the attempts, and on the durations in milliseconds, that a draft or manifest may specify.
@@ -26,7 +26,8 @@ pub struct DraftStep {
     /// JSON pointer to the step.
     pub path: String,
     pub id: StepId,
-    /// `None` if the value is invalid. The step is kept so that its dependents are still checked.
+    /// The skill and action to run, or `None` if `uses` is invalid. The step is then still kept, so that its
+    /// dependents are checked.
     pub uses: Option<Uses>,
     /// The step that this step compensates. If set, `path` points to the `compensate` field of that step.
     pub compensates: Option<StepId>,
@@ -46,7 +47,7 @@ pub struct DraftStep {
 }
 
 impl DraftStep {
-    /// Returns whether the step is either not expanded from a list or is for the list's first item.
+    /// Returns `false` only for the second and later steps expanded from a `forEach` list.
     pub(crate) fn is_first(&self) -> bool {
         self.item.as_ref().is_none_or(|item| item.index == 0)
     }
@@ -79,8 +80,8 @@ pub struct Uses {
     pub action: ActionName,
 }
 
-/// Maximum number of findings reported for one draft, and of characters in a path or message. Findings are stored
-/// and displayed, and a draft can have as many errors as it has bytes.
+/// Maximum number of findings reported for one draft, and of characters in a path or message. The limits are needed
+/// because findings are stored and displayed, and a draft can have as many errors as it has bytes.
 pub const FINDINGS_MAX: usize = 200;
 const TEXT_CHARS_MAX: usize = 500;
 
@@ -130,7 +131,7 @@ fn truncate_text(text: String) -> String {
 /// Step fields that the language defines but older rules do not support. They are rejected, never ignored.
 const NEWER_FIELDS: [&str; 3] = ["when", "compensate", "forEach"];
 
-/// The fields of a step, and the subset supported by rules 1.
+/// The valid fields of a step, and the subset that version 1 of the rules supports.
 const STEP_FIELDS: [&str; 11] = [
     "id",
     "uses",
@@ -151,13 +152,13 @@ pub fn read(draft: &Value, findings: &mut Findings) -> Vec<DraftStep> {
     read_with_rules(Rules::NEWEST, draft, findings)
 }
 
-/// Like [`read`], but under the given rules.
+/// Like [`read`], but uses the specified version of the rules.
 pub(crate) fn read_with_rules(
     rules: Rules,
     draft: &Value,
     findings: &mut Findings,
 ) -> Vec<DraftStep> {
-    let Value::Object(members) = draft else {
+    let Value::Object(fields) = draft else {
         findings.add(
             "",
             "DRAFT_INVALID",
@@ -165,14 +166,14 @@ pub(crate) fn read_with_rules(
         );
         return Vec::new();
     };
-    for key in members.keys().filter(|key| *key != "steps") {
+    for key in fields.keys().filter(|key| *key != "steps") {
         findings.add(
             join("", key),
             "UNKNOWN_MEMBER",
             format!("unknown field `{key}`: a draft can only contain `steps`"),
         );
     }
-    let steps = match members.get("steps") {
+    let steps = match fields.get("steps") {
         Some(Value::Array(steps)) if !steps.is_empty() => steps,
         _ => {
             findings.add(
@@ -195,14 +196,15 @@ pub(crate) fn read_with_rules(
         return Vec::new();
     }
     let mut read = Vec::with_capacity(steps.len());
-    for (index, members) in steps.iter().enumerate() {
-        let Some(step) = read_step(rules, &format!("/steps/{index}"), members, findings) else {
+    for (index, fields) in steps.iter().enumerate() {
+        let Some(step) = read_step(rules, &format!("/steps/{index}"), fields, findings) else {
             continue;
         };
-        let members = members.as_object().filter(|_| rules.conditions());
-        let undoing = members.and_then(|members| compensation::read(&step, members, findings));
+        let fields = fields.as_object().filter(|_| rules.conditions());
+        let compensation_step =
+            fields.and_then(|fields| compensation::read(&step, fields, findings));
         read.push(step);
-        read.extend(undoing);
+        read.extend(compensation_step);
     }
     if read.len() > STEPS_MAX {
         let message = format!(
@@ -235,7 +237,7 @@ pub(crate) fn reject_duplicates(steps: &[DraftStep], findings: &mut Findings) {
 }
 
 fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) -> Option<DraftStep> {
-    let Value::Object(members) = step else {
+    let Value::Object(fields) = step else {
         findings.add(
             path,
             "STEP_INVALID",
@@ -248,10 +250,10 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
     } else {
         LEGACY_STEP_FIELDS.as_slice()
     };
-    for key in members.keys() {
+    for key in fields.keys() {
         match key.as_str() {
-            member if known.contains(&member) => {}
-            later if NEWER_FIELDS.contains(&later) => findings.add(
+            field if known.contains(&field) => {}
+            newer if NEWER_FIELDS.contains(&newer) => findings.add(
                 join(path, key),
                 "NOT_SUPPORTED_YET",
                 format!("`{key}` is not supported by this version: remove it"),
@@ -266,20 +268,20 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
             ),
         }
     }
-    let id = read_id(path, members, findings);
-    let uses = read_uses(path, members, findings);
-    let needs = read_ids(path, "needs", members, findings);
+    let id = read_id(path, fields, findings);
+    let uses = read_uses(path, fields, findings);
+    let needs = read_ids(path, "needs", fields, findings);
     let (after, when, for_each) = if rules.conditions() {
         (
-            read_ids(path, "after", members, findings),
-            read_when(path, members, findings),
-            read_for_each(path, members, findings),
+            read_ids(path, "after", fields, findings),
+            read_when(path, fields, findings),
+            read_for_each(path, fields, findings),
         )
     } else {
         (Vec::new(), None, None)
     };
-    let retry = read_retry(path, members, findings);
-    let timeout_ms = read_timeout(path, members, findings);
+    let retry = read_retry(path, fields, findings);
+    let timeout_ms = read_timeout(path, fields, findings);
     Some(DraftStep {
         path: path.to_owned(),
         id: id?,
@@ -290,14 +292,14 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
         when,
         for_each,
         item: None,
-        with: read_with(members),
+        with: read_with(fields),
         retry,
         timeout_ms,
     })
 }
 
-fn read_with(members: &Map<String, Value>) -> Value {
-    let with = members.get("with").cloned();
+fn read_with(fields: &Map<String, Value>) -> Value {
+    let with = fields.get("with").cloned();
     with.unwrap_or_else(|| Value::Object(Map::new()))
 }
 
@@ -387,24 +389,24 @@ fn read_for_each(
 /// Parses a list of step IDs.
 fn read_ids(
     path: &str,
-    member: &str,
+    field: &str,
     step: &Map<String, Value>,
     findings: &mut Findings,
 ) -> Vec<(String, StepId)> {
-    let path = format!("{path}/{member}");
-    let invalid = if member == "after" {
+    let path = format!("{path}/{field}");
+    let invalid = if field == "after" {
         "AFTER_INVALID"
     } else {
         "NEEDS_INVALID"
     };
-    let items = match step.get(member) {
+    let items = match step.get(field) {
         None => return Vec::new(),
         Some(Value::Array(items)) => items,
         Some(_) => {
             findings.add(
                 path,
                 invalid,
-                format!("`{member}` must be a list of step IDs"),
+                format!("`{field}` must be a list of step IDs"),
             );
             return Vec::new();
         }
@@ -441,10 +443,10 @@ pub fn retry(path: &str, value: &Value, findings: &mut Findings) -> Option<Retry
             return None;
         }
     };
-    let fits = (1..=ATTEMPTS_MAX).contains(&policy.max_attempts)
+    let is_valid = (1..=ATTEMPTS_MAX).contains(&policy.max_attempts)
         && policy.backoff_ms <= policy.backoff_ms_max
         && policy.backoff_ms_max <= BACKOFF_MS_MAX;
-    if !fits {
+    if !is_valid {
         findings.add(
             path,
             "RETRY_INVALID",

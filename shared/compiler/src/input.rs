@@ -17,14 +17,14 @@ use crate::schema::{
     findings::{FINDINGS_MAX, INVALID_VALUE, finding, validate_document},
 };
 
-/// Parses a JSON object that is not an operation input, such as a token. Decimals are rounded to doubles.
+/// Parses a JSON object other than the input of an API operation, such as a token. Decimals are rounded to doubles.
 pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
     object(read(Reader::THIRD_PARTY, bytes)?)
 }
 
 pub fn object(value: Value) -> Result<Map<String, Value>, Problem> {
     match value {
-        Value::Object(members) => Ok(members),
+        Value::Object(fields) => Ok(fields),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
             Err(Problem::of(Code::InvalidJson))
         }
@@ -35,28 +35,28 @@ pub fn read(reader: Reader, bytes: &[u8]) -> Result<Value, Problem> {
     reader.value(bytes).map_err(problem_from_read_error)
 }
 
-pub fn problem_from_read_error(refused: JsonParseError) -> Problem {
-    match refused {
-        JsonParseError::NotJson { .. } => Problem::new(Code::InvalidJson, refused.to_string()),
-        JsonParseError::TooDeep(_) => Problem::new(Code::TooDeep, refused.to_string()),
-        JsonParseError::TooManyValues(_) => Problem::new(Code::BodyTooLarge, refused.to_string()),
-        JsonParseError::InvalidContent(faults) => problem_from_errors(&faults),
+pub fn problem_from_read_error(error: JsonParseError) -> Problem {
+    match error {
+        JsonParseError::NotJson { .. } => Problem::new(Code::InvalidJson, error.to_string()),
+        JsonParseError::TooDeep(_) => Problem::new(Code::TooDeep, error.to_string()),
+        JsonParseError::TooManyValues(_) => Problem::new(Code::BodyTooLarge, error.to_string()),
+        JsonParseError::InvalidContent(errors) => problem_from_errors(&errors),
     }
 }
 
-pub fn problem_from_errors(faults: &[ContentError]) -> Problem {
-    let findings = faults.iter().map(|fault| {
+pub fn problem_from_errors(errors: &[ContentError]) -> Problem {
+    let findings = errors.iter().map(|error| {
         let Finding {
             path,
             code,
             message,
-        } = fault.into();
+        } = error.into();
         finding(path, &code, message)
     });
     let findings = findings.collect();
-    let is_twice =
-        |fault: &ContentError| matches!(fault.kind, ContentErrorKind::DuplicateField { .. });
-    if faults.iter().any(is_twice) {
+    let is_duplicate =
+        |error: &ContentError| matches!(error.kind, ContentErrorKind::DuplicateField { .. });
+    if errors.iter().any(is_duplicate) {
         Problem::new(Code::InvalidJson, "the JSON contains a duplicate field")
             .with_findings(findings)
     } else {
@@ -66,7 +66,8 @@ pub fn problem_from_errors(faults: &[ContentError]) -> Problem {
 
 pub const DUPLICATE_MEMBER: &str = "DUPLICATE_MEMBER";
 
-/// Parses a value that is not an operation input, or reports all of its schema violations.
+/// Validates `input` against `schema` and deserializes it, or returns all schema violations. Used for values other
+/// than the input of an API operation.
 pub fn parse_with_schema<T: DeserializeOwned>(
     schema: &Value,
     input: &Value,

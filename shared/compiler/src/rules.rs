@@ -17,10 +17,12 @@ use crate::binding::BindingForms;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rules(u32);
 
-/// Number of events after which an execution's run is stopped: 10,000, about 40 per step of the largest plan. Every
-/// process that drives, evaluates or displays the execution reads all of them, and the broker delivers about 1,000
-/// at a time. The events that may still follow are bounded by the plan: a cancellation, the results of running
-/// steps, and later reports about them.
+/// Maximum number of events in an execution before its run is stopped: about 40 per step of the largest plan. The
+/// limit exists because every process that drives, evaluates or displays an execution reads all of its events, and
+/// the broker delivers about 1,000 at a time.
+///
+/// A few events may follow the stop: a cancellation, the results of running steps, and late reports about those
+/// steps. The size of the plan bounds their number.
 const EVENTS_MAX: u64 = 10_000;
 
 /// Size limits for the values in an execution, in bytes.
@@ -33,7 +35,8 @@ pub struct Sizes {
     /// The outputs that are bound into the inputs of one step, as JSON. A draft may bind one output
     /// a thousand times, and every copy is stored and sent.
     pub bound_outputs: usize,
-    /// The memory for the inputs or the result of one step. Small values use up to 50 times their JSON size.
+    /// The memory for the inputs or the result of one step. Data made of many small values uses up to 50 times its
+    /// JSON size in memory.
     pub step_memory: usize,
     /// The memory for the results and proposed inputs of a run. A process that drives, evaluates or displays the
     /// execution keeps all of them in memory.
@@ -42,7 +45,8 @@ pub struct Sizes {
 
 const MIB: usize = 1024 * 1024;
 
-/// The first compiler version that marks the steps whose repetition requires confirmation.
+/// The first compiler version that sets `ask_before_repeat` on steps that must not be retried without an operator's
+/// confirmation.
 pub const FIRST_COMPILER_WITH_CONFIRMATION: u32 = 2;
 
 impl Rules {
@@ -64,8 +68,8 @@ impl Rules {
     }
 
     /// Returns the compiler version for these rules. If neither the manifest nor the draft sets `retry`, compiler 2
-    /// plans a single attempt for an external, money or irreversible effect. It also marks the steps whose
-    /// repetition requires confirmation.
+    /// plans a single attempt for an external, money or irreversible effect. Compiler 2 also marks the steps that
+    /// must not be retried without an operator's confirmation.
     pub const fn compiler(self) -> u32 {
         if self.0 < 2 { 1 } else { 2 }
     }
@@ -100,7 +104,8 @@ impl Rules {
         self.0 >= 2
     }
 
-    /// Rules 2 and later count a reported success even if the step's call failed before the report was processed.
+    /// Rules 2 and later keep a success that a worker reported, even if the call to that worker failed before the
+    /// report was processed.
     pub const fn keep_reports(self) -> bool {
         self.0 >= 2
     }
@@ -131,7 +136,7 @@ impl Rules {
         canonical::Version::for_rules(self.0)
     }
 
-    /// Returns the inputs digest that verdicts and votes are bound to.
+    /// Returns the digest of a step's inputs. A verdict or vote is valid only for inputs with the same digest.
     pub fn inputs_digest(self, inputs: &Value) -> Digest {
         match self.canonical() {
             canonical::Version::SafeIntegers => facts_digest(inputs),
@@ -154,17 +159,18 @@ impl Rules {
         self.0 >= 3
     }
 
-    /// Rules 3 and later evaluate an old version of an action at least as strictly as the current one.
+    /// Rules 3 and later apply policy to an old version of an action at least as strictly as to the current
+    /// version.
     pub const fn inherit_raised_effects(self) -> bool {
         self.0 >= 3
     }
 
-    /// Rules 3 and later apply a hold on a skill to the parts that it was split into.
+    /// Rules 3 and later also apply a hold on a skill to the skills that it was split into.
     pub const fn hold_parts(self) -> bool {
         self.0 >= 3
     }
 
-    /// Rules 3 and later require approval for the compensation of a corrected step.
+    /// Rules 3 and later require approval to compensate a step whose inputs were corrected.
     pub const fn approve_compensation_of_corrected(self) -> bool {
         self.0 >= 3
     }
@@ -174,12 +180,12 @@ impl Rules {
         self.0 >= 3
     }
 
-    /// Rules 3 and later require approval for a corrected step if its earlier inputs did.
+    /// Rules 3 and later require approval for a corrected step if the step required approval before the correction.
     pub const fn keep_approval_after_correction(self) -> bool {
         self.0 >= 3
     }
 
-    /// Rules 3 and later do not reopen a step that feeds a write with an unknown outcome.
+    /// Rules 3 and later do not rerun a step whose output is an input of a write with an unknown outcome.
     pub const fn keep_inputs_while_unknown(self) -> bool {
         self.0 >= 3
     }
@@ -199,22 +205,24 @@ impl Rules {
         self.0 >= 3
     }
 
-    /// Rules 3 and later count a step in `autonomous` budgets whenever policy requires no approval for it.
+    /// Rules 3 and later count a step toward `autonomous` budgets whenever policy requires no approval for the
+    /// step.
     pub const fn count_automatic_verdicts(self) -> bool {
         self.0 >= 3
     }
 
-    /// Rules 3 and later treat everyone who wrote a step's inputs as its requester.
+    /// Rules 3 and later treat every principal who wrote or corrected a step's inputs as a requester of that step.
     pub const fn separate_authors(self) -> bool {
         self.0 >= 3
     }
 
-    /// Rules 3 and later accept resolutions during a rollback, and retries of unfinished compensations.
+    /// Rules 3 and later let an operator resolve unknown outcomes during a rollback, and retry unfinished
+    /// compensations.
     pub const fn finish_rollbacks(self) -> bool {
         self.0 >= 3
     }
 
-    /// Rules 3 and later add up the current amounts of all effects in a plan's total.
+    /// Rules 3 and later compute a plan's payment total from the current amounts of all its steps.
     pub const fn sum_current_amounts(self) -> bool {
         self.0 >= 3
     }

@@ -125,7 +125,7 @@ struct TypeChecker<'s, F> {
 }
 
 impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
-    fn expect(&mut self, found: TypeSet, expected: TypeSet, taker: &str) {
+    fn expect(&mut self, found: TypeSet, expected: TypeSet, subject: &str) {
         if !found.overlaps(expected) {
             let verb = if expected == TypeSet::BOOL {
                 "must be"
@@ -138,7 +138,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
                 expected.to_string()
             };
             self.errors
-                .push(format!("{taker} {verb} {expected}, not {found}"));
+                .push(format!("{subject} {verb} {expected}, not {found}"));
         }
     }
 
@@ -204,7 +204,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
             }
             Expression::Equal(left, right) => {
                 let (left, right) = (self.kinds(left), self.kinds(right));
-                // Optional fields are often compared with `null`.
+                // Allow any comparison with `null`, which is a common test for an optional field.
                 if !left.overlaps(right) && left != TypeSet::NULL && right != TypeSet::NULL {
                     self.errors.push(format!("{left} never equals {right}"));
                 }
@@ -221,12 +221,12 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
             }
             Expression::Calculate(operation, left, right) => {
                 let (left, right) = (self.kinds(left), self.kinds(right));
-                let taken = if *operation == Operation::Add {
+                let allowed_types = if *operation == Operation::Add {
                     TypeSet::NUMBER.or(TypeSet::STRING)
                 } else {
                     TypeSet::NUMBER
                 };
-                let result = left.and(right).and(taken);
+                let result = left.and(right).and(allowed_types);
                 if result.0 == 0 {
                     self.errors
                         .push(format!("cannot perform arithmetic on {left} and {right}"));
@@ -241,36 +241,36 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
                 TypeInfo::of(TypeSet::BOOL)
             }
             Expression::Call(function, args) => self.call(*function, args),
-            Expression::Comprehension(each, list, body) => self.comprehension(*each, list, body),
+            Expression::Comprehension(kind, list, body) => self.comprehension(*kind, list, body),
         }
     }
 
     fn field(&mut self, of: &Expression, name: &str) -> TypeInfo<'s> {
-        let known = self.infer(of);
+        let info = self.infer(of);
         let path = format_path(of);
-        if !known.kinds.overlaps(TypeSet::OBJECT) {
-            let kinds = known.kinds;
+        if !info.kinds.overlaps(TypeSet::OBJECT) {
+            let kinds = info.kinds;
             self.errors
                 .push(format!("{path} is {kinds} and has no field `{name}`"));
             return TypeInfo::ANY;
         }
-        let Some(schema) = known.schema else {
+        let Some(schema) = info.schema else {
             return TypeInfo::ANY;
         };
         match schema::subschema_at(schema, &join("", name)) {
             SchemaLookup::Found(schema) => TypeInfo::of_schema(schema),
             SchemaLookup::Open if !lists_fields(schema) => TypeInfo::ANY,
             SchemaLookup::Open | SchemaLookup::Absent => {
-                let there = format_field_names(schema);
+                let available = format_field_names(schema);
                 self.errors
-                    .push(format!("{path} has no field `{name}`: it has {there}"));
+                    .push(format!("{path} has no field `{name}`: it has {available}"));
                 TypeInfo::ANY
             }
         }
     }
 
     fn call(&mut self, function: Function, args: &[Expression]) -> TypeInfo<'s> {
-        let (takes, name, result) = match function {
+        let (accepted_types, name, result) = match function {
             Function::Size => {
                 let sized = TypeSet::STRING.or(TypeSet::LIST).or(TypeSet::OBJECT);
                 (sized, "`size`", TypeSet::NUMBER)
@@ -291,22 +291,23 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
         };
         for arg in args {
             let arg = self.kinds(arg);
-            self.expect(arg, takes, name);
+            self.expect(arg, accepted_types, name);
         }
         TypeInfo::of(result)
     }
 
     fn comprehension(
         &mut self,
-        each: ComprehensionKind,
+        kind: ComprehensionKind,
         list: &Expression,
         body: &Expression,
     ) -> TypeInfo<'s> {
         let list = self.infer(list);
-        let several = TypeSet::LIST.or(TypeSet::OBJECT);
-        self.expect(list.kinds, several, "iteration");
+        let iterable = TypeSet::LIST.or(TypeSet::OBJECT);
+        self.expect(list.kinds, iterable, "iteration");
         let item = if list.kinds.overlaps(TypeSet::OBJECT) {
-            // Iteration yields an object's field names or a list's items, so the type is unknown.
+            // The value may be an object, which yields field names, or a list, which yields items. The variable's
+            // type is therefore unknown.
             TypeInfo::ANY
         } else {
             item_of(list)
@@ -317,7 +318,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
         if each != ComprehensionKind::Map {
             self.expect(body, TypeSet::BOOL, "the predicate");
         }
-        match each {
+        match kind {
             ComprehensionKind::All | ComprehensionKind::Exists | ComprehensionKind::ExistsOne => {
                 TypeInfo::of(TypeSet::BOOL)
             }
@@ -348,26 +349,26 @@ fn lists_fields(schema: &Value) -> bool {
         "$ref",
         "$dynamicRef",
     ];
-    let members = schema.get("properties").and_then(Value::as_object);
-    members.is_some_and(|members| !members.is_empty())
+    let fields = schema.get("properties").and_then(Value::as_object);
+    fields.is_some_and(|fields| !fields.is_empty())
         && !OTHERS.iter().any(|name| schema.get(name).is_some())
 }
 
 /// Formats the field names of a schema for an error message.
 fn format_field_names(schema: &Value) -> String {
-    let members = schema.get("properties").and_then(Value::as_object);
-    let mut names: Vec<&str> = members
+    let fields = schema.get("properties").and_then(Value::as_object);
+    let mut names: Vec<&str> = fields
         .into_iter()
-        .flat_map(|members| members.keys().map(String::as_str))
+        .flat_map(|fields| fields.keys().map(String::as_str))
         .collect();
     names.sort_unstable();
     let rest = names.len().saturating_sub(NAMES_MAX);
     names.truncate(NAMES_MAX);
-    let shown: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-    match (shown.is_empty(), rest) {
+    let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
+    match (quoted.is_empty(), rest) {
         (true, _) => "no fields".to_owned(),
-        (false, 0) => shown.join(", "),
-        (false, rest) => format!("{} and {rest} more", shown.join(", ")),
+        (false, 0) => quoted.join(", "),
+        (false, rest) => format!("{} and {rest} more", quoted.join(", ")),
     }
 }
 

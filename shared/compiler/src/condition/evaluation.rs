@@ -22,8 +22,9 @@ use super::{
 };
 use crate::binding::StepResult;
 
-/// The cost limit for one condition. Visiting a value costs one unit, as do a few bytes of a string. The limit is
-/// enough to visit each of the 250,000 numbers in the largest output, and takes less than 100 ms to reach.
+/// The cost limit for one condition. Visiting a value costs one unit, and so does reading `BYTES_PER_COST_UNIT`
+/// bytes of a string. The limit is enough to visit each of the 250,000 numbers in the largest output. Evaluation
+/// reaches the limit in less than 100 ms.
 const COST_MAX: usize = 3_000_000;
 
 /// The cost of allocating a list item, and the number of string bytes that cost one unit.
@@ -39,10 +40,10 @@ pub(super) fn evaluate<'a>(
         ..
     }: &Condition,
     is_exact: bool,
-    given: impl Fn(&StepId) -> Option<StepResult<'a>>,
+    result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<bool, String> {
     let mut evaluation = Evaluator {
-        step_result: given,
+        step_result: result_of,
         is_exact,
         engine: *engine,
         params,
@@ -50,8 +51,8 @@ pub(super) fn evaluate<'a>(
         variables: Vec::new(),
         cost: COST_MAX,
     };
-    evaluation.boolean(expression).map_err(|fault| match fault {
-        EvaluationError::Invalid(why) => why,
+    evaluation.boolean(expression).map_err(|error| match error {
+        EvaluationError::Invalid(reason) => reason,
         EvaluationError::CostExceeded => {
             "the evaluation cost limit was exceeded: process this many values in a step instead"
                 .to_owned()
@@ -67,8 +68,8 @@ enum EvaluationError {
 
 type Result<T, E = EvaluationError> = std::result::Result<T, E>;
 
-fn invalid<T>(why: impl Into<String>) -> Result<T> {
-    Err(EvaluationError::Invalid(why.into()))
+fn invalid<T>(reason: impl Into<String>) -> Result<T> {
+    Err(EvaluationError::Invalid(reason.into()))
 }
 
 struct Evaluator<'e, F> {
@@ -99,7 +100,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
             Expression::Literal(literal) => Ok(match literal {
                 Literal::Null => Val::Null,
                 Literal::Bool(value) => Val::Bool(*value),
-                Literal::Integer(whole, kind) => Val::Integer(*whole, *kind),
+                Literal::Integer(integer, kind) => Val::Integer(*integer, *kind),
                 Literal::Float(float) => Val::Float(*float),
                 Literal::Text(text) => Val::Text(text),
             }),
@@ -135,11 +136,11 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
                 Val::Integer(_, Type::Uint) if self.engine > 1 => {
                     invalid("`-` cannot be applied to a `uint`")
                 }
-                Val::Integer(whole, Type::Int) if self.engine > 1 => {
-                    numbers::check_range(Some(-whole), Type::Int, self.engine)
+                Val::Integer(integer, Type::Int) if self.engine > 1 => {
+                    numbers::check_range(Some(-integer), Type::Int, self.engine)
                         .map_err(EvaluationError::Invalid)
                 }
-                Val::Integer(whole, kind) => Ok(Val::Integer(-whole, kind)),
+                Val::Integer(integer, kind) => Ok(Val::Integer(-integer, kind)),
                 Val::Float(float) => Ok(Val::Float(-float)),
                 other => invalid(format!("`-` requires a number, not {}", other.kind())),
             },
@@ -191,7 +192,8 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
         }
     }
 
-    /// Combines two operands of `&&` or `||`. If either equals `deciding`, that is the result.
+    /// Combines the two operands of `&&` or `||`. `deciding` is the value that determines the result alone: `false`
+    /// for `&&` and `true` for `||`.
     fn short_circuit(
         &mut self,
         deciding: bool,
@@ -202,10 +204,10 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
             Ok(left) if left == deciding => Ok(deciding),
             Err(EvaluationError::CostExceeded) => Err(EvaluationError::CostExceeded),
             Ok(_) => right(self),
-            Err(why) => match right(self) {
+            Err(reason) => match right(self) {
                 Ok(right) if right == deciding => Ok(deciding),
                 Err(EvaluationError::CostExceeded) => Err(EvaluationError::CostExceeded),
-                Ok(_) | Err(EvaluationError::Invalid(_)) => Err(why),
+                Ok(_) | Err(EvaluationError::Invalid(_)) => Err(reason),
             },
         }
     }
@@ -246,18 +248,18 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
 
     fn comprehension(
         &mut self,
-        each: ComprehensionKind,
+        kind: ComprehensionKind,
         list: &Val<'e>,
         body: &'e Expression,
     ) -> Result<Val<'e>> {
         let items = Items::of(list)?;
         self.charge(items.length() * if items.is_allocated() { ITEM_COST } else { 1 })?;
-        let (mut answer, mut count) = (Ok(each == ComprehensionKind::All), 0_usize);
-        let mut made: Vec<Val<'e>> = Vec::new();
+        let (mut result, mut count) = (Ok(kind == ComprehensionKind::All), 0_usize);
+        let mut collected: Vec<Val<'e>> = Vec::new();
         for index in 0..items.length() {
             let Some(item) = items.at(index) else { break };
             self.variables.push(item.clone());
-            let said = match each {
+            let body_value = match kind {
                 ComprehensionKind::Map => self.value(body),
                 ComprehensionKind::All
                 | ComprehensionKind::Exists
@@ -265,39 +267,41 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
                 | ComprehensionKind::Filter => self.boolean(body).map(Val::Bool),
             };
             self.variables.pop();
-            let holds = matches!(said, Ok(Val::Bool(true)));
-            match each {
+            let is_true = matches!(body_value, Ok(Val::Bool(true)));
+            match kind {
                 ComprehensionKind::All | ComprehensionKind::Exists => {
-                    let deciding = each == ComprehensionKind::Exists;
-                    let said = said.map(|_| holds);
-                    answer = self.short_circuit(deciding, answer, |_| said);
-                    if matches!(answer, Ok(answer) if answer == deciding)
-                        || matches!(answer, Err(EvaluationError::CostExceeded))
+                    let deciding = kind == ComprehensionKind::Exists;
+                    let body_value = body_value.map(|_| is_true);
+                    result = self.short_circuit(deciding, result, |_| body_value);
+                    if matches!(result, Ok(result) if result == deciding)
+                        || matches!(result, Err(EvaluationError::CostExceeded))
                     {
                         break;
                     }
                 }
                 ComprehensionKind::ExistsOne => {
-                    said?;
-                    count += usize::from(holds);
+                    body_value?;
+                    count += usize::from(is_true);
                 }
                 ComprehensionKind::Filter => {
-                    said?;
-                    if holds {
+                    body_value?;
+                    if is_true {
                         self.charge(ITEM_COST)?;
-                        made.push(item);
+                        collected.push(item);
                     }
                 }
                 ComprehensionKind::Map => {
                     self.charge(ITEM_COST)?;
-                    made.push(said?);
+                    collected.push(body_value?);
                 }
             }
         }
-        match each {
-            ComprehensionKind::All | ComprehensionKind::Exists => answer.map(Val::Bool),
+        match kind {
+            ComprehensionKind::All | ComprehensionKind::Exists => result.map(Val::Bool),
             ComprehensionKind::ExistsOne => Ok(Val::Bool(count == 1)),
-            ComprehensionKind::Filter | ComprehensionKind::Map => Ok(Val::OwnedList(made.into())),
+            ComprehensionKind::Filter | ComprehensionKind::Map => {
+                Ok(Val::OwnedList(collected.into()))
+            }
         }
     }
 
@@ -383,10 +387,10 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
             self.charge(left.len() + right.len())?;
             return Ok(Val::Concatenated(Rc::from(format!("{left}{right}"))));
         }
-        if let (whole @ Val::Integer(..), Val::Float(_))
-        | (Val::Float(_), whole @ Val::Integer(..)) = (left, right)
+        if let (integer @ Val::Integer(..), Val::Float(_))
+        | (Val::Float(_), integer @ Val::Integer(..)) = (left, right)
         {
-            self.check_convertible(whole)?;
+            self.check_convertible(integer)?;
         }
         if numbers::uses_floating_point(operation, left, right, self.engine) {
             self.check_convertible(left)?;
@@ -406,9 +410,9 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
     }
 
     fn is_in(&mut self, item: &Val<'_>, list: &Val<'_>) -> Result<bool> {
-        if let Val::Object(members) = list {
+        if let Val::Object(fields) = list {
             return match item.text() {
-                Some(name) => Ok(members.contains_key(name)),
+                Some(name) => Ok(fields.contains_key(name)),
                 None => Ok(false),
             };
         }
@@ -436,7 +440,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
         match (function, args) {
             (Function::Size, [of]) => {
                 let size = match of {
-                    Val::Object(members) => Some(members.len()),
+                    Val::Object(fields) => Some(fields.len()),
                     other => (other.length()).or_else(|| Some(other.text()?.chars().count())),
                 };
                 match size.and_then(|size| i128::try_from(size).ok()) {
@@ -445,11 +449,11 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
                 }
             }
             (Function::Int, [of]) => {
-                let whole = numbers::int(of, self.engine).map_err(EvaluationError::Invalid)?;
+                let integer = numbers::int(of, self.engine).map_err(EvaluationError::Invalid)?;
                 if matches!(of, Val::Float(_)) {
-                    self.check_convertible(&whole)?;
+                    self.check_convertible(&integer)?;
                 }
-                Ok(whole)
+                Ok(integer)
             }
             (Function::Double, [of]) => {
                 let float = numbers::double(of).map_err(EvaluationError::Invalid)?;
@@ -482,8 +486,8 @@ enum Items<'v, 'e> {
 
 impl<'v, 'e> Items<'v, 'e> {
     fn of(value: &'v Val<'e>) -> Result<Self> {
-        if let Val::Object(members) = value {
-            let mut names: Vec<&'e str> = members.keys().map(String::as_str).collect();
+        if let Val::Object(fields) = value {
+            let mut names: Vec<&'e str> = fields.keys().map(String::as_str).collect();
             // Sort so that the result does not depend on field order.
             names.sort_unstable();
             return Ok(Self::Names(names));
@@ -524,7 +528,7 @@ fn check_exact<'v>(values: impl IntoIterator<Item = &'v Val<'v>>) -> Result<()> 
 
 fn get_field<'e>(of: &Val<'e>, name: &str) -> Result<Option<&'e Value>> {
     match of {
-        Val::Object(members) => Ok(members.get(name)),
+        Val::Object(fields) => Ok(fields.get(name)),
         other => invalid(format!("{} has no field `{name}`", other.kind())),
     }
 }

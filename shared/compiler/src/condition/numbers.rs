@@ -7,8 +7,8 @@ use super::{
     value::{Type, Val},
 };
 
-fn invalid<T>(why: &str) -> Result<T, String> {
-    Err(why.to_owned())
+fn invalid<T>(reason: &str) -> Result<T, String> {
+    Err(reason.to_owned())
 }
 
 /// Returns whether an operation on two whole numbers uses floating-point arithmetic.
@@ -54,9 +54,9 @@ pub(super) fn calculate<'e>(
 
 /// Returns whether an integer, or a number in a string, converts to a double without losing digits.
 pub(super) fn is_convertible(number: &Val<'_>) -> bool {
-    let is_safe = |whole: i128| whole.unsigned_abs() <= 1 << 53;
+    let is_safe = |integer: i128| integer.unsigned_abs() <= 1 << 53;
     match (number, number.text()) {
-        (Val::Integer(whole, _), _) => is_safe(*whole),
+        (Val::Integer(integer, _), _) => is_safe(*integer),
         (_, Some(text)) => text
             .parse()
             .map_or_else(|_| is_exact(text.trim_start_matches('+')), is_safe),
@@ -90,20 +90,21 @@ fn calculate_integer(
     Ok(result)
 }
 
-/// Checks that a whole number is within the range of its type. Engine 1 uses one range for all types.
+/// Checks that a whole number is within the range of its type. Version 1 of the evaluator (`engine`) uses one range
+/// for all types.
 pub(super) fn check_range<'e>(
-    whole: Option<i128>,
+    integer: Option<i128>,
     kind: Type,
     engine: u32,
 ) -> Result<Val<'e>, String> {
-    let (least, most) = (i128::from(i64::MIN), i128::from(u64::MAX));
+    let (min, max) = (i128::from(i64::MIN), i128::from(u64::MAX));
     let range = match kind {
-        Type::Int if engine > 1 => least..=i128::from(i64::MAX),
-        Type::Uint if engine > 1 => 0..=most,
-        Type::Int | Type::Uint | Type::Double => least..=most,
+        Type::Int if engine > 1 => min..=i128::from(i64::MAX),
+        Type::Uint if engine > 1 => 0..=max,
+        Type::Int | Type::Uint | Type::Double => min..=max,
     };
-    match whole.filter(|whole| range.contains(whole)) {
-        Some(whole) => Ok(Val::Integer(whole, kind)),
+    match integer.filter(|integer| range.contains(integer)) {
+        Some(integer) => Ok(Val::Integer(integer, kind)),
         None => invalid("a number is out of range"),
     }
 }
@@ -114,7 +115,7 @@ pub(super) fn check_range<'e>(
 )]
 fn float(value: &Val<'_>) -> Option<f64> {
     match value {
-        Val::Integer(whole, _) => Some(*whole as f64),
+        Val::Integer(integer, _) => Some(*integer as f64),
         Val::Float(float) => Some(*float),
         Val::Null
         | Val::Bool(_)
@@ -135,18 +136,18 @@ fn check_finite<'e>(float: f64) -> Result<Val<'e>, String> {
 }
 
 pub(super) fn int<'e>(of: &Val<'e>, engine: u32) -> Result<Val<'e>, String> {
-    let in_range = |whole| check_range(whole, Type::Int, engine);
+    let in_range = |integer| check_range(integer, Type::Int, engine);
     if let Some(text) = of.text() {
         return text
             .parse()
-            .map_or_else(|_| invalid_number(), |whole| in_range(Some(whole)));
+            .map_or_else(|_| invalid_number(), |integer| in_range(Some(integer)));
     }
     match of {
-        Val::Integer(whole, _) => in_range(Some(*whole)),
+        Val::Integer(integer, _) => in_range(Some(*integer)),
         Val::Float(float) if float.abs() < 1e30 => {
             #[expect(clippy::cast_possible_truncation, reason = "truncation is intended")]
-            let whole = float.trunc() as i128;
-            in_range(Some(whole))
+            let integer = float.trunc() as i128;
+            in_range(Some(integer))
         }
         Val::Float(_) => in_range(None),
         Val::Null

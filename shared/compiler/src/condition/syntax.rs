@@ -22,11 +22,11 @@ const COMPREHENSION_DEPTH_MAX: usize = 2;
 #[derive(Debug)]
 pub struct ParsedCondition {
     pub(super) expression: Expression,
-    /// The steps whose outputs it reads.
+    /// The steps whose outputs the condition reads.
     pub steps: BTreeSet<StepId>,
-    /// The parameters that it reads.
+    /// The parameters that the condition reads.
     pub params: BTreeSet<String>,
-    /// Whether it reads the step's `forEach` item.
+    /// Whether the condition reads the step's `forEach` item.
     pub reads_item: bool,
 }
 
@@ -123,10 +123,10 @@ impl ParsedCondition {
         let env = Env::default().with_optional_support(false);
         // Conditions are untrusted input and the parser is third-party code, so treat a panic like any other parse
         // error.
-        let Ok(read) = catch_unwind(AssertUnwindSafe(|| env.parser().parse(text))) else {
+        let Ok(parsed) = catch_unwind(AssertUnwindSafe(|| env.parser().parse(text))) else {
             return malformed("the condition cannot be parsed");
         };
-        let read = read.map_err(|errors| {
+        let parsed = parsed.map_err(|errors| {
             let first = errors.errors.first();
             MalformedCondition(first.map_or_else(
                 || "the condition cannot be parsed".to_owned(),
@@ -137,13 +137,13 @@ impl ParsedCondition {
                 },
             ))
         })?;
-        let mut reading = Converter::default();
-        let expression = reading.expression(&read, 0)?;
+        let mut converter = Converter::default();
+        let expression = converter.expression(&parsed, 0)?;
         Ok(Self {
             expression,
-            steps: reading.steps,
-            params: reading.params,
-            reads_item: reading.reads_item,
+            steps: converter.steps,
+            params: converter.params,
+            reads_item: converter.reads_item,
         })
     }
 }
@@ -164,7 +164,7 @@ struct Converter {
 impl Converter {
     fn expression(
         &mut self,
-        read: &IdedExpr,
+        parsed: &IdedExpr,
         depth: usize,
     ) -> Result<Expression, MalformedCondition> {
         if depth > DEPTH_MAX {
@@ -172,10 +172,10 @@ impl Converter {
                 "the condition is nested more than {DEPTH_MAX} levels deep"
             ));
         }
-        if let Some((of, name)) = match_field_access(read) {
+        if let Some((of, name)) = match_field_access(parsed) {
             return self.field(of, name, depth);
         }
-        match &read.expr {
+        match &parsed.expr {
             Expr::Literal(value) => literal(value),
             Expr::Ident(name) => self.variable(name),
             Expr::List(list) => {
@@ -257,15 +257,15 @@ impl Converter {
                 self.expression(no, depth)?,
             ])));
         }
-        if let (Some(each), Some(list), [item, body]) = (comprehension_kind(name), target, args) {
-            return self.comprehension(each, list, item, body, depth);
+        if let (Some(kind), Some(list), [item, body]) = (comprehension_kind(name), target, args) {
+            return self.comprehension(kind, list, item, body, depth);
         }
         if let ("has", None, [of]) = (name, target, args) {
-            let read = match match_field_access(of) {
+            let parsed = match match_field_access(of) {
                 Some((of, name)) => self.field(of, name, depth)?,
                 None => self.expression(of, depth)?,
             };
-            let Expression::Field(of, name) = read else {
+            let Expression::Field(of, name) = parsed else {
                 return malformed("`has` requires a field, as in `has(steps.order.output.note)`");
             };
             return Ok(Expression::Has(of, name));
@@ -275,11 +275,11 @@ impl Converter {
             let args: Vec<Expression> = args
                 .map(|arg| self.expression(arg, depth))
                 .collect::<Result<_, _>>()?;
-            let takes = match function {
+            let arity = match function {
                 Function::Size | Function::Int | Function::Double => 1,
                 Function::Contains | Function::StartsWith | Function::EndsWith => 2,
             };
-            if args.len() != takes {
+            if args.len() != arity {
                 return malformed(format!("wrong number of arguments for `{name}`"));
             }
             return Ok(Expression::Call(function, args));
@@ -304,7 +304,7 @@ impl Converter {
 
     fn comprehension(
         &mut self,
-        each: ComprehensionKind,
+        kind: ComprehensionKind,
         list: &IdedExpr,
         item: &IdedExpr,
         body: &IdedExpr,
@@ -331,7 +331,7 @@ impl Converter {
         let body = self.expression(body, depth);
         self.variables.pop();
         Ok(Expression::Comprehension(
-            each,
+            kind,
             Box::new(list),
             Box::new(body?),
         ))
@@ -339,12 +339,12 @@ impl Converter {
 }
 
 /// Matches `of.name` and `of["name"]`.
-fn match_field_access(read: &IdedExpr) -> Option<(&IdedExpr, &str)> {
+fn match_field_access(parsed: &IdedExpr) -> Option<(&IdedExpr, &str)> {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "only these two expressions access a field"
     )]
-    match &read.expr {
+    match &parsed.expr {
         Expr::Select(select) if !select.test => Some((&select.operand, &select.field)),
         Expr::Call(call) if call.func_name == operators::INDEX => match call.args.as_slice() {
             [of, at] => match &at.expr {
@@ -357,8 +357,8 @@ fn match_field_access(read: &IdedExpr) -> Option<(&IdedExpr, &str)> {
     }
 }
 
-fn is_name(read: &IdedExpr, name: &str) -> bool {
-    matches!(&read.expr, Expr::Ident(found) if found == name)
+fn is_name(parsed: &IdedExpr, name: &str) -> bool {
+    matches!(&parsed.expr, Expr::Ident(found) if found == name)
 }
 
 fn literal(value: &LiteralValue) -> Result<Expression, MalformedCondition> {

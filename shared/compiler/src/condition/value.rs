@@ -10,7 +10,7 @@ pub(super) enum Val<'a> {
     Null,
     Bool(bool),
     Integer(i128, Type),
-    /// NaN represents a number with more digits than a double can hold.
+    /// A floating-point number. NaN marks a number with more digits than a double can hold.
     Float(f64),
     Text(&'a str),
     /// The result of a string concatenation.
@@ -26,7 +26,8 @@ pub(super) enum Val<'a> {
 pub(super) enum Type {
     Int,
     Uint,
-    /// CEL treats every JSON number as a double. The digits are still preserved, so that 64-bit IDs stay exact.
+    /// A whole number read from JSON. CEL treats every JSON number as a double, but the value is stored as an
+    /// integer so that 64-bit IDs stay exact.
     Double,
 }
 
@@ -36,14 +37,14 @@ impl<'a> Val<'a> {
             Value::Null => Self::Null,
             Value::Bool(value) => Self::Bool(*value),
             Value::Number(number) => match (number.as_i64(), number.as_u64()) {
-                (Some(whole), _) => Self::Integer(i128::from(whole), Type::Double),
-                (None, Some(whole)) => Self::Integer(i128::from(whole), Type::Double),
+                (Some(integer), _) => Self::Integer(i128::from(integer), Type::Double),
+                (None, Some(integer)) => Self::Integer(i128::from(integer), Type::Double),
                 (None, None) => Self::Float(number.as_f64().unwrap_or(f64::NAN)),
             },
             Value::String(text) if decimal::digits(text).is_some() => Self::Float(f64::NAN),
             Value::String(text) => Self::Text(text),
             Value::Array(items) => Self::List(items),
-            Value::Object(members) => Self::Object(members),
+            Value::Object(fields) => Self::Object(fields),
         }
     }
 
@@ -122,7 +123,7 @@ pub(super) fn compare(left: &Val<'_>, right: &Val<'_>) -> Option<Ordering> {
 
 /// Compares an integer with a double. Integers here have at most 64 bits, so a double beyond 10^30 exceeds all of
 /// them in magnitude.
-fn compare_integer_to_float(whole: i128, float: f64) -> Option<Ordering> {
+fn compare_integer_to_float(integer: i128, float: f64) -> Option<Ordering> {
     const BEYOND: f64 = 1e30;
     if float.is_nan() {
         return None;
@@ -139,7 +140,7 @@ fn compare_integer_to_float(whole: i128, float: f64) -> Option<Ordering> {
         clippy::cast_possible_truncation,
         reason = "the value is a whole number below 10^30"
     )]
-    let order = whole.cmp(&(floor as i128));
+    let order = integer.cmp(&(floor as i128));
     Some(order.then(if float > floor {
         Ordering::Less
     } else {

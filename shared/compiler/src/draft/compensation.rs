@@ -10,11 +10,11 @@ const COMPENSATION_FIELDS: [&str; 4] = ["uses", "with", "retry", "timeoutMs"];
 /// Returns the compensation step for `step`, if `members` defines one.
 pub(super) fn read(
     step: &DraftStep,
-    members: &Map<String, Value>,
+    fields: &Map<String, Value>,
     findings: &mut Findings,
 ) -> Option<DraftStep> {
     let path = format!("{}/compensate", step.path);
-    let Value::Object(members) = members.get("compensate")? else {
+    let Value::Object(fields) = fields.get("compensate")? else {
         findings.add(
             path,
             "COMPENSATE_INVALID",
@@ -22,7 +22,7 @@ pub(super) fn read(
         );
         return None;
     };
-    for key in members
+    for key in fields
         .keys()
         .filter(|key| !COMPENSATION_FIELDS.contains(&key.as_str()))
     {
@@ -45,16 +45,16 @@ pub(super) fn read(
     };
     Some(DraftStep {
         id,
-        uses: read_uses(&path, members, findings),
+        uses: read_uses(&path, fields, findings),
         compensates: Some(step.id.clone()),
         needs: Vec::new(),
         after: Vec::new(),
         when: None,
         for_each: step.for_each.clone(),
         item: None,
-        with: read_with(members),
-        retry: read_retry(&path, members, findings),
-        timeout_ms: read_timeout(&path, members, findings),
+        with: read_with(fields),
+        retry: read_retry(&path, fields, findings),
+        timeout_ms: read_timeout(&path, fields, findings),
         path,
     })
 }
