@@ -158,7 +158,7 @@ enum Document {
 
 /// Runs one command, reports any error, and returns the exit code.
 pub async fn run(line: CommandLine) -> ExitCode {
-    // This fails only if a provider is already installed.
+    // Installation fails only if a crypto provider is already installed, so the error can be ignored.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let CommandLine { global, command } = line;
     match Box::pin(dispatch(command, &global)).await {

@@ -40,8 +40,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         at_least: args.at_least,
     };
     loop {
-        let asked = session.api.call(OperationName::ApprovalList, &input);
-        let output: ListOutput = asked.await?;
+        let request = session.api.call(OperationName::ApprovalList, &input);
+        let output: ListOutput = request.await?;
         session
             .screen
             .print_result(&output, || render_approvals(&session, &output));
@@ -75,39 +75,42 @@ fn render_approvals(session: &Session, output: &ListOutput) -> String {
 pub fn render_approval(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
     let id = screen.bold(&item.execution_id.to_string());
     let mut lines = vec![format!("{id} {}", sanitize_text(item.step_id.as_str()))];
-    let mut say = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
+    let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
     if let Some(text) = &item.text {
-        say("request", text.clone());
+        add_line("request", text.clone());
     }
     if let Some(actor) = &item.actor_id {
-        say("requester", actor.to_string());
+        add_line("requester", actor.to_string());
     }
     if let (Some(uses), Some(action)) = (&item.uses, &item.action) {
         let risk = item.risk_tier.as_str();
-        say(
+        add_line(
             "action",
             format!("{}@{}/{action}, risk {risk}", uses.key, uses.version),
         );
     }
     if let Some(inputs) = &item.inputs {
-        let cut = if item.inputs_are_cut == Some(true) {
+        let truncation_note = if item.inputs_are_cut == Some(true) {
             " (truncated: `execution approve` shows the full inputs)"
         } else {
             ""
         };
-        say("inputs", format!("{}{cut}", single_line_json(inputs)));
+        add_line(
+            "inputs",
+            format!("{}{truncation_note}", single_line_json(inputs)),
+        );
     }
-    say("reason", item.approval.reason.clone());
+    add_line("reason", item.approval.reason.clone());
     let (votes, quorum) = (item.approval.votes.len(), item.approval.quorum);
-    let whose = if item.may_vote {
+    let eligibility_note = if item.may_vote {
         ""
     } else {
         " (you cannot approve)"
     };
     let until = item.approval.expires_at;
-    say(
+    add_line(
         "votes",
-        format!("{votes} of {quorum}{whose}, expires at {until}"),
+        format!("{votes} of {quorum}{eligibility_note}, expires at {until}"),
     );
     lines.extend(render_context(screen, item, now));
     lines.join("\n")

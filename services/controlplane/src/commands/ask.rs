@@ -1,7 +1,5 @@
 //! `ask`: calls any operation by name with JSON input. Intended for scripts and for operations that have no
 //! dedicated command.
-//!
-//! * [`input`]: reads the JSON input of this and other commands
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use client::failure::Failure;
@@ -9,7 +7,8 @@ use contracts::registry::{OperationName, Role, routing};
 use serde_json::Value;
 use terminal::{input::InputText, session::GlobalArgs};
 
-/// The identities in a context created by `up`. The default is the first one that is allowed to call the operation.
+/// The roles of the identities that `up` creates. By default, `ask` uses the first role that is allowed to call the
+/// operation.
 const DEFAULT_ROLES: [Role; 3] = [Role::Admin, Role::Submitter, Role::Approver];
 
 #[derive(Debug, clap::Args)]
@@ -28,10 +27,10 @@ pub struct Args {
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session(default_role(args.operation).as_str())?;
     let input = InputText::read_argument(&args.input, "input")?.object()?;
-    let asked = session
+    let request = session
         .api
         .call_with_key(args.operation, &input, args.key.as_deref());
-    let output: Value = asked.await?;
+    let output: Value = request.await?;
     session
         .screen
         .print_result(&output, || format!("{output:#}"));
@@ -39,8 +38,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 fn default_role(operation: OperationName) -> Role {
-    let may = |role: &Role| role.grants().contains(&operation.entry().grant);
-    DEFAULT_ROLES.into_iter().find(may).unwrap_or(Role::Admin)
+    let is_allowed = |role: &Role| role.grants().contains(&operation.entry().grant);
+    DEFAULT_ROLES
+        .into_iter()
+        .find(is_allowed)
+        .unwrap_or(Role::Admin)
 }
 
 /// Parses an operation name. All names are declared as possible values, which enables shell completion and

@@ -31,7 +31,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let workspace = context.map(|context| context.workspace);
     let backup = Backup::create(&options, &directory, workspace).await?;
     let taken_at = backup.taken_at;
-    let size: u64 = backup.files.iter().map(|kept| kept.bytes).sum();
+    let size: u64 = backup.files.iter().map(|file| file.bytes).sum();
     let report = json!({
         "directory": directory, "takenAt": taken_at, "streams": backup.files.len(), "bytes": size,
     });

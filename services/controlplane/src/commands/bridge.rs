@@ -73,11 +73,11 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }
         files.push(file);
     }
-    let place = args.connection_settings(global)?;
-    serve(files, &place).await
+    let settings = args.connection_settings(global)?;
+    serve(files, &settings).await
 }
 
-async fn serve(files: Vec<BridgeFile>, place: &ConnectionSettings) -> Result<(), Failure> {
+async fn serve(files: Vec<BridgeFile>, settings: &ConnectionSettings) -> Result<(), Failure> {
     let bridge =
         Bridge::new(files).map_err(|error: BridgeFileError| Failure::Usage(error.to_string()))?;
     logging::start(LOG_FILTER, LogFormat::Text);
@@ -88,7 +88,7 @@ async fn serve(files: Vec<BridgeFile>, place: &ConnectionSettings) -> Result<(),
         password,
         tls,
         workspace,
-    } = place;
+    } = settings;
     let worker = Worker::connect_with(url, user, password, Limits::default(), tls.clone()).await;
     let worker = worker.map_err(|error| {
         Failure::unreachable("cannot reach the broker", anyhow::Error::new(error))

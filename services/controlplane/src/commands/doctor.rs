@@ -32,14 +32,14 @@ pub struct Report {
 /// Runs all checks. Exits with 0 if there are no problems, 1 if there are any, and 3 if nothing is reachable.
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let setup = Setup::resolve(args, global)?;
-    let answers = addresses::probe_all(&setup).await;
+    let probes = addresses::probe_all(&setup).await;
     let broker = broker::inspect(&setup).await?;
-    let is_reached = broker.is_reachable() || answers.iter().any(addresses::Probe::is_reachable);
-    let clocks = clocks::collect_readings(&answers, &broker);
+    let is_reached = broker.is_reachable() || probes.iter().any(addresses::Probe::is_reachable);
+    let clocks = clocks::collect_readings(&probes, &broker);
     let mut groups = vec![
         Group {
             about: "addresses",
-            findings: addresses::evaluate(&answers),
+            findings: addresses::evaluate(&probes),
         },
         Group {
             about: "certificates",

@@ -65,10 +65,10 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fail
             checkpoint,
             keys,
         } => {
-            let kept = checkpoint
+            let saved = checkpoint
                 .map(|file| keys.open(global, &file))
                 .transpose()?;
-            get(global, execution, output, kept).await?;
+            get(global, execution, output, saved).await?;
         }
         Command::Verify(args) => return verify::run(args, global).await,
     }
@@ -87,17 +87,17 @@ async fn fetch_checkpoint(
     };
     let operation = OperationName::EvidenceCheckpoint;
     let output: CheckpointOutput = session.api.call(operation, &input).await?;
-    let mut known = keys.trusted(global);
-    if known.is_empty() {
+    let mut trusted = keys.trusted(global);
+    if trusted.is_empty() {
         let named = sanitize_text(&output.verifier);
         let own = output.verifier.parse();
-        known.push(own.map_err(|error| Failure::Unsuccessful(format!("`{named}`: {error}")))?);
-        let told = format!(
+        trusted.push(own.map_err(|error| Failure::Unsuccessful(format!("`{named}`: {error}")))?);
+        let message = format!(
             "{named}: reported by the control plane itself and not verified; pass it with `--key` from now on"
         );
-        session.screen.with_notes_to_stderr().note("key", &told);
+        session.screen.with_notes_to_stderr().note("key", &message);
     }
-    let checkpoint = verify_note(&known, &output.checkpoint, "the checkpoint")?;
+    let checkpoint = verify_note(&trusted, &output.checkpoint, "the checkpoint")?;
     Ok((checkpoint, output))
 }
 
@@ -115,9 +115,9 @@ async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Res
     let (now, output) = fetch_checkpoint(global, keys, before.as_ref()).await?;
     if let Some(before) = &before {
         let proofs = output.consistency.clone().unwrap_or_default();
-        let breaks = consistency::find_inconsistencies(before, &now, &proofs);
-        if !breaks.is_empty() {
-            return Err(inconsistency_error(file, &output, &breaks));
+        let inconsistencies = consistency::find_inconsistencies(before, &now, &proofs);
+        if !inconsistencies.is_empty() {
+            return Err(inconsistency_error(file, &output, &inconsistencies));
         }
     }
     write(file, &output.checkpoint)?;
@@ -140,32 +140,34 @@ async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Res
     Ok(())
 }
 
-/// Reports a checkpoint that does not extend the saved one. Keeps the saved checkpoint and writes the new one next
-/// to it.
+/// Builds the error for a new checkpoint that does not extend the saved one. Leaves the saved file unchanged and
+/// writes the new checkpoint to `<file>.refused`.
 fn inconsistency_error(
     file: &Path,
     output: &CheckpointOutput,
-    breaks: &[Inconsistency],
+    inconsistencies: &[Inconsistency],
 ) -> Failure {
-    let mut beside = file.as_os_str().to_owned();
-    beside.push(".refused");
-    let beside = PathBuf::from(beside);
-    if let Err(failure) = write(&beside, &output.checkpoint) {
+    let mut rejected_path = file.as_os_str().to_owned();
+    rejected_path.push(".refused");
+    let rejected_path = PathBuf::from(rejected_path);
+    if let Err(failure) = write(&rejected_path, &output.checkpoint) {
         return failure;
     }
-    let (file, beside) = (file.display(), beside.display());
-    let contradict = breaks
+    let (file, rejected_path) = (file.display(), rejected_path.display());
+    let contradict = inconsistencies
         .iter()
         .any(|it| matches!(it, Inconsistency::Contradicts(_)));
-    let what = if contradict {
-        format!("{file} and {beside} are both signed but contradict each other: keep both files")
+    let advice = if contradict {
+        format!(
+            "{file} and {rejected_path} are both signed but contradict each other: keep both files"
+        )
     } else {
         format!(
-            "{beside} is not necessarily wrong: try again, and ask the control plane's operator about the cause"
+            "{rejected_path} is not necessarily wrong: try again, and ask the control plane's operator about the cause"
         )
     };
-    let lines = breaks.iter().map(ToString::to_string);
-    let lines: Vec<_> = lines.chain([what]).collect();
+    let lines = inconsistencies.iter().map(ToString::to_string);
+    let lines: Vec<_> = lines.chain([advice]).collect();
     Failure::Unsuccessful(lines.join("\n"))
 }
 
@@ -179,12 +181,12 @@ async fn get(
     global: &GlobalArgs,
     execution_id: ExecutionId,
     file: Option<PathBuf>,
-    kept: Option<Checkpoint>,
+    saved: Option<Checkpoint>,
 ) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let input = GetInput {
         execution_id,
-        since: kept.as_ref().map(Checkpoint::positions),
+        since: saved.as_ref().map(Checkpoint::positions),
         at_least: None,
     };
     let output: GetOutput = session.api.call(OperationName::EvidenceGet, &input).await?;

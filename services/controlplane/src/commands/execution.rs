@@ -1,7 +1,7 @@
 //! `execution get|start|cancel`. Voting and watching are in `vote` and `watch`.
 //!
 //! * [`list`]: `execution list`
-//! * [`explain`]: what an execution is waiting for
+//! * [`explain`]: reports what an execution is waiting for
 //! * [`view`]: text output for an execution
 //! * [`run`]: pause, resume and retry
 //! * [`resolve`]: records the actual outcome of a step
@@ -157,25 +157,25 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         Command::Approve(approve) => vote::approve(approve, global).await,
         Command::Reject(reject) => vote::reject(reject, global).await,
         Command::Start { execution, mode } => start(global, execution, mode).await,
-        Command::Cancel { which, reason } => match which.single_execution() {
+        Command::Cancel { which: selection, reason } => match selection.single_execution() {
             Some(execution) => cancel(global, execution, reason).await,
-            None => bulk::run(BulkOperation::Cancel, *which, reason, global).await,
+            None => bulk::run(BulkOperation::Cancel, *selection, reason, global).await,
         },
-        Command::Pause { which, reason } => match which.single_execution() {
+        Command::Pause { which: selection, reason } => match selection.single_execution() {
             Some(execution) => run::pause(global, execution, reason).await,
-            None => bulk::run(BulkOperation::Pause, *which, reason, global).await,
+            None => bulk::run(BulkOperation::Pause, *selection, reason, global).await,
         },
-        Command::Resume { which } => match which.single_execution() {
+        Command::Resume { which: selection } => match selection.single_execution() {
             Some(execution) => run::resume(global, execution).await,
-            None => bulk::run(BulkOperation::Resume, *which, None, global).await,
+            None => bulk::run(BulkOperation::Resume, *selection, None, global).await,
         },
         Command::Retry {
-            which,
+            which: selection,
             reason,
             confirm,
             from,
             inputs,
-        } => match which.single_execution() {
+        } => match selection.single_execution() {
             Some(execution) => {
                 let changes = run::Changes {
                     confirm,
@@ -185,7 +185,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 run::retry(global, execution, reason, changes).await
             }
             None if confirm.is_empty() && from.is_none() && inputs.is_none() => {
-                bulk::run(BulkOperation::Retry, *which, reason, global).await
+                bulk::run(BulkOperation::Retry, *selection, reason, global).await
             }
             None => Err(Failure::Usage(
                 "`--confirm`, `--from` and `--inputs` apply to a single execution: specify exactly one"

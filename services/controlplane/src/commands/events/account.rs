@@ -48,9 +48,9 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         journal.close().await;
         read?
     };
-    let account = AuditReport::build(activations, &events);
+    let report = AuditReport::build(activations, &events);
     let screen = global.screen();
-    screen.print_result(&account, || account.lines(screen).join("\n"));
+    screen.print_result(&report, || report.lines(screen).join("\n"));
     Ok(())
 }
 
@@ -69,9 +69,9 @@ async fn read(
     let end = end.map_err(unreadable)?;
     let mut activations = Activations::default();
     let failed = |error| Failure::unreachable("cannot read the log", error);
-    let reading = StreamReader::open(journal, StreamId::Catalogue, end).await;
-    let mut reading = reading.map_err(failed)?;
-    while let Some(entries) = reading.next().await.map_err(failed)? {
+    let reader = StreamReader::open(journal, StreamId::Catalogue, end).await;
+    let mut reader = reader.map_err(failed)?;
+    while let Some(entries) = reader.next().await.map_err(failed)? {
         for recorded in entries.iter().flat_map(|entry| entry.recorded.as_ref()) {
             activations.apply(recorded);
         }

@@ -60,7 +60,7 @@ enum EventSelector {
     Position(Positions),
 }
 
-/// The source of messages.
+/// Where events are read from: an exported file or the live log.
 enum Source {
     File(Recording),
     Log(Arc<dyn Journal>),
@@ -112,9 +112,9 @@ impl Args {
             if !self.may_match_stream(stream, journal) {
                 continue;
             }
-            let reading = StreamReader::open(journal, stream, end).await;
-            let mut reading = reading.map_err(read_error)?;
-            while let Some(entries) = reading.next().await.map_err(read_error)? {
+            let reader = StreamReader::open(journal, stream, end).await;
+            let mut reader = reader.map_err(read_error)?;
+            while let Some(entries) = reader.next().await.map_err(read_error)? {
                 for entry in entries {
                     let message = Message {
                         entry,
@@ -130,31 +130,31 @@ impl Args {
     }
 
     fn may_match_stream(&self, stream: StreamId, journal: &dyn Journal) -> bool {
-        let is_at = match &self.event {
+        let matches_position = match &self.event {
             Some(EventSelector::Position(positions)) => positions.get(stream) > 0,
             Some(EventSelector::Id(_)) | None => true,
         };
-        // An execution's shard depends only on its ID.
+        // The shard depends only on the execution ID, so the other streams can be skipped.
         let of_execution = self.execution.map(|id| {
             let shard = contracts::subject::Shard::of(&id.to_string());
             let subject = format!("controlPlane.x.execution.{shard}.");
             journal.stream_count().stream_of_subject(&subject)
         });
-        is_at && of_execution.is_none_or(|wanted| wanted == Some(stream))
+        matches_position && of_execution.is_none_or(|wanted| wanted == Some(stream))
     }
 
     fn matches_entry(&self, entry: &Entry) -> bool {
         let Entry {
             position, recorded, ..
         } = entry;
-        let is_at = match &self.event {
+        let matches_position = match &self.event {
             Some(EventSelector::Position(positions)) => {
                 positions.get(position.stream) == position.sequence
             }
             Some(EventSelector::Id(id)) => recorded.as_ref().is_ok_and(|it| it.id() == *id),
             None => true,
         };
-        if !is_at {
+        if !matches_position {
             return false;
         }
         if let Ok(recorded) = recorded {
@@ -186,7 +186,7 @@ impl Args {
         self.types
             .iter()
             .any(|wanted| match wanted.strip_suffix('*') {
-                Some(beginning) => name.starts_with(beginning),
+                Some(prefix) => name.starts_with(prefix),
                 None => wanted == name,
             })
     }
@@ -196,48 +196,48 @@ impl Args {
             entry,
             is_modified: is_changed,
         } = message;
-        let place = format_position(entry.position);
-        let told = entry
+        let location = format_position(entry.position);
+        let rendered = entry
             .recorded
             .as_ref()
             .map_err(|error| format_error_chain(error));
-        let told = told.and_then(|recorded| {
+        let rendered = rendered.and_then(|recorded| {
             let event = cloud_event_json(entry.position, recorded, Payloads::Full);
             Ok((recorded, event.map_err(|error| format_error_chain(&error))?))
         });
-        let (recorded, mut event) = match told {
-            Ok(told) => told,
-            Err(why) => {
+        let (recorded, mut event) = match rendered {
+            Ok(rendered) => rendered,
+            Err(cause) => {
                 let Position { stream, sequence } = entry.position;
                 let subject = &entry.raw.subject;
                 let unreadable = json!({
                     "stream": stream.name(), "sequence": sequence.to_string(), "subject": subject,
-                    "unreadable": why,
+                    "unreadable": cause,
                 });
                 screen.print_result(&unreadable, || {
-                    let told = format!(
-                        "{place}  {}: cannot decode the event: {}",
+                    let rendered = format!(
+                        "{location}  {}: cannot decode the event: {}",
                         sanitize_text(subject),
-                        sanitize_text(&why)
+                        sanitize_text(&cause)
                     );
-                    screen.alert(&told)
+                    screen.alert(&rendered)
                 });
                 return;
             }
         };
-        if *is_changed && let Some(members) = event.as_object_mut() {
-            members.insert("changed".to_owned(), json!(true));
+        if *is_changed && let Some(fields) = event.as_object_mut() {
+            fields.insert("changed".to_owned(), json!(true));
         }
         screen.print_result(&event, || {
-            let told = serde_json::from_value::<CloudEvent>(event.clone());
-            let told = told.map(|event| watch::render_event(screen, &event));
+            let rendered = serde_json::from_value::<CloudEvent>(event.clone());
+            let rendered = rendered.map(|event| watch::render_event(screen, &event));
             let aggregate = &recorded.subject.aggregate;
             let mut text = format!(
                 "{}  {}/{}  {}",
-                screen.faint(&format!("{place}  {}", recorded.time())),
+                screen.faint(&format!("{location}  {}", recorded.time())),
                 aggregate.workspace(),
                 sanitize_text(aggregate.id()),
-                told.unwrap_or_default()
+                rendered.unwrap_or_default()
             );
             if *is_changed {
                 text.push_str("\n  ");
@@ -266,11 +266,11 @@ fn parse_event_selector(text: &str) -> Result<EventSelector, String> {
     if let Ok(positions) = text.parse() {
         return Ok(EventSelector::Position(positions));
     }
-    let place = text.split_once(':').and_then(|(stream, sequence)| {
+    let location = text.split_once(':').and_then(|(stream, sequence)| {
         let (stream, sequence) = (StreamId::parse_name(stream)?, sequence.parse().ok()?);
         Some(Position { stream, sequence })
     });
-    place.map(|place| EventSelector::Position(place.into())).ok_or_else(|| {
+    location.map(|location| EventSelector::Position(location.into())).ok_or_else(|| {
         "use an event ID, a position from a response, or a stream and sequence number such as CONTROL_PLANE_00:12"
             .to_owned()
     })

@@ -34,8 +34,8 @@ pub struct Args {
 
 /// Prints events until Ctrl-C. A disconnected feed reconnects and resumes from its last position.
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let usually = if args.approvals { "approver" } else { "admin" };
-    let session = global.session(usually)?;
+    let default_role = if args.approvals { "approver" } else { "admin" };
+    let session = global.session(default_role)?;
     let screen = session.screen;
     let mut feed = Feed::endless(&session.api, args.path(), !screen.is_json());
     while let Some(event) = feed.next().await? {
@@ -48,39 +48,41 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 impl Args {
-    /// Returns the feed's path. None of its parts needs URL encoding: see [`parse_event_type`].
+    /// Returns the feed's path and query string. No value needs URL encoding: see [`parse_event_type`].
     fn path(&self) -> String {
-        let mut asked: Vec<String> = Vec::new();
+        let mut query: Vec<String> = Vec::new();
         if !self.types.is_empty() {
-            asked.push(format!("type={}", self.types.join(",")));
+            query.push(format!("type={}", self.types.join(",")));
         }
         if let Some(execution) = &self.execution {
-            asked.push(format!("executionId={execution}"));
+            query.push(format!("executionId={execution}"));
         }
         if !self.status.is_empty() {
             let words: Vec<_> = self.status.iter().map(|status| status.as_str()).collect();
-            asked.push(format!("status={}", words.join(",")));
+            query.push(format!("status={}", words.join(",")));
         }
         if let Some(after) = &self.after {
-            asked.push(format!("after={after}"));
+            query.push(format!("after={after}"));
         }
         let feed = if self.approvals {
             FeedName::Approvals
         } else {
             FeedName::Workspace
         };
-        format!("{}?{}", feed.entry().path, asked.join("&"))
+        format!("{}?{}", feed.entry().path, query.join("&"))
     }
 }
 
 /// Formats an event on one line: its time, correlation ID, name and details.
 fn render_line(screen: Screen, event: &CloudEvent) -> String {
-    let of = event.others.get("correlationid");
-    let of = of.and_then(serde_json::Value::as_str).unwrap_or_default();
+    let correlation_id = event.others.get("correlationid");
+    let correlation_id = correlation_id
+        .and_then(serde_json::Value::as_str)
+        .unwrap_or_default();
     format!(
         "{}  {}  {}",
         screen.faint(&event.time.to_string()),
-        sanitize_text(of),
+        sanitize_text(correlation_id),
         watch::render_event(screen, event)
     )
 }

@@ -53,7 +53,7 @@ struct VerificationResult {
     last_version: u64,
     last_event: Option<&'static str>,
     signed_at: Timestamp,
-    /// When the saved checkpoint that the log extends was signed.
+    /// The signing time of the checkpoint passed with `--checkpoint`, which the log was verified to extend.
     grown_since: Option<Timestamp>,
     /// The audit report built from the events.
     account: AuditReport,
@@ -65,13 +65,13 @@ struct VerificationResult {
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let evidence = evidence::read(&args.file)?;
-    let known = args.keys.require_trusted(global)?;
-    let checkpoint = verify_note(&known, &evidence.checkpoint, "the evidence's checkpoint")?;
-    check_consistency(&known, &checkpoint, &evidence)?;
-    let kept = args.checkpoint.map(|file| args.keys.open(global, &file));
-    let kept = kept.transpose()?;
-    if let Some(kept) = &kept {
-        check_extends(kept, &checkpoint, &evidence)?;
+    let trusted = args.keys.require_trusted(global)?;
+    let checkpoint = verify_note(&trusted, &evidence.checkpoint, "the evidence's checkpoint")?;
+    check_consistency(&trusted, &checkpoint, &evidence)?;
+    let saved = args.checkpoint.map(|file| args.keys.open(global, &file));
+    let saved = saved.transpose()?;
+    if let Some(saved) = &saved {
+        check_extends(saved, &checkpoint, &evidence)?;
     }
     let (workspace_id, execution_id) = (evidence.workspace_id, evidence.execution_id);
     let entries = evidence::events(evidence.entries)?;
@@ -80,10 +80,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
 
     let recorded = entries
         .iter()
-        .filter_map(|evident| evident.entry.recorded.as_ref().ok());
+        .filter_map(|item| item.entry.recorded.as_ref().ok());
     let (catalogue, others): (Vec<_>, Vec<_>) =
         recorded.partition(|it| it.event.name().aggregate().in_catalogue());
-    // Incidents are separate aggregates with their own histories.
+    // Exclude incident events: incidents are separate aggregates with their own version numbers.
     let own = others
         .into_iter()
         .filter(|it| it.event.name().aggregate() == AggregateKind::Execution);
@@ -97,10 +97,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let account = AuditReport::build(activations, &own);
     let unproved = entries
         .iter()
-        .filter(|evident| !evident.is_included_in(&checkpoint));
+        .filter(|item| !item.is_included_in(&checkpoint));
     let proofs = Proofs {
-        unproved: unproved.map(|evident| evident.entry.position).collect(),
-        entries: entries.into_iter().map(|evident| evident.entry).collect(),
+        unproved: unproved.map(|item| item.entry.position).collect(),
+        entries: entries.into_iter().map(|item| item.entry).collect(),
         end: checkpoint.positions(),
     };
     let selection = Selection::One {
@@ -115,8 +115,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
         last_event,
         signed_at: checkpoint.at,
         account,
-        not_shown: list_limitations(kept.is_some()),
-        grown_since: kept.map(|kept| kept.at),
+        not_shown: list_limitations(saved.is_some()),
+        grown_since: saved.map(|saved| saved.at),
     };
     let screen = global.screen();
     screen.print_result(&verified, || verified.render(screen));
@@ -125,13 +125,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
 
 /// Checks the file's unsigned fields against its signed checkpoint.
 fn check_consistency(
-    known: &[Verifier],
+    trusted: &[Verifier],
     checkpoint: &Checkpoint,
     evidence: &GetOutput,
 ) -> Result<(), Failure> {
-    let names_another_key = !known
+    let names_another_key = !trusted
         .iter()
-        .any(|known| known.to_string() == evidence.verifier);
+        .any(|trusted| trusted.to_string() == evidence.verifier);
     if names_another_key {
         return Err(Failure::Unsuccessful(
             "the evidence's `verifier` was modified: the evidence is signed with a different key, which you trust"
@@ -148,7 +148,7 @@ fn check_consistency(
 }
 
 /// Lists what the evidence cannot prove.
-fn list_limitations(is_kept: bool) -> Vec<&'static str> {
+fn list_limitations(has_checkpoint: bool) -> Vec<&'static str> {
     let mut not_shown = vec![
         "whether external input is true: votes, request texts and worker responses appear as recorded, \
          attributed to the principals whose credentials were used",
@@ -157,7 +157,7 @@ fn list_limitations(is_kept: bool) -> Vec<&'static str> {
         "whether the clocks were accurate: timestamps come from the services, and `storedAt` comes from the broker",
         "what happened after the evidence was signed",
     ];
-    if !is_kept {
+    if !has_checkpoint {
         not_shown.push(
             "whether this is the only version of the log: to check that, pass a previously saved checkpoint \
              with `--checkpoint`",
@@ -166,24 +166,28 @@ fn list_limitations(is_kept: bool) -> Vec<&'static str> {
     not_shown
 }
 
-fn check_extends(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> Result<(), Failure> {
+fn check_extends(
+    saved: &Checkpoint,
+    now: &Checkpoint,
+    evidence: &GetOutput,
+) -> Result<(), Failure> {
     let proofs = evidence.consistency.clone().unwrap_or_default();
     let is_older = now.trees.iter().all(|(stream, tree)| {
-        let kept = kept.trees.get(stream);
-        kept.is_some_and(|kept| kept.size >= tree.size)
+        let saved = saved.trees.get(stream);
+        saved.is_some_and(|saved| saved.size >= tree.size)
     });
-    if is_older && now.positions() != kept.positions() {
+    if is_older && now.positions() != saved.positions() {
         return Err(Failure::Usage(
             "the evidence is older than the saved checkpoint: specify an earlier checkpoint, or export the \
              evidence again"
                 .to_owned(),
         ));
     }
-    let breaks = consistency::find_inconsistencies(kept, now, &proofs);
-    if breaks.is_empty() {
+    let inconsistencies = consistency::find_inconsistencies(saved, now, &proofs);
+    if inconsistencies.is_empty() {
         return Ok(());
     }
-    let lines = breaks.iter().map(ToString::to_string);
+    let lines = inconsistencies.iter().map(ToString::to_string);
     let advice =
         "export the evidence again with `evidence get --checkpoint` and the saved checkpoint file";
     let lines: Vec<_> = lines.chain([advice.to_owned()]).collect();
@@ -196,7 +200,7 @@ fn validate_entries(
     execution: ExecutionId,
     entries: &[EvidenceEntry],
 ) -> Result<(), Failure> {
-    let mut entries = entries.iter().map(|evident| &evident.entry);
+    let mut entries = entries.iter().map(|item| &item.entry);
     if entries.all(|it| belongs_to(workspace, execution, it) && is_within_bounds(it)) {
         return Ok(());
     }
@@ -206,7 +210,8 @@ fn validate_entries(
     ))
 }
 
-/// Checks a policy bundle's limits before loading it, because it comes from the party being audited.
+/// Returns false if the entry contains a policy bundle that exceeds the limits. The bundle comes from the party
+/// being audited, so it is checked before it is loaded.
 fn is_within_bounds(entry: &Entry) -> bool {
     match entry.recorded.as_ref().map(|recorded| &recorded.event) {
         Ok(Event::PolicyActivationRequested(it)) => bounds::findings(&it.bundle).is_empty(),
@@ -238,11 +243,11 @@ impl VerificationResult {
         lines.push(String::new());
         lines.extend(self.account.lines(screen));
         lines.push(String::new());
-        let told = |(index, line): (usize, &&str)| {
+        let render_line = |(index, line): (usize, &&str)| {
             let topic = if index == 0 { "not proven" } else { "" };
             screen.labeled(topic, line)
         };
-        lines.extend(self.not_shown.iter().enumerate().map(told));
+        lines.extend(self.not_shown.iter().enumerate().map(render_line));
         lines.push(String::new());
         lines.push(self.report.to_string());
         lines.join("\n")

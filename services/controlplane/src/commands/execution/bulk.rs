@@ -119,17 +119,17 @@ struct Tally {
 }
 
 pub async fn run(
-    deed: BulkOperation,
-    which: SelectionArgs,
+    bulk_operation: BulkOperation,
+    selection: SelectionArgs,
     reason: Option<String>,
     global: &GlobalArgs,
 ) -> Result<(), Failure> {
-    let has_filter = which.filter != Filter::default();
-    match (which.executions.is_empty(), has_filter) {
+    let has_filter = selection.filter != Filter::default();
+    match (selection.executions.is_empty(), has_filter) {
         (true, false) => {
             return Err(Failure::Usage(format!(
                 "specify what to {}: execution IDs, or filters such as `--status` and `--since`",
-                deed.verb()
+                bulk_operation.verb()
             )));
         }
         (false, true) => {
@@ -141,15 +141,15 @@ pub async fn run(
     }
     let request = Request {
         session: global.session("admin")?,
-        operation: deed,
+        operation: bulk_operation,
         reason,
-        key: which.key.unwrap_or_else(random_secret),
+        key: selection.key.unwrap_or_else(random_secret),
     };
     let mut tally = Tally::default();
     if has_filter {
-        let mut filter = which.filter;
+        let mut filter = selection.filter;
         if filter.status.is_empty() {
-            filter.status = deed.applicable_statuses().to_vec();
+            filter.status = bulk_operation.applicable_statuses().to_vec();
         }
         let wanted = filter.status.clone();
         let mut input = ListInput {
@@ -160,12 +160,12 @@ pub async fn run(
         if let Some(counts) = &mut page.counts {
             counts.retain(|status, _| wanted.contains(status));
         }
-        if which.dry_run {
+        if selection.dry_run {
             let screen = request.session.screen;
             screen.print_result(&page, || render_matches(screen, &page));
             return Ok(());
         }
-        request.confirm(&page, which.yes)?;
+        request.confirm(&page, selection.yes)?;
         loop {
             let ids = page.items.iter().map(|item| item.execution_id);
             request.execute(ids, &mut tally).await?;
@@ -174,12 +174,12 @@ pub async fn run(
             input.at_least = page.position;
             page = list::fetch_page(&request.session.api, &input).await?;
         }
-    } else if which.dry_run {
+    } else if selection.dry_run {
         return Err(Failure::Usage(
             "`--dry-run` counts the executions that match filters and cannot be used with execution IDs".to_owned(),
         ));
     } else {
-        for ids in which.executions.chunks(VALUES_MAX) {
+        for ids in selection.executions.chunks(VALUES_MAX) {
             request.execute(ids.iter().copied(), &mut tally).await?;
         }
     }
@@ -211,8 +211,8 @@ impl Request {
         let mut out = io::stdout().lock();
         let mut answer = String::new();
         let question = format!("{verb} {}? [y/N] ", count(page.total, "execution"));
-        let asked = write!(out, "{question}").and_then(|()| out.flush());
-        let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
+        let request = write!(out, "{question}").and_then(|()| out.flush());
+        let read = request.and_then(|()| io::stdin().read_line(&mut answer));
         match (read, answer.trim()) {
             (Ok(_), "y" | "Y" | "yes") => Ok(()),
             (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful(format!(
@@ -236,11 +236,11 @@ impl Request {
             by: None,
         };
         let operation = self.operation.operation_name();
-        let asked = self
+        let request = self
             .session
             .api
             .call_with_key(operation, &input, Some(&self.key));
-        let output: ManyOutput = asked.await.inspect_err(|failure| {
+        let output: ManyOutput = request.await.inspect_err(|failure| {
             if failure.is_outcome_unknown() {
                 self.print_retry_hint();
             }
@@ -257,8 +257,8 @@ impl Request {
                 screen.line(&render_outcome(screen, outcome));
             }
         }
-        let so_far = format!("{} {}", tally.done, self.operation.past_tense());
-        screen.line(&screen.faint(&so_far));
+        let progress = format!("{} {}", tally.done, self.operation.past_tense());
+        screen.line(&screen.faint(&progress));
         Ok(())
     }
 

@@ -34,20 +34,21 @@ pub async fn run(execution_id: ExecutionId, global: &GlobalArgs) -> Result<(), F
                 .to_owned(),
         )
     })?;
-    let answer = JsonOutput {
+    let result = JsonOutput {
         execution_id,
         status: output.execution.status,
         explanation,
     };
-    session.screen.print_result(&answer, || {
-        let said = answer.explanation.iter();
-        let said = said.map(|explained| render_explanation(&session, &output.execution, explained));
-        said.collect::<Vec<_>>().join("\n")
+    session.screen.print_result(&result, || {
+        let lines = result.explanation.iter();
+        let lines =
+            lines.map(|explained| render_explanation(&session, &output.execution, explained));
+        lines.collect::<Vec<_>>().join("\n")
     });
     Ok(())
 }
 
-/// Formats one explanation, its next step, and the matching commands.
+/// Formats one explanation, the suggested next action, and the commands that perform that action.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "only operations that a user can run from here have a command"
