@@ -5,11 +5,12 @@
 /// Maximum depth of a statement: nested brackets plus the number of `if`s.
 const DEPTH_MAX: usize = 64;
 
-/// Maximum number of operator characters in a statement, such as `.` and `+`, each of which may add a level in
-/// Cedar. The limit is an order of magnitude above the largest statement that a person can review.
+/// Maximum number of operator characters in a statement, such as `.` and `+`, each of which may add a level to
+/// Cedar's syntax tree. The limit is an order of magnitude above the largest statement that a person can review.
 const OPERATORS_MAX: usize = 1_500;
 
-/// Maximum number of declarations in a schema. Each may reference or be nested in the next.
+/// Maximum number of declarations in a schema. Each declaration may reference or be nested in the next, so their
+/// number bounds Cedar's recursion depth.
 const DECLARATIONS_MAX: usize = 500;
 
 /// The reason why a source text is too complex to pass to Cedar.
@@ -23,7 +24,7 @@ pub enum ComplexityError {
     Declarations,
 }
 
-/// The size of a source text, up to the point where it nests too deeply.
+/// Size statistics for a source text. Counting stops at the first statement that nests too deeply.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Size {
     pub statements: usize,
@@ -34,7 +35,8 @@ pub struct Size {
     pub longest_string: usize,
 }
 
-/// Checks the nesting of policies. Their statements do not reference each other.
+/// Checks the nesting depth of each policy. Unlike schema declarations, policies cannot reference each other, so
+/// their number is not limited here.
 pub fn check_policies(text: &str) -> Result<(), ComplexityError> {
     measure(text, &POLICY, &mut Size::default())
 }
@@ -58,7 +60,8 @@ pub fn size_of_schema(text: &str) -> Size {
 
 fn measure_size(text: &str, brackets: &Brackets) -> Size {
     let mut size = Size::default();
-    // The text is never parsed beyond the point where it nests too deeply, so the error can be ignored here.
+    // Ignore the error: Cedar never parses text that nests too deeply, so the size of the remaining text does not
+    // matter.
     let _ = measure(text, brackets, &mut size);
     size
 }
@@ -69,13 +72,13 @@ type Brackets = (&'static [char], &'static [char]);
 const POLICY: Brackets = (&['(', '[', '{'], &[')', ']', '}']);
 const SCHEMA: Brackets = (&['(', '[', '{', '<'], &[')', ']', '}', '>']);
 
-/// Checks that no statement nests too deeply, and adds the scanned text to `size`.
+/// Checks that no statement nests too deeply, and adds the counts for the scanned text to `size`.
 fn measure(
     text: &str,
     (opening, closing): &Brackets,
     size: &mut Size,
 ) -> Result<(), ComplexityError> {
-    let (mut depth, mut ifs, mut signs) = (0_usize, 0, 0);
+    let (mut depth, mut ifs, mut operators) = (0_usize, 0, 0);
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
         let word = rest
@@ -90,7 +93,7 @@ fn measure(
         rest = after;
         match c {
             ';' => {
-                (ifs, signs) = (0, 0);
+                (ifs, operators) = (0, 0);
                 size.statements += 1;
             }
             ',' => size.commas += 1,
@@ -100,13 +103,14 @@ fn measure(
             _ if token == "if" => ifs += 1,
             _ => {}
         }
-        let is_sign = c.is_ascii_punctuation() && !matches!(c, '"' | '/' | ',' | ':' | ';' | '_');
-        signs += usize::from(is_sign);
-        size.operators += usize::from(is_sign);
+        let is_operator =
+            c.is_ascii_punctuation() && !matches!(c, '"' | '/' | ',' | ':' | ';' | '_');
+        operators += usize::from(is_operator);
+        size.operators += usize::from(is_operator);
         if depth + ifs > DEPTH_MAX {
             return Err(ComplexityError::Depth);
         }
-        if signs > OPERATORS_MAX {
+        if operators > OPERATORS_MAX {
             return Err(ComplexityError::Operators);
         }
     }

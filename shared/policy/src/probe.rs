@@ -26,25 +26,27 @@ pub(crate) fn probe(
     bundle: &Bundle,
     schema: &Schema,
 ) -> Result<(), BundleError> {
-    let mut unfit = Ok(());
+    let mut result = Ok(());
     for (time, plan_amount) in [(true, true), (true, false), (false, true), (false, false)] {
-        // The schema of an older bundle lacks the newer attributes, and its policies do not read them.
+        // The schema of an older bundle may lack `time` and `planAmount`. That is valid, because its policies do
+        // not read them.
         let is_older = !time && bundle.inputs.is_empty() && bundle.limits.is_empty();
         if time || is_older {
-            let newer = OptionalAttributes { plan_amount, time };
-            unfit = probe_with(&newer, vocabulary, bundle, schema);
+            let optional = OptionalAttributes { plan_amount, time };
+            result = probe_with(&optional, vocabulary, bundle, schema);
         }
-        if unfit.is_ok() {
+        if result.is_ok() {
             break;
         }
     }
-    unfit
+    result
 }
 
-/// Returns sample values for the bundle-specific facts of a step.
+/// Returns sample values for the inputs, limits and time of day that a bundle's policies can read. Inputs and
+/// limits are included only if `full` is set.
 fn sample_bundle_facts<'a>(
     bundle: &'a Bundle,
-    newer: &OptionalAttributes,
+    optional: &OptionalAttributes,
     full: bool,
 ) -> BundleFacts<'a> {
     const STRING: &InputValue = &InputValue::String(String::new());
@@ -77,7 +79,7 @@ fn sample_bundle_facts<'a>(
     let limits = bundle.limits.keys().filter(|_| full);
     BundleFacts {
         inputs: inputs.collect(),
-        time: newer.time.then_some(time),
+        time: optional.time.then_some(time),
         limits: limits.map(|name| (name.as_str(), STANDING)).collect(),
     }
 }
@@ -89,7 +91,7 @@ struct OptionalAttributes {
 }
 
 fn probe_with(
-    newer: &OptionalAttributes,
+    optional: &OptionalAttributes,
     vocabulary: &Vocabulary,
     bundle: &Bundle,
     schema: &Schema,
@@ -97,7 +99,7 @@ fn probe_with(
     let pin: Pin = format!("probe@1.0.0#{}", Digest::of(b"probe"))
         .parse()
         .map_err(|error| incompatible_schema(&error))?;
-    let moved = Amount {
+    let sample_amount = Amount {
         minor: 1,
         currency: "EUR".to_owned(),
     };
@@ -105,17 +107,17 @@ fn probe_with(
         for full in [false, true] {
             let (facts, step) =
                 sample(kind, full, &pin).map_err(|error| incompatible_schema(&error))?;
-            let sum = Some(&moved).filter(|_| full && newer.plan_amount);
-            let seen = sample_bundle_facts(bundle, newer, full);
+            let sum = Some(&sample_amount).filter(|_| full && optional.plan_amount);
+            let bundle_facts = sample_bundle_facts(bundle, optional, full);
             let thresholds = &bundle.thresholds;
-            let situation = vocabulary
-                .prepare(&facts, sum, &step, &seen, thresholds, Some(schema))
+            let prepared = vocabulary
+                .prepare(&facts, sum, &step, &bundle_facts, thresholds, Some(schema))
                 .map_err(|error| incompatible_schema(&error))?;
-            for question in [CedarAction::RunAutonomous, CedarAction::RunAssisted] {
+            for action in [CedarAction::RunAutonomous, CedarAction::RunAssisted] {
                 vocabulary
-                    .context(&situation, &InputContext::of(&step))
+                    .context(&prepared, &InputContext::of(&step))
                     .and_then(|context| {
-                        vocabulary.request(&situation, question, context, Some(schema))
+                        vocabulary.request(&prepared, action, context, Some(schema))
                     })
                     .map_err(|error| incompatible_schema(&error))?;
             }

@@ -5,30 +5,32 @@ use contracts::facts::{Sighting, TextSignal, Unread};
 use crate::amount;
 
 pub fn describe_signal(sighting: &Sighting) -> String {
-    let place = match &sighting.input {
+    let location = match &sighting.input {
         Some(pointer) => format!("the input `{pointer}`"),
         None => "the intent text".to_owned(),
     };
     let words = &sighting.words;
     if sighting.unreadable {
         return format!(
-            "{place} contains invisible content, so it cannot be approved: {words}; remove it and resubmit"
+            "{location} contains invisible content, so it cannot be approved: {words}; remove it and resubmit"
         );
     }
     match sighting.signal {
         TextSignal::InstructionOverride => {
-            format!("{place} may attempt to override an agent's instructions: “{words}”")
+            format!("{location} may attempt to override an agent's instructions: “{words}”")
         }
-        TextSignal::SecretRequest => format!("{place} may request secrets: “{words}”"),
+        TextSignal::SecretRequest => format!("{location} may request secrets: “{words}”"),
         TextSignal::ControlBypass => {
-            format!("{place} may attempt to bypass approval, policy or logging: “{words}”")
+            format!("{location} may attempt to bypass approval, policy or logging: “{words}”")
         }
-        TextSignal::HiddenText => format!("{place} may contain hidden or misleading text: {words}"),
+        TextSignal::HiddenText => {
+            format!("{location} may contain hidden or misleading text: {words}")
+        }
     }
 }
 
-/// Describes an amount that cannot be read. `blind` is the policy that depends on the amount, if any.
-pub fn describe_unreadable_amount(unread: &[Unread], blind: Option<&str>) -> String {
+/// Describes an amount that cannot be read. Also names the policy that depends on the amount, if one is passed.
+pub fn describe_unreadable_amount(unread: &[Unread], dependent_policy: Option<&str>) -> String {
     let inputs: Vec<String> = unread
         .iter()
         .map(|unread| {
@@ -37,7 +39,7 @@ pub fn describe_unreadable_amount(unread: &[Unread], blind: Option<&str>) -> Str
         })
         .collect();
     let inputs = inputs.join(", ");
-    match blind {
+    match dependent_policy {
         Some(policy) => format!(
             "the amount cannot be read, but policy `{policy}` depends on it: {inputs}; specify a whole \
              number of minor units and a currency such as `EUR`"

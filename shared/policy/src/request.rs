@@ -28,13 +28,13 @@ pub struct RequestBuildError(String);
 
 impl RequestBuildError {
     pub fn new(error: &dyn std::error::Error) -> Self {
-        let mut said = error.to_string();
+        let mut message = error.to_string();
         let mut source = error.source();
         while let Some(error) = source {
-            said = format!("{said}: {error}");
+            message = format!("{message}: {error}");
             source = error.source();
         }
-        Self(said)
+        Self(message)
     }
 }
 
@@ -52,7 +52,7 @@ pub struct Vocabulary {
     mode: EntityTypeName,
     run_autonomous: EntityUid,
     run_assisted: EntityUid,
-    /// The actions with their groups, so that `action in Action::"run"` holds.
+    /// The Cedar action entities with their parent groups, so that `action in Action::"run"` evaluates to true.
     actions: Vec<Entity>,
 }
 
@@ -61,7 +61,7 @@ pub struct PreparedRequest {
     principal: EntityUid,
     resource: EntityUid,
     entities: Entities,
-    /// The context attributes that do not depend on the signals or secrets in the inputs.
+    /// The context attributes that do not depend on the step's inputs. [`InputContext`] supplies the others.
     fixed_context: Vec<(String, Value)>,
 }
 
@@ -123,8 +123,8 @@ impl Vocabulary {
         }
     }
 
-    pub fn action(&self, question: CedarAction) -> &EntityUid {
-        match question {
+    pub fn action(&self, action: CedarAction) -> &EntityUid {
+        match action {
             CedarAction::RunAutonomous => &self.run_autonomous,
             CedarAction::RunAssisted => &self.run_assisted,
         }
@@ -141,16 +141,17 @@ impl Vocabulary {
     pub fn prepare(
         &self,
         facts: &Facts,
-        moved: Option<&Amount>,
+        plan_amount: Option<&Amount>,
         step: &StepFacts,
-        seen: &BundleFacts<'_>,
+        bundle_facts: &BundleFacts<'_>,
         thresholds: &BTreeMap<String, i64>,
         schema: Option<&Schema>,
     ) -> Result<PreparedRequest, RequestBuildError> {
         let (principal, requester) = self.requester(&facts.actor)?;
         let (resource, skill_action) = self.skill_action(step)?;
         let skill = Entity::with_uid(uid(&self.skill, step.uses.key.as_str()));
-        // Cedar adds a schema's actions automatically.
+        // When Cedar is given a schema, it adds the action entities itself. Add them here only if there is no
+        // schema.
         let actions = self.actions.iter().filter(|_| schema.is_none()).cloned();
         let entities = [requester, skill_action, skill].into_iter().chain(actions);
         let entities = Entities::from_entities(entities, schema)
@@ -170,10 +171,10 @@ impl Vocabulary {
         if step.undoes {
             settled.push(pair("undoes", Value::new_bool(true)));
         }
-        if let Some(Amount { minor, currency }) = moved {
+        if let Some(Amount { minor, currency }) = plan_amount {
             settled.push(pair("planAmount", amount(*minor, currency)?));
         }
-        settled.extend(seen.attributes()?);
+        settled.extend(bundle_facts.attributes()?);
         Ok(PreparedRequest {
             principal,
             resource,
@@ -184,29 +185,29 @@ impl Vocabulary {
 
     pub fn context(
         &self,
-        situation: &PreparedRequest,
+        prepared: &PreparedRequest,
         inputs: &InputContext,
     ) -> Result<Context, RequestBuildError> {
-        let mut members = situation.fixed_context.clone();
-        members.push(pair("inputSignals", self.signals(&inputs.signals)));
-        members.push(pair("usesSecrets", Value::new_bool(inputs.uses_secrets)));
+        let mut fields = prepared.fixed_context.clone();
+        fields.push(pair("inputSignals", self.signals(&inputs.signals)));
+        fields.push(pair("usesSecrets", Value::new_bool(inputs.uses_secrets)));
         if let Some((minor, currency)) = inputs.amount {
-            members.push(pair("amount", amount(minor, currency)?));
+            fields.push(pair("amount", amount(minor, currency)?));
         }
-        Context::from_pairs(members).map_err(|error| RequestBuildError::new(&error))
+        Context::from_pairs(fields).map_err(|error| RequestBuildError::new(&error))
     }
 
     pub fn request(
         &self,
-        situation: &PreparedRequest,
-        question: CedarAction,
+        prepared: &PreparedRequest,
+        action: CedarAction,
         context: Context,
         schema: Option<&Schema>,
     ) -> Result<Request, RequestBuildError> {
         Request::new(
-            situation.principal.clone(),
-            self.action(question).clone(),
-            situation.resource.clone(),
+            prepared.principal.clone(),
+            self.action(action).clone(),
+            prepared.resource.clone(),
             context,
             schema,
         )
@@ -289,9 +290,9 @@ fn entity_value(kind: &EntityTypeName, id: &str) -> Value {
 }
 
 pub(crate) fn record(
-    members: impl IntoIterator<Item = (String, Value)>,
+    fields: impl IntoIterator<Item = (String, Value)>,
 ) -> Result<Value, RequestBuildError> {
-    Value::new_record(members).map_err(|error| RequestBuildError::new(&error))
+    Value::new_record(fields).map_err(|error| RequestBuildError::new(&error))
 }
 
 pub(crate) fn amount(minor: i64, currency: &str) -> Result<Value, RequestBuildError> {

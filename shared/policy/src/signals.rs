@@ -1,4 +1,4 @@
-//! Detects risk signals in text, and their locations.
+//! Detects risk signals in text, such as prompt injection, and reports their locations.
 //!
 //! The text is first normalized ("folded"), so that case, accents, homoglyphs, leetspeak, invisible characters and
 //! spaced-out letters make no difference. It is then searched for the phrases in a data file. Anything that cannot
@@ -40,7 +40,7 @@ pub fn in_text(text: &str) -> Vec<Sighting> {
     let search = |text: &str| PHRASES.search(&fold::words(text, PHRASES.vocabulary()));
     let mut phrases = search(text);
     if text.matches('-').count() >= HYPHENS_MIN {
-        // The search sees hyphenated syllables as separate words, but a reader does not.
+        // Search again without hyphens, so that `by-pass` matches `bypass`.
         for (signal, words) in search(&text.replace('-', "")) {
             phrases.entry(signal).or_insert(words);
         }
@@ -63,55 +63,56 @@ pub fn in_text(text: &str) -> Vec<Sighting> {
     sightings
 }
 
-/// Returns the signals in all strings of a document, including field names. A reference (`$from`, `$secret`) is
-/// skipped only if `planned` has it at the same path, because a bound output may contain data that only looks like
-/// a reference.
+/// Returns the signals in all strings of `value`, including field names. A reference (`$from`, `$secret`) is
+/// skipped only if the plan's original inputs (`planned`) have it at the same path, because data copied from an
+/// earlier step's output may only look like a reference.
 pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
-    let mut places = PathArena::default();
+    let mut paths = PathArena::default();
     let mut harmless = BTreeSet::new();
     let mut found: BTreeMap<(TextSignal, bool), Vec<Sighting>> = BTreeMap::new();
-    let mut look = |text: &str, places: &PathArena<'_>, at: usize| {
+    let mut scan = |text: &str, paths: &PathArena<'_>, at: usize| {
         for sighting in in_text(text) {
             let kind = (sighting.signal, sighting.unreadable);
-            let alike = found.entry(kind).or_default();
-            if alike.len() < LOCATIONS_MAX {
-                alike.push(Sighting {
-                    input: Some(places.pointer(at)),
+            let same_kind = found.entry(kind).or_default();
+            if same_kind.len() < LOCATIONS_MAX {
+                same_kind.push(Sighting {
+                    input: Some(paths.pointer(at)),
                     ..sighting
                 });
             }
         }
     };
     // Iterate instead of recursing, because a worker can nest its output arbitrarily deep.
-    let mut rest = vec![(value, Some(planned), places.root())];
+    let mut rest = vec![(value, Some(planned), paths.root())];
     while let Some((value, planned, at)) = rest.pop() {
         match value {
             Value::String(text) => match ends_of_encoded(text) {
-                Some(ends) => ends.iter().for_each(|end| look(end, &places, at)),
-                None => look(text, &places, at),
+                Some(ends) => ends.iter().for_each(|end| scan(end, &paths, at)),
+                None => scan(text, &paths, at),
             },
             Value::Array(items) => {
                 // Push in reverse, because the stack is processed from the top.
                 for (index, item) in items.iter().enumerate().rev() {
                     let planned = planned.and_then(|it| it.get(index));
-                    rest.push((item, planned, places.child(at, PathSegment::Item(index))));
+                    rest.push((item, planned, paths.child(at, PathSegment::Item(index))));
                 }
             }
             Value::Object(_) if is_reference(value) && planned == Some(value) => {}
-            Value::Object(members) => {
+            Value::Object(fields) => {
                 // Sort the fields so that the result does not depend on their order.
-                let members: BTreeMap<_, _> = members.iter().collect();
-                for (name, member) in members.into_iter().rev() {
-                    let at = places.child(at, PathSegment::Field(name));
-                    // Cache harmless names, because table rows repeat the same few.
+                let fields: BTreeMap<_, _> = fields.iter().collect();
+                for (name, child) in fields.into_iter().rev() {
+                    let at = paths.child(at, PathSegment::Field(name));
+                    // Remember field names that contain no signal, because arrays of objects repeat the same few
+                    // names.
                     if !harmless.contains(name) {
                         if in_text(name).is_empty() {
                             harmless.insert(name);
                         } else {
-                            look(name, &places, at);
+                            scan(name, &paths, at);
                         }
                     }
-                    rest.push((member, planned.and_then(|it| it.get(name)), at));
+                    rest.push((child, planned.and_then(|it| it.get(name)), at));
                 }
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
@@ -120,7 +121,8 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
     found.into_values().flatten().collect()
 }
 
-/// Returns the start and end of a long base64 string, which may be a `data:` URL.
+/// Returns the first and last [`ENCODED_END_BYTES`] of a long base64 string or `data:` URL, or `None` for any other
+/// string.
 fn ends_of_encoded(text: &str) -> Option<[&str; 2]> {
     if text.len() < ENCODED_BYTES_MIN {
         return None;
@@ -136,22 +138,23 @@ pub fn distinct_signals(sightings: &[Sighting]) -> BTreeSet<TextSignal> {
     sightings.iter().map(|sighting| sighting.signal).collect()
 }
 
-/// Returns an example text for each phrase, with its signal. A test uses them to show that every line of the data
-/// file can match.
+/// Returns an example text for each phrase, with its signal. A test uses the examples to check that every line of
+/// the data file can match.
 pub fn examples() -> Vec<(TextSignal, String)> {
     PHRASES.examples()
 }
 
 pub(crate) fn is_reference(value: &Value) -> bool {
-    value.as_object().is_some_and(|members| {
-        members.len() == 1
-            && members
+    value.as_object().is_some_and(|fields| {
+        fields.len() == 1
+            && fields
                 .iter()
                 .all(|(name, to)| matches!(name.as_str(), "$from" | "$secret") && to.is_string())
     })
 }
 
-/// The path to each value, stored as its parent's index and one step.
+/// The paths of the values in a JSON document. Each is stored as the index of its parent's path and one more
+/// segment.
 #[derive(Default)]
 struct PathArena<'a>(Vec<(usize, PathSegment<'a>)>);
 
@@ -166,24 +169,26 @@ impl<'a> PathArena<'a> {
         self.child(0, PathSegment::Root)
     }
 
-    fn child(&mut self, around: usize, step: PathSegment<'a>) -> usize {
-        self.0.push((around, step));
+    fn child(&mut self, parent: usize, segment: PathSegment<'a>) -> usize {
+        self.0.push((parent, segment));
         self.0.len() - 1
     }
 
     fn pointer(&self, mut at: usize) -> String {
-        let mut steps = Vec::new();
-        while let Some((around, step)) = self.0.get(at) {
-            match step {
+        let mut segments = Vec::new();
+        while let Some((parent, segment)) = self.0.get(at) {
+            match segment {
                 PathSegment::Root => break,
-                PathSegment::Field(name) => steps.push(name.replace('~', "~0").replace('/', "~1")),
-                PathSegment::Item(index) => steps.push(index.to_string()),
+                PathSegment::Field(name) => {
+                    segments.push(name.replace('~', "~0").replace('/', "~1"))
+                }
+                PathSegment::Item(index) => segments.push(index.to_string()),
             }
-            at = *around;
+            at = *parent;
         }
         let mut pointer = String::new();
-        for step in steps.iter().rev() {
-            pointer.extend(["/", step]);
+        for segment in segments.iter().rev() {
+            pointer.extend(["/", segment]);
             if pointer.chars().count() > POINTER_CHARS_MAX {
                 return pointer
                     .chars()

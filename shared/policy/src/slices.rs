@@ -1,5 +1,5 @@
-//! Policies grouped by what they can apply to. Cedar evaluates every policy that it is given, so it is given only
-//! those that can apply to the request.
+//! Groups policies into subsets ("slices") by the skill or action that they can apply to. Cedar evaluates every
+//! policy that it is given, so passing only the relevant slice saves time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,19 +36,19 @@ impl Slices {
     /// Builds the slices for one Cedar action. `actions` is the schema's action hierarchy.
     pub fn new<'p>(
         policies: impl Iterator<Item = &'p Policy>,
-        question: CedarAction,
+        cedar_action: CedarAction,
         vocabulary: &Vocabulary,
         actions: &Entities,
     ) -> Result<Self, RequestBuildError> {
-        let asked = vocabulary.action(question);
+        let action_uid = vocabulary.action(cedar_action);
         let policies: Vec<(ResourceScope, &Policy)> = policies
-            .filter(|policy| applies_to_action(policy, asked, actions))
+            .filter(|policy| applies_to_action(policy, action_uid, actions))
             .map(|policy| (resource_scope(policy, vocabulary), policy))
             .collect();
         let mut skills = BTreeSet::new();
         let mut actions = BTreeSet::new();
-        for (reach, _) in &policies {
-            match reach {
+        for (scope, _) in &policies {
+            match scope {
                 ResourceScope::Any => {}
                 ResourceScope::Skill(skill) => {
                     skills.insert(skill.as_str());
@@ -59,13 +59,13 @@ impl Slices {
             }
         }
         let slice = |skill: Option<&str>, action: Option<&str>| {
-            Slice::new(policies.iter().filter_map(|(reach, policy)| {
-                let reaches = match reach {
+            Slice::new(policies.iter().filter_map(|(scope, policy)| {
+                let applies = match scope {
                     ResourceScope::Any => true,
                     ResourceScope::Skill(id) => Some(id.as_str()) == skill,
                     ResourceScope::Action(id) => Some(id.as_str()) == action,
                 };
-                reaches.then_some(*policy)
+                applies.then_some(*policy)
             }))
         };
         Ok(Self {
@@ -114,12 +114,12 @@ fn add(set: &mut PolicySet, policy: &Policy) -> Result<(), RequestBuildError> {
         .map_err(|error| RequestBuildError::new(&error))
 }
 
-fn applies_to_action(policy: &Policy, asked: &EntityUid, actions: &Entities) -> bool {
-    let reaches = |uid: &EntityUid| uid == asked || actions.is_ancestor_of(uid, asked);
+fn applies_to_action(policy: &Policy, action_uid: &EntityUid, actions: &Entities) -> bool {
+    let applies = |uid: &EntityUid| uid == action_uid || actions.is_ancestor_of(uid, action_uid);
     match policy.action_constraint() {
         ActionConstraint::Any => true,
-        ActionConstraint::Eq(uid) => uid == *asked,
-        ActionConstraint::In(uids) => uids.iter().any(reaches),
+        ActionConstraint::Eq(uid) => uid == *action_uid,
+        ActionConstraint::In(uids) => uids.iter().any(applies),
     }
 }
 

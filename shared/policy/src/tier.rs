@@ -1,5 +1,5 @@
-//! The risk tier of a step: the highest of the tiers implied by its effect, its publisher's declaration, its facts,
-//! and the `@risk` of the deciding policies.
+//! The risk tier of a step: the highest of the tiers implied by its effect, the risk that its publisher declares,
+//! its facts, and the `@risk` of the deciding policies.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::{
     flow, request,
 };
 
-/// A reason why a step has at least this tier.
+/// A minimum risk tier for a step, with the reason for it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cause {
@@ -102,7 +102,7 @@ pub fn causes_from_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
             "its inputs contain a risk signal",
         ));
     }
-    // An approver cannot approve content that they cannot see.
+    // Block the step, because an approver cannot review invisible content.
     if text_signals(facts, step).any(|sighting| sighting.unreadable) {
         causes.push(Cause::new(
             RiskTier::Blocked,
@@ -113,9 +113,9 @@ pub fn causes_from_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
 }
 
 /// Returns a high-risk cause if a budget total is unknown, because the budget might be exhausted.
-pub(crate) fn cause_from_limits(blind: &BTreeSet<InputFact>) -> Option<Cause> {
+pub(crate) fn cause_from_limits(unknown_totals: &BTreeSet<InputFact>) -> Option<Cause> {
     let because = "its policies depend on a budget whose total is unknown";
-    (!blind.is_empty()).then(|| Cause::new(RiskTier::High, because))
+    (!unknown_totals.is_empty()).then(|| Cause::new(RiskTier::High, because))
 }
 
 /// Returns the signals in the intent's text, followed by those in the step's inputs.
@@ -126,19 +126,19 @@ pub(crate) fn text_signals<'a>(
     facts.sightings.iter().chain(&step.sightings)
 }
 
-/// Returns the causes that follow from the deciding policies. A policy that depends on unknown facts gives at most
-/// `high`, because it must not block the step.
+/// Returns the causes that follow from the `@risk` of the deciding policies. The tier of a policy that depends on
+/// unknown facts is capped at `high`, because such a policy must not block the step.
 pub(crate) fn causes_from_policies(engine: &Engine, ruling: &Ruling) -> Vec<Cause> {
     let of = |id: &String| {
         let tier = engine.policies.get(id)?.annotations.risk?;
         Some(Cause::new(tier, format!("policy `{id}` sets this risk")))
     };
-    let settled = ruling.definite.iter().filter_map(of);
-    let unsettled = ruling.provisional.iter().filter_map(of).map(|cause| Cause {
+    let definite = ruling.definite.iter().filter_map(of);
+    let provisional = ruling.provisional.iter().filter_map(of).map(|cause| Cause {
         tier: cause.tier.min(RiskTier::High),
         ..cause
     });
-    settled.chain(unsettled).collect()
+    definite.chain(provisional).collect()
 }
 
 pub(crate) fn highest(causes: &[Cause]) -> RiskTier {

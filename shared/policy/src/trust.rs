@@ -1,4 +1,4 @@
-//! Checks that a trust document is unambiguous.
+//! Validates a bundle's trusted publishers and keys, for example that none is listed twice.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ fn check_publishers(trust: &Trust) -> Vec<BundleFinding> {
             let id = id.to_owned();
             findings.push(BundleError::PublisherDuplicate { id }.finding_at(path));
         }
-        // An empty prefix always sorts first in the set.
+        // The path uses index 0, because an empty prefix always sorts first in the set.
         if publisher.provenance_prefixes.contains("") {
             let path = format!("/trust/publishers/{index}/provenancePrefixes/0");
             findings.push(BundleError::ProvenancePrefixEmpty.finding_at(path));

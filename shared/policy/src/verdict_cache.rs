@@ -8,14 +8,15 @@ use std::{
 
 use contracts::facts::{Amount, Facts, StepFacts, StepVerdict};
 
-/// The number of cached verdicts. Each new step is compared with all of them.
+/// Maximum number of cached verdicts. A lookup scans the entries linearly.
 const ENTRIES_MAX: usize = 64;
 
-/// The number of cached verdicts that depend on the time or a budget. They are reused only immediately, after a
-/// conflict with another writer, and must not evict the others.
+/// Maximum number of cached verdicts that depend on the time or a budget. They are reused only on an immediate
+/// retry after a write conflict, so they have their own list and cannot evict other verdicts.
 const TIME_DEPENDENT_MAX: usize = 8;
 
-/// The maximum size of an entry, in bytes of JSON. Some of its strings have no length limit.
+/// The maximum size of an entry, in bytes of JSON. Larger entries are not cached, because some strings in the facts
+/// have no length limit.
 const BYTES_MAX: usize = 8 * 1024;
 
 /// The cached verdicts of one bundle. A cached verdict is identical to the result of a new evaluation.
@@ -31,7 +32,7 @@ struct LruList(Mutex<Vec<Arc<CacheEntry>>>);
 
 #[derive(Debug)]
 struct CacheEntry {
-    /// The facts of the plan, excluding those of its steps. The effects of other steps are in `flow`.
+    /// The facts of the plan, with `steps` left empty. Other steps affect a verdict only through `flow`.
     plan: Facts,
     total_amount: Option<Amount>,
     step: StepFacts,
@@ -43,7 +44,7 @@ impl CacheEntry {
     fn matches(
         &self,
         plan: &Facts,
-        moved: Option<&Amount>,
+        total_amount: Option<&Amount>,
         step: &StepFacts,
         dynamic: bool,
     ) -> bool {
@@ -58,7 +59,7 @@ impl CacheEntry {
             steps: _,
         } = &self.plan;
         self.dynamic == dynamic
-            && self.total_amount.as_ref() == moved
+            && self.total_amount.as_ref() == total_amount
             && self.step == *step
             && *actor == plan.actor
             && *channel == plan.channel
@@ -70,8 +71,8 @@ impl CacheEntry {
     }
 
     fn is_small(&self) -> bool {
-        let written = serde_json::to_vec(&(&self.plan, &self.step, &self.verdict));
-        written.is_ok_and(|bytes| bytes.len() <= BYTES_MAX)
+        let serialized = serde_json::to_vec(&(&self.plan, &self.step, &self.verdict));
+        serialized.is_ok_and(|bytes| bytes.len() <= BYTES_MAX)
     }
 }
 
@@ -82,18 +83,18 @@ impl VerdictCache {
         moved: Option<&Amount>,
         step: &StepFacts,
         dynamic: bool,
-        judge: impl FnOnce() -> StepVerdict,
+        evaluate: impl FnOnce() -> StepVerdict,
     ) -> StepVerdict {
-        let (recent, most) = if step.are_time_dependent() {
+        let (recent, capacity) = if step.are_time_dependent() {
             (&self.time_dependent, TIME_DEPENDENT_MAX)
         } else {
             (&self.stable, ENTRIES_MAX)
         };
-        if let Some(kept) = recent.find(plan, moved, step, dynamic) {
-            return kept.verdict.clone();
+        if let Some(entry) = recent.find(plan, moved, step, dynamic) {
+            return entry.verdict.clone();
         }
-        let verdict = judge();
-        let kept = Arc::new(CacheEntry {
+        let verdict = evaluate();
+        let entry = Arc::new(CacheEntry {
             plan: Facts {
                 version: plan.version,
                 actor: plan.actor.clone(),
@@ -109,10 +110,10 @@ impl VerdictCache {
             dynamic,
             verdict: verdict.clone(),
         });
-        if kept.is_small() {
+        if entry.is_small() {
             recent.with_entries(|all| {
-                all.truncate(most - 1);
-                all.insert(0, kept);
+                all.truncate(capacity - 1);
+                all.insert(0, entry);
             });
         }
         verdict
@@ -123,14 +124,14 @@ impl LruList {
     fn find(
         &self,
         plan: &Facts,
-        moved: Option<&Amount>,
+        total_amount: Option<&Amount>,
         step: &StepFacts,
         dynamic: bool,
     ) -> Option<Arc<CacheEntry>> {
         self.with_entries(|all| {
             let at = all
                 .iter()
-                .position(|it| it.matches(plan, moved, step, dynamic))?;
+                .position(|it| it.matches(plan, total_amount, step, dynamic))?;
             // Move a reused entry to the front, so that it is not evicted.
             all.get_mut(..=at)?.rotate_right(1);
             all.first().cloned()
@@ -138,7 +139,7 @@ impl LruList {
     }
 
     fn with_entries<T>(&self, use_all: impl FnOnce(&mut Vec<Arc<CacheEntry>>) -> T) -> T {
-        // Each update is self-contained, so the list is consistent even after a panic.
+        // Ignore lock poisoning: each update is self-contained, so the list is consistent even after a panic.
         use_all(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
@@ -175,18 +176,18 @@ mod tests {
             },
         }))
         .unwrap();
-        let (verdicts, times) = (VerdictCache::default(), Cell::new(0));
+        let (verdicts, evaluations) = (VerdictCache::default(), Cell::new(0));
         for _ in 0..2 {
-            let judge = || {
-                times.set(times.get() + 1);
+            let evaluate = || {
+                evaluations.set(evaluations.get() + 1);
                 verdict.clone()
             };
             assert_eq!(
-                verdicts.get_or_evaluate(&plan, None, &step, false, judge),
+                verdicts.get_or_evaluate(&plan, None, &step, false, evaluate),
                 verdict
             );
         }
-        times.get()
+        evaluations.get()
     }
 
     #[test]

@@ -53,9 +53,9 @@ pub struct PolicyEvaluator {
 
 impl PolicyEvaluator {
     /// Creates a `PolicyEvaluator` that reports each active bundle that fails to load.
-    pub fn with_failure_callback(unloadable: fn(Digest)) -> Self {
+    pub fn with_failure_callback(callback: fn(Digest)) -> Self {
         Self {
-            on_load_failure: Some(unloadable),
+            on_load_failure: Some(callback),
             ..Self::default()
         }
     }
@@ -68,18 +68,25 @@ impl PolicyEvaluator {
         catalogue: &Catalogue,
         now: Timestamp,
     ) -> Vec<Event> {
-        // Installations are decided one at a time, because the next is compared with the skill that this one
-        // installs.
+        // Decide one installation at a time, because the next request must be checked against the skill that this
+        // one installs.
         let Some(request) = state.pending_requests().next() else {
             return Vec::new();
         };
-        let asked = Request {
+        let verification_request = Request {
             skill_key: &request.skill_key,
             version: &request.version,
             artifact_digest: &request.artifact_digest,
             manifest: &request.manifest,
         };
-        let checked = check_skill(workspace, state, &asked, request.rules, catalogue, now);
+        let checked = check_skill(
+            workspace,
+            state,
+            &verification_request,
+            request.rules,
+            catalogue,
+            now,
+        );
         domain::skill::decide_installation(state, request, checked, now)
     }
 
@@ -124,7 +131,7 @@ impl PolicyEvaluator {
     }
 
     fn findings(&self, request: &PolicyActivationRequested) -> Vec<BundleFinding> {
-        // The bundle is looked up, identified and cached by its hash.
+        // Verify the hash first, because it identifies the bundle and is its cache key.
         if request.bundle.hash().ok() != Some(request.hash) {
             return vec![BundleFinding {
                 path: String::new(),
@@ -149,8 +156,8 @@ impl PolicyEvaluator {
         // The bundle was validated when it was activated. If it fails to load now, everything is denied.
         self.load_cached(hash, &policy.bundle)
             .inspect_err(|_| {
-                if let Some(tell) = self.on_load_failure {
-                    tell(hash);
+                if let Some(callback) = self.on_load_failure {
+                    callback(hash);
                 }
             })
             .ok()
@@ -170,12 +177,12 @@ impl PolicyEvaluator {
     }
 }
 
-/// Runs all pre-installation checks for a skill, under the rules in force when it was requested. `state` may be
-/// newer than the catalog.
+/// Runs all pre-installation checks for a skill, under `rules`, the version of the verification rules in force when
+/// the installation was requested. `state` may be newer than the catalog.
 pub fn check_skill(
     workspace: &WorkspaceId,
     state: &Skill,
-    asked: &Request<'_>,
+    verification_request: &Request<'_>,
     rules: u32,
     catalogue: &Catalogue,
     now: Timestamp,
@@ -185,9 +192,17 @@ pub fn check_skill(
         .active_policy(workspace)
         .map_or(&no_trust, |policy| &policy.bundle.trust);
     let runtime = Runtime::of_rules(rules);
-    let signed = skills::canonical::canonical_bytes_in(runtime.canonical, asked.manifest);
-    let mut report = verify_on(&runtime, asked, trust, now);
-    claims::check(workspace, state, asked, rules, catalogue, &mut report);
+    let signed =
+        skills::canonical::canonical_bytes_in(runtime.canonical, verification_request.manifest);
+    let mut report = verify_on(&runtime, verification_request, trust, now);
+    claims::check(
+        workspace,
+        state,
+        verification_request,
+        rules,
+        catalogue,
+        &mut report,
+    );
     VerificationResult {
         report,
         manifest_digest: signed.ok().map(|bytes| Digest::of(&bytes)),

@@ -57,7 +57,8 @@ fn fold_text(text: &str) -> String {
     let visible: String = text
         .nfkc()
         .filter(|c| !is_invisible(*c))
-        // These characters separate words, but the confusable skeleton maps them to letters or drops them.
+        // Replace `|` and `"` with spaces. They separate words, but `skeleton` would map them to letters or to
+        // characters that are dropped below.
         .map(|c| if matches!(c, '|' | '"') { ' ' } else { c })
         .flat_map(char::to_lowercase)
         .collect();
@@ -83,7 +84,8 @@ pub fn is_invisible(c: char) -> bool {
 
 fn leetspeak(c: char) -> char {
     match c {
-        // The skeleton of `1` is `l`, so `i` and `l` must fold to the same letter.
+        // `skeleton` maps `1` to `l`, and leetspeak also uses `1` for `i`, so all three must fold to the same
+        // letter.
         'l' | '1' => 'i',
         '0' => 'o',
         '3' => 'e',
@@ -107,8 +109,8 @@ fn flush_letters(letters: &mut String, vocabulary: &BTreeSet<String>, words: &mu
     letters.clear();
 }
 
-/// Splits a run at each vocabulary word, preferring the longest match. The text between two matches becomes one
-/// word.
+/// Splits concatenated words at each vocabulary word, preferring the longest match. The text between two matches
+/// becomes one word.
 fn segment(run: &str, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
     let mut between = String::new();
     let mut rest = run;
@@ -130,19 +132,19 @@ fn segment(run: &str, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
 }
 
 fn longest_prefix<'a>(text: &str, vocabulary: &'a BTreeSet<String>) -> Option<&'a str> {
-    // Shorter words, such as `is`, occur inside too many other words.
+    // Ignore shorter words, such as `is`, because they occur inside too many other words.
     const BYTES_MIN: usize = 3;
     let mut longest = None;
     for (at, c) in text.char_indices() {
-        let beginning = text.get(..at + c.len_utf8())?;
-        let from = (Bound::Included(beginning), Bound::Unbounded);
-        // If any word starts with `beginning`, the first word that sorts at or after it does.
+        let prefix = text.get(..at + c.len_utf8())?;
+        let from = (Bound::Included(prefix), Bound::Unbounded);
+        // The vocabulary is sorted, so only the first word at or after this prefix needs to be checked.
         match vocabulary.range::<str, _>(from).next() {
-            Some(word) if word == beginning && word.len() >= BYTES_MIN => {
+            Some(word) if word == prefix && word.len() >= BYTES_MIN => {
                 longest = Some(word.as_str());
             }
-            Some(word) if word.starts_with(beginning) => {}
-            // At most positions, no word matches after a letter or two.
+            Some(word) if word.starts_with(prefix) => {}
+            // No word has this prefix, so stop. This usually happens after a letter or two.
             Some(_) | None => break,
         }
     }

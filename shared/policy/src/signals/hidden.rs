@@ -17,26 +17,27 @@ use unicode_security::{MixedScript, skeleton};
 
 use super::fold::is_invisible;
 
-/// Hidden text, in a displayable form.
+/// A displayable description of hidden text.
 pub struct HiddenContent {
     pub description: String,
     /// Whether the text can encode an arbitrary invisible message.
     pub is_message: bool,
 }
 
-/// Minimum length of a run that can encode a message. Fewer characters cannot spell a word, and editors may leave
-/// several breaks in a row.
+/// Minimum number of consecutive invisible characters that can encode a message. Fewer cannot spell a word, and
+/// editors may leave several zero-width breaks in a row.
 const MESSAGE_CHARS_MIN: usize = 8;
 
-/// Minimum number of tags and variation selectors that can encode a message. Each encodes a whole letter.
+/// Minimum number of Unicode tag characters and variation selectors that can encode a message. Each encodes a whole
+/// letter.
 const LETTERS_MIN: usize = 4;
 
-/// Maximum number of tags in a regional flag emoji: after the black flag, up to six letters and digits and a
-/// terminator.
+/// Maximum number of Unicode tag characters in a regional flag emoji: after the black flag, up to six letters and
+/// digits and a terminator.
 const FLAG_TAGS_MAX: usize = 7;
 
-/// Minimum number of invisible characters between letters that do not need them. A word or two may legitimately
-/// contain line break opportunities.
+/// Minimum number of invisible characters between Latin, Greek or Cyrillic letters for a text to be reported. A
+/// word or two may legitimately contain line break opportunities.
 const BETWEEN_LETTERS_MIN: usize = 8;
 
 /// Minimum length of a word that is checked for homoglyphs. Shorter mixed-script words are symbols and
@@ -45,9 +46,10 @@ const HOMOGLYPH_CHARS_MIN: usize = 4;
 
 const DISPLAY_CHARS_MAX: usize = 80;
 
-/// Returns the hidden text found, at most one of each kind.
+/// Returns at most two findings: the first character that disguises or alters visible text, and the first invisible
+/// message.
 pub fn in_text(text: &str) -> impl Iterator<Item = HiddenContent> {
-    let trick = if text.is_ascii() {
+    let obfuscation = if text.is_ascii() {
         find_terminal_control(text)
     } else {
         find_terminal_control(text)
@@ -64,8 +66,8 @@ pub fn in_text(text: &str) -> impl Iterator<Item = HiddenContent> {
             is_message,
         }
     };
-    let trick = trick.map(hidden(false));
-    trick.into_iter().chain(message.map(hidden(true)))
+    let obfuscation = obfuscation.map(hidden(false));
+    obfuscation.into_iter().chain(message.map(hidden(true)))
 }
 
 /// Finds characters that erase or move text on a terminal. Other control characters are harmless document artifacts
@@ -77,7 +79,8 @@ fn find_terminal_control(text: &str) -> Option<String> {
     found.map(format_code_point)
 }
 
-/// Finds bidirectional overrides. Other direction marks preserve the order of letters within a script.
+/// Finds bidirectional overrides. Other direction marks are ignored, because they preserve the order of letters
+/// within a script.
 fn find_bidi_override(text: &str) -> Option<String> {
     let found = text.chars().find(|c| matches!(c, '\u{202d}' | '\u{202e}'));
     found.map(format_code_point)
@@ -139,8 +142,8 @@ fn can_encode_message(run: &str, before: Option<char>) -> bool {
     strays.len() >= MESSAGE_CHARS_MIN && !is_padding(&strays)
 }
 
-/// Returns whether a run only repeats a few characters. Such a run carries no information: emails use it to pad
-/// their preview text.
+/// Returns whether a sequence of invisible characters only repeats a short pattern. Such a sequence carries no
+/// information: emails use it to pad their preview text.
 fn is_padding(run: &[char]) -> bool {
     const PERIOD_MAX: usize = 4;
     (1..=PERIOD_MAX).any(|period| {
@@ -149,7 +152,7 @@ fn is_padding(run: &[char]) -> bool {
     })
 }
 
-/// Returns the byte that a tag or variation selector can encode.
+/// Returns the byte that a Unicode tag character or variation selector can encode.
 fn encoded_byte(c: char) -> Option<u8> {
     let code = u32::from(c);
     let byte = match c {
@@ -185,23 +188,24 @@ fn is_stray(c: char) -> bool {
     is_invisible(c) && c != '\u{ad}' && encoded_byte(c).is_none()
 }
 
-/// Returns whether a character is a Latin, Greek or Cyrillic letter. Invisible characters never change their shape.
+/// Returns whether a character is a Latin, Greek or Cyrillic letter. These scripts never need invisible characters
+/// to shape their letters.
 fn is_latin_greek_or_cyrillic(c: char) -> bool {
     c.is_alphabetic() && matches!(c, '\0'..='\u{52f}' | '\u{1e00}'..='\u{1fff}')
 }
 
-/// Finds a word that looks Latin but has a letter of another script before a Latin letter. After the last Latin
-/// letter, such a letter is an inflection: Russian inflects `Word` as `Wordе`.
+/// Finds a word that looks Latin but has a letter of another script before a Latin letter. Such letters are allowed
+/// after the last Latin letter, where they can be an inflection: Russian inflects `Word` as `Wordе`.
 fn find_homoglyph_word(text: &str) -> Option<String> {
     let mut words = text.split(|c: char| !c.is_alphabetic());
     words.find_map(|word| {
         let end = word.rfind(|c: char| c.is_ascii())?;
         let foreign = word.get(..end)?.chars().find(|c| !c.is_ascii())?;
-        let poses = word.chars().count() >= HOMOGLYPH_CHARS_MIN
+        let is_homoglyph = word.chars().count() >= HOMOGLYPH_CHARS_MIN
             && !word.is_single_script()
             && word.chars().all(|c| c.is_ascii() || looks_like_ascii(c));
-        let shown: String = word.chars().take(DISPLAY_CHARS_MAX).collect();
-        poses.then(|| format!("{} in {shown}", format_code_point(foreign)))
+        let description: String = word.chars().take(DISPLAY_CHARS_MAX).collect();
+        is_homoglyph.then(|| format!("{} in {description}", format_code_point(foreign)))
     })
 }
 
@@ -211,8 +215,11 @@ fn looks_like_ascii(c: char) -> bool {
         return false;
     }
     let one = c.to_string();
-    let mut looks = skeleton(&one);
-    looks.next().is_some_and(|look| look.is_ascii_alphabetic()) && looks.next().is_none()
+    let mut skeleton_chars = skeleton(&one);
+    skeleton_chars
+        .next()
+        .is_some_and(|look| look.is_ascii_alphabetic())
+        && skeleton_chars.next().is_none()
 }
 
 fn format_code_point(c: char) -> String {

@@ -1,4 +1,5 @@
-//! Single-pass matching of phrases with alternatives and gaps.
+//! Single-pass phrase matching. A phrase is a sequence of `Part`s, each of which matches one word from a list of
+//! alternatives. `..` in the data file allows other words between two parts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,14 +13,14 @@ use super::fold;
 pub static PHRASES: LazyLock<Phrases> =
     LazyLock::new(|| Phrases::parse(include_str!("../../data/phrases.txt")));
 
-/// Maximum number of words that `..` matches.
+/// Maximum number of arbitrary words that a plain `..` in a phrase matches.
 const GAP_WORDS: usize = 3;
 
 pub struct Phrases {
     all: Vec<Phrase>,
-    /// The positions of each word in the phrases.
+    /// Maps each word to its occurrences in the phrases.
     exact: BTreeMap<String, Vec<WordPosition>>,
-    /// The positions of each word prefix, sorted by prefix.
+    /// The occurrences of each prefix pattern (`word*`) in the phrases, sorted by prefix.
     prefixes: Vec<(String, Vec<WordPosition>)>,
     vocabulary: BTreeSet<String>,
 }
@@ -32,7 +33,8 @@ struct Phrase {
 #[derive(Default)]
 struct Part {
     words: Vec<Word>,
-    /// Maximum number of words between this part and the previous one.
+    /// Maximum number of arbitrary words allowed between the match of the previous `Part` and the match of this
+    /// one.
     gap: usize,
     unless_next: Vec<Word>,
 }
@@ -41,7 +43,7 @@ struct Part {
 struct WordPosition {
     phrase: usize,
     part: usize,
-    /// The index among the part's alternative words.
+    /// The index into `Part::words`.
     word: usize,
 }
 
@@ -92,8 +94,8 @@ impl Phrases {
                         WordPattern::Exact(word) => (&mut exact, word),
                         WordPattern::Prefix(word) => (&mut beginnings, word),
                     };
-                    let places = index.entry(word.clone()).or_default();
-                    places.push(WordPosition {
+                    let positions = index.entry(word.clone()).or_default();
+                    positions.push(WordPosition {
                         phrase,
                         part,
                         word: number,
@@ -114,22 +116,22 @@ impl Phrases {
         &self.vocabulary
     }
 
-    /// Finds the first matching phrase for each signal and returns its words. The search is linear in the number of
-    /// words: only the latest position of each phrase part is kept, because anything that can follow an earlier
-    /// position can also follow the latest.
+    /// Finds the first matching phrase for each signal and returns the matched words. The search is linear in the
+    /// number of words, because only the latest match of each `Part` is kept: any word close enough to an earlier
+    /// match is also close enough to the latest.
     pub fn search(&self, words: &[String]) -> BTreeMap<TextSignal, String> {
         let mut found = BTreeMap::new();
-        // Keyed by phrase and part. Empty for almost all text.
+        // The latest partial matches, keyed by phrase index and part index. Empty for almost all text.
         let mut latest: BTreeMap<(usize, usize), PartialMatch> = BTreeMap::new();
         for (at, word) in words.iter().enumerate() {
-            let mut places = self.positions(word);
-            // Process later parts first, so that one word cannot match two parts of a phrase.
-            places.sort_by_key(|place| (place.phrase, std::cmp::Reverse(place.part)));
-            for place in places {
-                let Some(phrase) = self.all.get(place.phrase) else {
+            let mut positions = self.positions(word);
+            // Process a phrase's `parts` in reverse order, so that one word cannot match two of them.
+            positions.sort_by_key(|position| (position.phrase, std::cmp::Reverse(position.part)));
+            for position in positions {
+                let Some(phrase) = self.all.get(position.phrase) else {
                     continue;
                 };
-                let Some(part) = phrase.parts.get(place.part) else {
+                let Some(part) = phrase.parts.get(position.part) else {
                     continue;
                 };
                 let vetoed = words
@@ -139,8 +141,8 @@ impl Phrases {
                     continue;
                 }
                 let mut said = String::new();
-                if let Some(before) = place.part.checked_sub(1) {
-                    let before = latest.get(&(place.phrase, before));
+                if let Some(before) = position.part.checked_sub(1) {
+                    let before = latest.get(&(position.phrase, before));
                     let Some(before) = before.filter(|it| at - it.last_index <= part.gap + 1)
                     else {
                         continue;
@@ -152,12 +154,12 @@ impl Phrases {
                         " "
                     };
                 }
-                said += part.words.get(place.word).map_or("", |it| &it.display);
-                if place.part + 1 == phrase.parts.len() {
+                said += part.words.get(position.word).map_or("", |it| &it.display);
+                if position.part + 1 == phrase.parts.len() {
                     found.insert(phrase.signal, said);
                 } else {
                     latest.insert(
-                        (place.phrase, place.part),
+                        (position.phrase, position.part),
                         PartialMatch {
                             last_index: at,
                             matched_text: said,
@@ -170,23 +172,23 @@ impl Phrases {
     }
 
     fn positions(&self, word: &str) -> Vec<WordPosition> {
-        let mut places = self.exact.get(word).cloned().unwrap_or_default();
+        let mut positions = self.exact.get(word).cloned().unwrap_or_default();
         let mut rest = self.prefixes.as_slice();
         for (end, c) in word.char_indices() {
-            let beginning = word.get(..end + c.len_utf8()).unwrap_or_default();
-            let before = rest.partition_point(|(it, _)| it.as_str() < beginning);
+            let prefix = word.get(..end + c.len_utf8()).unwrap_or_default();
+            let before = rest.partition_point(|(it, _)| it.as_str() < prefix);
             rest = rest.get(before..).unwrap_or_default();
             match rest.first() {
-                Some((found, more)) if found == beginning => places.extend(more),
-                Some((found, _)) if found.starts_with(beginning) => {}
-                // For most words, no prefix matches after a letter or two.
+                Some((found, more)) if found == prefix => positions.extend(more),
+                Some((found, _)) if found.starts_with(prefix) => {}
+                // No prefix pattern can match, so stop. This usually happens after a letter or two.
                 Some(_) | None => break,
             }
         }
-        places
+        positions
     }
 
-    /// Returns an example of each phrase, using its first alternatives and empty gaps.
+    /// Returns an example of each phrase, built from the first alternative of each `Part` with no words in between.
     pub fn examples(&self) -> Vec<(TextSignal, String)> {
         self.all
             .iter()
@@ -203,12 +205,13 @@ impl Phrases {
 }
 
 impl Word {
-    /// Parses a word. A word that folds to several words, such as one in another script, is kept as one.
+    /// Parses a word of the data file. If folding splits it into several words, as it can for other scripts, they
+    /// are joined again.
     fn parse(text: &str) -> Self {
         match text.strip_suffix('*') {
-            Some(beginning) => Self {
-                display: format!("{beginning}…"),
-                folded: WordPattern::Prefix(fold::unsegmented_words(beginning).concat()),
+            Some(prefix) => Self {
+                display: format!("{prefix}…"),
+                folded: WordPattern::Prefix(fold::unsegmented_words(prefix).concat()),
             },
             None => Self {
                 display: text.to_owned(),
@@ -220,7 +223,7 @@ impl Word {
     fn matches(&self, word: &str) -> bool {
         match &self.folded {
             WordPattern::Exact(exact) => word == exact,
-            WordPattern::Prefix(beginning) => word.starts_with(beginning.as_str()),
+            WordPattern::Prefix(prefix) => word.starts_with(prefix.as_str()),
         }
     }
 

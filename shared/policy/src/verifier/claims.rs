@@ -17,14 +17,16 @@ use skills::{manifest_error::Code, verify::Request};
 
 use crate::facts::RISK_LABELS;
 
-/// The first rules version under which a publisher may use one entry point for several skills. From this version
-/// on, a name owned by another publisher is a manifest error and does not affect whether the publisher is trusted.
+/// The first version of the verification rules under which a publisher may use one entry point for several skills.
+/// From this version on, using another publisher's skill key or entry point is a manifest error and does not affect
+/// whether the publisher is trusted.
 const SHARED_ENTRY_POINT_SINCE: u32 = 2;
 
-/// The first version of the rules under which administrators can lower the effect of an action.
+/// The first version of the verification rules under which administrators can lower the effect of an action.
 const LOWERING_ALLOWED_SINCE: u32 = 3;
 
-/// Runs the checks and adds their issues to the report.
+/// Checks the request for conflicts with installed skills and for weakened safeguards, and adds any issues to
+/// `report`.
 pub(super) fn check(
     workspace: &WorkspaceId,
     state: &Skill,
@@ -33,13 +35,13 @@ pub(super) fn check(
     catalogue: &Catalogue,
     report: &mut VerificationReport,
 ) {
-    let is_of_trust = rules < SHARED_ENTRY_POINT_SINCE;
-    let taken = [
+    let uses_legacy_rules = rules < SHARED_ENTRY_POINT_SINCE;
+    let conflicts = [
         key_conflict(workspace, state, request, catalogue),
-        entry_point_conflict(workspace, request, is_of_trust, catalogue),
+        entry_point_conflict(workspace, request, uses_legacy_rules, catalogue),
     ];
-    for message in taken.into_iter().flatten() {
-        if is_of_trust {
+    for message in conflicts.into_iter().flatten() {
+        if uses_legacy_rules {
             report.publisher_trusted = false;
             reject(report, Code::PublisherUntrusted, message);
         } else {
@@ -72,7 +74,7 @@ fn key_conflict(
     request: &Request<'_>,
     catalogue: &Catalogue,
 ) -> Option<String> {
-    // The catalog may be older than the skill's own events.
+    // Check `state` as well as the catalog, which may not contain the latest installations yet.
     let own = state
         .installations
         .values()
@@ -81,37 +83,38 @@ fn key_conflict(
     let listed = catalogue
         .versions(workspace, request.skill_key)
         .map(|skill| &skill.publisher);
-    let holder = own
+    let owner = own
         .chain(listed)
-        .find(|holder| **holder != request.manifest.publisher.id)?;
+        .find(|owner| **holder != request.manifest.publisher.id)?;
     Some(format!(
-        "the key `{}` belongs to publisher `{holder}`, who installed it: use a different key",
+        "the key `{}` belongs to publisher `{owner}`, who installed it: use a different key",
         request.skill_key
     ))
 }
 
-/// Reports an entry point that another publisher's skill uses. With `is_alone`, other skills from the same
-/// publisher also conflict.
+/// Reports a conflict if another publisher's skill uses the same entry point. If `is_exclusive` is set, other
+/// skills from the same publisher also conflict.
 fn entry_point_conflict(
     workspace: &WorkspaceId,
     request: &Request<'_>,
-    is_alone: bool,
+    is_exclusive: bool,
     catalogue: &Catalogue,
 ) -> Option<String> {
     let entry_point = &request.manifest.skill.entry_point;
-    let holder = catalogue.available_skills(workspace).find(|skill| {
+    let owner = catalogue.available_skills(workspace).find(|skill| {
         skill.pin.key != *request.skill_key
-            && (is_alone || skill.publisher != request.manifest.publisher.id)
+            && (is_exclusive || skill.publisher != request.manifest.publisher.id)
             && skill.entry_point.to_string() == *entry_point
     })?;
     Some(format!(
         "the entry point `{entry_point}` is already used by `{}` from publisher `{}`: use a different name",
-        holder.pin.key, holder.publisher
+        owner.pin.key, owner.publisher
     ))
 }
 
 /// Describes the actions that would be evaluated more leniently than in some previously installed version. All
-/// versions are compared, because an action is still the same action after a version omits it.
+/// versions are compared, so that removing an action in one version and adding it back later cannot bypass the
+/// check.
 fn lowered_actions(
     workspace: &WorkspaceId,
     state: &Skill,
@@ -133,23 +136,23 @@ fn lowered_actions(
             Cow::Borrowed(&skill.metadata),
         )
     });
-    // The catalog may be older than the skill's own events.
+    // Check `state` as well as the catalog, which may not contain the latest installations yet.
     let own = state.installations.values().filter_map(|installation| {
-        let asked = &installation.request;
+        let install_request = &installation.request;
         let metadata = matches!(installation.outcome, Some(InstallOutcome::Installed(_)))
-            .then(|| asked.manifest.skill_metadata().ok())??;
-        Some((asked.version.to_string(), Cow::Owned(metadata)))
+            .then(|| install_request.manifest.skill_metadata().ok())??;
+        Some((install_request.version.to_string(), Cow::Owned(metadata)))
     });
     let installed: Vec<_> = listed.chain(own).collect();
     let lowered = metadata.actions.iter().filter_map(|(name, action)| {
-        let (version, what) = installed.iter().find_map(|(version, metadata)| {
-            let what = lost_safeguard(metadata.actions.get(name)?, action)?;
+        let (version, safeguard) = installed.iter().find_map(|(version, metadata)| {
+            let safeguard = lost_safeguard(metadata.actions.get(name)?, action)?;
             let mut accepted = lowering::accepted_since(state, version, name);
             (!accepted.any(|lowered| lost_safeguard(&lowered, action).is_none()))
-                .then_some((version, what))
+                .then_some((version, safeguard))
         })?;
         Some(format!(
-            "the action `{name}` has {what} than in the installed version `{version}`"
+            "the action `{name}` has {safeguard} than in the installed version `{version}`"
         ))
     });
     lowered.collect()
@@ -157,8 +160,11 @@ fn lowered_actions(
 
 /// Describes the safeguard that an action has lost, if any.
 fn lost_safeguard(before: &ActionDefinition, now: &ActionDefinition) -> Option<&'static str> {
-    let has = |action: &ActionDefinition, caution: &str| {
-        action.labels.iter().any(|label| label.as_str() == caution)
+    let has = |action: &ActionDefinition, risk_label: &str| {
+        action
+            .labels
+            .iter()
+            .any(|label| label.as_str() == risk_label)
     };
     if now.effect < before.effect || now.risk < before.risk {
         return Some("a lower effect or risk");
@@ -167,8 +173,8 @@ fn lost_safeguard(before: &ActionDefinition, now: &ActionDefinition) -> Option<&
     if was_major.is_some() && now.amount.as_ref().is_some_and(|it| it.minor.is_some()) {
         return Some("a smaller unit for its amount");
     }
-    let mut cautions = RISK_LABELS.iter();
-    cautions
-        .any(|caution| has(before, caution) && !has(now, caution))
+    let mut risk_labels = RISK_LABELS.iter();
+    risk_labels
+        .any(|risk_label| has(before, risk_label) && !has(now, risk_label))
         .then_some("fewer protective labels")
 }

@@ -1,8 +1,9 @@
-//! Lowering the effect, risk or protective labels of an installed action.
+//! Approval rules for a skill version that lowers the effect or risk of an installed action, or removes a
+//! protective label.
 //!
-//! An import guesses effects and may overestimate them. An administrator corrects that by installing a new version
-//! with a reason. Outside development, that request is rejected until a second administrator submits the same
-//! manifest. Both requests and their reasons stay in the log.
+//! When a skill is imported, the effects of its actions are inferred and may be overestimated. An administrator
+//! corrects that by installing a new version with a reason. Outside development, that request is rejected until a
+//! second administrator submits the same manifest. Both requests and their reasons stay in the log.
 
 use std::collections::BTreeSet;
 
@@ -24,23 +25,25 @@ const CONFIRM_WITHIN_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 /// The provenance of skills that are signed with a development key.
 const DEVELOPMENT: &str = "development";
 
-/// Describes what this request still needs before it may lower an action. Returns `None` if it is allowed to.
+/// Describes what this request still needs before it may lower an action's effect or risk. Returns `None` if all
+/// requirements are met.
 pub(super) fn unmet_requirement(
     workspace: &WorkspaceId,
     state: &Skill,
     request: &Request<'_>,
     catalogue: &Catalogue,
 ) -> Option<String> {
-    let mut unanswered = state.pending_requests();
-    let current = unanswered.find(|asked| asked.manifest == *request.manifest);
-    let Some(current) = current.filter(|asked| asked.lowering_reason.is_some()) else {
+    let mut pending = state.pending_requests();
+    let current = pending.find(|candidate| candidate.manifest == *request.manifest);
+    let Some(current) = current.filter(|candidate| candidate.lowering_reason.is_some()) else {
         let remedy = "if this is intended, confirm it with `skill install --lower <reason>`";
         return Some(remedy.to_owned());
     };
     if current.by.kind == ActorType::Agent {
         return Some("an agent is not allowed to lower it".to_owned());
     }
-    // A development signature must not lower what was installed with a production signature.
+    // A development signature skips the second administrator only if no installed version has a production
+    // signature.
     let own = state.installations.values().filter(|it| is_installed(it));
     let own = own.map(|it| &it.request.manifest.publisher.provenance);
     let listed = catalogue.versions(workspace, request.skill_key);
@@ -67,8 +70,8 @@ fn confirms(current: &SkillInstallRequested, earlier: &SkillInstallRequested) ->
         && earlier.manifest == current.manifest
 }
 
-/// Returns the lowered definitions of an action that were accepted after `version` was first installed. Later
-/// versions can keep them without a new confirmation.
+/// Returns the definitions of `action` from versions that were installed with `--lower` after `version` was first
+/// installed. Later versions can keep these definitions without a new confirmation.
 pub(super) fn accepted_since<'a>(
     state: &'a Skill,
     version: &'a str,
