@@ -15,22 +15,22 @@ use journal::{
     history::{LoadError, ReadConsistency, check_after},
 };
 
-/// The fold of one aggregate's events.
+/// State that is rebuilt by applying one aggregate's events in order (a fold).
 pub trait Aggregate: Sized + Send {
-    /// The number of most recent events that suffice to restore the state, if that does not depend on the length of
-    /// the history.
+    /// If set, the state can be restored from this many of the most recent events, however long the history is.
     const RESTORED_FROM_LAST: Option<usize> = None;
 
     fn empty() -> Self;
     #[must_use]
     fn evolve(self, recorded: &RecordedEvent) -> Self;
     fn head(&self) -> Option<&Head>;
-    /// Returns why the history is corrupt, if it is. No events may be appended to a corrupt history.
+    /// Returns a description of the corruption, or `None` if the history is valid. No events may be appended to a
+    /// corrupt history.
     fn corruption(&self) -> Option<String> {
         None
     }
 
-    /// Returns the latest catalog position that any of the aggregate's events was decided against.
+    /// Returns the highest catalog sequence that was used to decide any of the aggregate's events.
     fn catalogue(&self) -> u64 {
         0
     }
@@ -183,8 +183,8 @@ impl Aggregate for Notices {
     }
 }
 
-/// Loads the fold up to at least `version`. Reads from the leader if the nearest replica has not reached that
-/// version, or if `version` is 0.
+/// Loads the aggregate's state up to at least `version`. Reads from the stream leader if the nearest replica has
+/// not reached that version, or if `version` is 0.
 pub async fn load<A: Aggregate>(
     journal: &dyn Journal,
     aggregate: &AggregateId,
@@ -199,8 +199,8 @@ pub async fn load<A: Aggregate>(
     Ok(loaded)
 }
 
-/// Loads the fold up to a delivered event. Only the preceding events are read, because the caller already has the
-/// event itself.
+/// Loads the aggregate's state up to and including `event`. Only the preceding events are read, because the caller
+/// already has `event` itself.
 pub async fn load_up_to<A: Aggregate>(
     journal: &dyn Journal,
     aggregate: &AggregateId,
@@ -219,7 +219,7 @@ pub fn is_successor(head: Option<&Head>, event: &RecordedEvent) -> bool {
     head.is_some() && check_after(head, [event]).is_ok()
 }
 
-/// Loads the fold up to the leader's last event of the aggregate.
+/// Loads the aggregate's latest state from the stream leader.
 pub async fn load_confirmed<A: Aggregate>(
     journal: &dyn Journal,
     aggregate: &AggregateId,
@@ -278,8 +278,8 @@ pub(crate) fn fold<A: Aggregate>(events: &[(Position, RecordedEvent)]) -> Result
     })
 }
 
-/// Fails if the state has not reached `version`. A delivered event is always stored, so this means that the leader
-/// is lagging.
+/// Fails if `state` has not reached `version`. The broker delivers only events that are stored, so a missing
+/// version means that the stream leader is lagging.
 pub(crate) fn check_reached<A: Aggregate>(
     state: &A,
     aggregate: &AggregateId,

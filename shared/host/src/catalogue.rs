@@ -1,5 +1,5 @@
-//! The fold of the catalog stream. It is kept in memory and confirmed with the stream's leader before every
-//! decision that uses it.
+//! An in-memory copy of the catalog, built from the catalog stream. Before every decision that uses the copy, it is
+//! confirmed: brought up to the last sequence that the stream leader reports.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ struct State {
     epoch: u64,
 }
 
-/// The catalog up to the leader's last sequence, as of a confirmation that started at `begun`.
+/// A catalog that includes every event that the stream leader had at the time `started`.
 #[derive(Debug, Clone)]
 pub struct ConfirmedCatalogue {
     pub catalogue: Arc<Catalogue>,
@@ -87,8 +87,8 @@ impl Follower {
         }
     }
 
-    /// Returns the catalog as of a confirmation that started after `earliest`. It extends at least to position
-    /// `at_least`, which a leader had reached by then.
+    /// Returns a catalog that was confirmed with the stream leader after `earliest`. Fails if the catalog ends
+    /// before `at_least`, a sequence that an earlier decision used.
     ///
     /// Concurrent callers share one confirmation, including its failure. With separate attempts, each caller would
     /// have to wait for all the others.
@@ -99,30 +99,30 @@ impl Follower {
     ) -> Result<ConfirmedCatalogue, FollowError> {
         let mut state = self.state.lock().await;
         let epoch = self.journal.epoch();
-        if let Some(begun) = state.confirmed
-            && begun > earliest
+        if let Some(started_at) = state.confirmed
+            && started_at > earliest
             && state.catalogue.sequence() >= at_least
             && state.epoch == epoch
         {
             let catalogue = Arc::clone(&state.catalogue);
             return Ok(ConfirmedCatalogue {
                 catalogue,
-                started: begun,
+                started: started_at,
             });
         }
-        if let Some((begun, error)) = &state.failed
-            && *begun > earliest
+        if let Some((started_at, error)) = &state.failed
+            && *started_at > earliest
         {
             return Err(error.duplicate());
         }
-        let begun = Instant::now();
+        let started_at = Instant::now();
         match self.confirm(&mut state.catalogue).await {
             Ok(()) => {
-                state.confirmed = Some(begun);
+                state.confirmed = Some(started_at);
                 state.epoch = epoch;
                 let end = state.catalogue.sequence();
                 if end < at_least {
-                    // This happens when a leader has been replaced but does not know it yet.
+                    // The response came from a former leader that has not yet detected its replacement.
                     let behind = format!(
                         "the catalog ends at sequence {end}, but an earlier decision used sequence {at_least}"
                     );
@@ -131,17 +131,17 @@ impl Follower {
                 let catalogue = Arc::clone(&state.catalogue);
                 Ok(ConfirmedCatalogue {
                     catalogue,
-                    started: begun,
+                    started: started_at,
                 })
             }
             Err(error) => {
-                state.failed = Some((begun, error.duplicate()));
+                state.failed = Some((started_at, error.duplicate()));
                 Err(error)
             }
         }
     }
 
-    /// Returns only the catalog from [`Self::confirm_since`].
+    /// Like [`Self::confirm_since`], but returns the catalog without the time of its confirmation.
     pub async fn catalogue_since(&self, earliest: Instant) -> Result<Arc<Catalogue>, FollowError> {
         Ok(self.confirm_since(earliest, 0).await?.catalogue)
     }

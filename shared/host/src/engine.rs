@@ -53,13 +53,13 @@ pub async fn run(
     let mut consumers = JoinSet::new();
     for (purpose, deliveries) in consume_all(&host, specs).await? {
         let consumption = &host.metrics.consumption;
-        let counted = consumption.consumer(purpose, deliveries.outstanding_counter());
+        let metrics = consumption.consumer(purpose, deliveries.outstanding_counter());
         let handler = Arc::clone(&handler);
-        consumers.spawn(consume(Arc::clone(&host), deliveries, counted, handler));
+        consumers.spawn(consume(Arc::clone(&host), deliveries, metrics, handler));
     }
-    while let Some(ended) = consumers.join_next().await {
+    while let Some(joined) = consumers.join_next().await {
         // A panic in one consumer stops the whole service so that it restarts in a clean state.
-        match ended {
+        match joined {
             Ok(result) => result?,
             Err(error) => return Err(journal::Unavailable::new("consume", error)),
         }
@@ -73,40 +73,40 @@ pub async fn consume_all(
     host: &Host,
     specs: impl IntoIterator<Item = ConsumerSpec>,
 ) -> Result<Vec<(Purpose, Box<dyn Deliveries>)>, journal::Unavailable> {
-    let made = specs.into_iter().map(async |spec| {
+    let consumers = specs.into_iter().map(async |spec| {
         let purpose = spec.purpose;
         let deliveries = host.journal.consume(spec.ack_wait(host.ack_wait)).await?;
         Ok((purpose, deliveries))
     });
-    try_join_all(made).await
+    try_join_all(consumers).await
 }
 
 async fn consume(
     host: Arc<Host>,
     mut deliveries: Box<dyn Deliveries>,
-    counted: Consumer,
+    metrics: Consumer,
     handler: Arc<dyn MessageHandler>,
 ) -> Result<(), journal::Unavailable> {
-    let mut working: JoinSet<()> = JoinSet::new();
+    let mut tasks: JoinSet<()> = JoinSet::new();
     loop {
-        let full = working.len() >= CONCURRENT_MAX;
+        let full = tasks.len() >= CONCURRENT_MAX;
         // `biased` polls the branches in a fixed order, which keeps simulations deterministic.
         let delivery = tokio::select! {
             biased;
             () = host.shutdown.cancelled() => break,
-            Some(ended) = working.join_next() => match ended {
+            Some(joined) = tasks.join_next() => match joined {
                 Ok(()) => continue,
                 // A panic stops the whole service so that it restarts in a clean state.
                 Err(error) => return Err(journal::Unavailable::new("continue", error)),
             },
             delivery = deliveries.next(), if !full => delivery,
         };
-        counted.record_delivery(&delivery);
+        metrics.record_delivery(&delivery);
         let span = logging::message_span(&delivery.message);
         let work = process_delivery(Arc::clone(&host), delivery, Arc::clone(&handler));
-        working.spawn(work.instrument(span));
+        tasks.spawn(work.instrument(span));
     }
-    working.shutdown().await;
+    tasks.shutdown().await;
     deliveries.stop().await
 }
 
@@ -140,7 +140,7 @@ async fn handle(
     received: Instant,
 ) -> Result<(), ProcessingError> {
     match Wake::of(&delivery.message, delivery.epoch) {
-        // A resolved incident that does not concern an execution triggers nothing.
+        // Resolving an incident requires no processing unless the incident concerns an execution.
         Some(wake) if wake.aggregate.kind() == AggregateKind::Incident => Ok(()),
         Some(wake) => handler.handle(host, wake, received).await,
         None => Err(classify_unreadable(&delivery.message)),
@@ -214,8 +214,8 @@ where
     if let Some(event) = &wake.event {
         tracked.accept_delivered(host, event, wake.epoch, received);
     }
-    // Load the fold and confirm the catalog concurrently. The loop below requests the catalog again and gets the
-    // cached confirmation.
+    // Load the aggregate and confirm the catalog concurrently. The loop below requests the catalog again and gets
+    // the cached confirmation.
     let catalogue = host.catalogue.confirm_since(received, 0);
     let (read, _) = join(tracked.refresh(host, aggregate, wake.version), catalogue).await;
     read?;
@@ -224,7 +224,7 @@ where
     }
     let mut since = earliest_confirmation(&tracked.state, wake, received);
     let mut appended = false;
-    let mut asking = TurnRequest::new(host, aggregate);
+    let mut turn_request = TurnRequest::new(host, aggregate);
     'decide: loop {
         let state = &tracked.state;
         if let Some(cause) = state.corruption() {
@@ -254,7 +254,7 @@ where
                     appended = true;
                 }
                 Err(WriteError::Conflict { .. }) => {
-                    asking.request().await;
+                    turn_request.request().await;
                     tracked.refresh(host, aggregate, wake.version).await?;
                     since = earliest_confirmation(&tracked.state, wake, received);
                     continue 'decide;
@@ -263,7 +263,7 @@ where
             }
         }
     }
-    asking.finish().await;
+    turn_request.finish().await;
     let outcome = if appended {
         Outcome::Appended
     } else {
@@ -278,11 +278,11 @@ where
     Ok(())
 }
 
-/// Returns the time after which the catalog must have been confirmed for a decision.
+/// Returns how recent the catalog confirmation must be for a decision.
 ///
-/// This is usually when the message was received. If the fold contains newer events, it is the current time,
-/// because one of them may be what requires the decision, and the catalog must be confirmed after that event was
-/// stored.
+/// Usually, any confirmation after `received` is sufficient. If `state` contains events newer than the message,
+/// returns the current time instead: one of those events may require the decision, and the catalog must be
+/// confirmed after that event was stored.
 fn earliest_confirmation<A: Aggregate>(state: &A, wake: &Wake, received: Instant) -> Instant {
     if state.version() > wake.version {
         Instant::now()
@@ -291,11 +291,11 @@ fn earliest_confirmation<A: Aggregate>(state: &A, wake: &Wake, received: Instant
     }
 }
 
-/// Returns the trace context of the request that triggered the aggregate.
+/// Returns the `traceparent` and `tracestate` of the event in `wake`, if there is one.
 fn trace_context(wake: &Wake) -> (Option<&str>, Option<&str>) {
-    let asked = wake.event.as_ref().map(|event| &event.attributes);
+    let attributes = wake.event.as_ref().map(|event| &event.attributes);
     (
-        asked.and_then(|asked| asked.traceparent.as_deref()),
-        asked.and_then(|asked| asked.tracestate.as_deref()),
+        attributes.and_then(|attributes| attributes.traceparent.as_deref()),
+        attributes.and_then(|attributes| attributes.tracestate.as_deref()),
     )
 }

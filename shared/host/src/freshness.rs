@@ -1,8 +1,8 @@
-//! How old a state can be while the broker's optimistic concurrency check still protects appends to it.
+//! Limits how old a loaded aggregate state may be when an event is appended to it.
 //!
-//! The broker rejects an event if its version is already taken. That check is unreliable in two cases: the versions
-//! after an old state may have been archived and purged, and after a reconnection the last known events may have
-//! been lost.
+//! The broker's optimistic concurrency check rejects an event if its version already exists. The check can miss a
+//! conflict in two cases: newer versions may have been archived and purged since the state was loaded, and after a
+//! reconnection the broker may have lost the last events of the state.
 
 use std::time::Duration;
 
@@ -15,8 +15,8 @@ use tokio::time::Instant;
 /// the append itself.
 pub const FOLD_AGE_MAX: Duration = Duration::from_mins(4);
 
-/// Returns [`FOLD_AGE_MAX`], reduced to at most half of a shorter live window. The result is at least one second,
-/// so that a state is not stale as soon as it is loaded.
+/// Returns [`FOLD_AGE_MAX`] or half of `live.age()`, whichever is shorter. The result is at least one second, so
+/// that a state is not stale as soon as it is loaded.
 pub fn fold_age_max(live: LiveWindow) -> Duration {
     const LEAST: Duration = Duration::from_secs(1);
     FOLD_AGE_MAX.min(live.age() / 2).max(LEAST)
@@ -38,14 +38,15 @@ impl AsOf {
         }
     }
 
-    /// Returns `true` if the optimistic concurrency check protects an append to the state.
+    /// Returns `true` if the state is at most `age_max` old and the connection was not lost since it was read. Only
+    /// then does the broker reliably detect a conflicting append.
     pub fn is_fresh(self, journal: &dyn Journal, age_max: Duration) -> bool {
         self.epoch == journal.epoch() && self.at.elapsed() <= age_max
     }
 }
 
-/// Returns `true` if no event after `event` can have been purged. An older event may have been queued, in this
-/// process or before reaching it, while other processes wrote.
+/// Returns `true` if `event` is so recent that none of its successors can have been purged. The check is needed
+/// because an event may wait in a queue for a long time while other processes append.
 pub(crate) fn is_recent(event: &RecordedEvent, now: Timestamp, age_max: Duration) -> bool {
     if event.subject.aggregate.kind().in_catalogue() {
         // Catalog events are never purged.

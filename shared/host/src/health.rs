@@ -1,7 +1,7 @@
 //! The reasons why a process is not ready.
 //!
-//! They are public, so they contain no workspace data: a [`UnreadyReason`] consists only of static text and log positions.
-//! The details are in the process's log output.
+//! The reasons are publicly visible, so they contain no workspace data: an [`UnreadyReason`] consists only of
+//! static text and log positions. The details are in the process's log output.
 
 use std::{
     collections::BTreeMap,
@@ -14,8 +14,8 @@ use contracts::position::{Position, Positions, StreamId};
 use journal::health::HealthError;
 use tokio::time::Instant;
 
-/// The time after which a reason expires unless it is reported again. A postponed message is retried sooner than
-/// this.
+/// The time after which a temporary reason expires unless it is reported again. Postponed messages are retried more
+/// often than this, so a persistent error remains visible.
 const REASON_TTL: Duration = Duration::from_secs(10);
 
 /// The reasons why a service is not ready, by topic. An empty map means that it is ready.
@@ -88,17 +88,17 @@ impl fmt::Display for UnreadyReason {
 }
 
 impl From<HealthError> for UnreadyReason {
-    fn from(fault: HealthError) -> Self {
-        match fault {
+    fn from(error: HealthError) -> Self {
+        match error {
             HealthError::Unreachable => Self::new("the broker is unreachable"),
             HealthError::Down(stream) => {
-                let said =
+                let message =
                     "a stream is unavailable: JetStream is disabled, or the stream has no leader";
-                Self::new(said).within(stream)
+                Self::new(message).within(stream)
             }
             HealthError::Full(stream) => {
-                let said = "a stream cannot store more messages: the broker's disk is full, or a limit was reached";
-                Self::new(said).within(Some(stream))
+                let message = "a stream cannot store more messages: the broker's disk is full, or a limit was reached";
+                Self::new(message).within(Some(stream))
             }
             HealthError::ConsumerMissing => {
                 Self::new("a consumer is missing and cannot be recreated yet")

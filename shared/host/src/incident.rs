@@ -56,7 +56,7 @@ pub async fn raise_unless(
     let mut incidents = Tracked::<Incidents>::unloaded(host);
     loop {
         incidents.refresh(host, &aggregate, 0).await?;
-        // Every retry detects the same failure again.
+        // Every retry detects the same failure, so avoid raising a duplicate incident.
         if is_known(&incidents.state) {
             return Ok(());
         }

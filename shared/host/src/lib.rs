@@ -4,12 +4,12 @@
 //!
 //! * [`process`]: state shared by the tasks of a running service
 //! * [`engine`]: the loop of the planner and verifier
-//! * [`tracked`]: a process's view of one aggregate, and appends to it
+//! * [`tracked`]: caches the state of one aggregate and appends events to it
 //! * [`freshness`]: how old a state may be when events are appended to it
 //! * [`aggregate`], [`write`]: folding an aggregate and writing its next events
-//! * [`catalogue`]: the catalog fold, confirmed with its leader
-//! * [`turn`]: writing to an execution that another process writes to continuously
-//! * [`wake`], [`processing_error`]: messages that trigger an aggregate, and errors in processing them
+//! * [`catalogue`]: an in-memory catalog, kept up to date with the stream leader
+//! * [`turn`]: asks the process that drives an execution to pause, so that another process can append
+//! * [`wake`], [`processing_error`]: messages that trigger processing of an aggregate, and errors in handling them
 //! * [`incident`]: failures that need an operator's attention
 //! * [`clock`], [`health`]: time, randomness and readiness
 //! * [`failpoint`]: points at which a test can kill the process

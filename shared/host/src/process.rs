@@ -26,7 +26,7 @@ pub struct Host {
     pub catalogue: Follower,
     pub health: Health,
     pub ack_wait: Duration,
-    /// The maximum age of a fold that events may be appended to.
+    /// The maximum age of a loaded aggregate state that events may be appended to.
     pub fold_age_max: Duration,
     pub shutdown: CancellationToken,
     /// The fatal error that is stopping the process, if any.
@@ -66,7 +66,7 @@ impl Host {
         self.ambient.now()
     }
 
-    /// Returns `true` if the optimistic concurrency check protects an append to a state.
+    /// Returns `true` if a state read at `as_of` is recent enough to append to. See [`AsOf::is_fresh`].
     pub fn is_fresh(&self, as_of: AsOf) -> bool {
         as_of.is_fresh(self.journal.as_ref(), self.fold_age_max)
     }

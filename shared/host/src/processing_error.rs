@@ -1,5 +1,5 @@
-//! Message processing errors and how each is handled. This is the only place that classifies errors as transient,
-//! newer or poison.
+//! Message processing errors and how each is handled. Only this module decides whether an error is transient,
+//! requires an upgrade, or is permanent (a poison message).
 
 use std::time::Duration;
 
@@ -30,8 +30,8 @@ use crate::{
 /// The redelivery delay after a transient error.
 pub const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// The delay for a postponed message. It is long enough that many such messages are cheap, and jittered so that
-/// they are not retried together.
+/// The minimum delay for a postponed message. It is long enough that many postponed messages cause little load.
+/// Jitter is added so that they are not all retried at once.
 const POSTPONE_MS_MIN: u64 = 1000;
 const POSTPONE_MS_JITTER: u64 = 4000;
 
@@ -162,7 +162,7 @@ pub enum ErrorAction {
     Postpone,
     /// Acknowledge them, because an incident now records the failure.
     Acknowledge,
-    /// Return them immediately, because this process is exiting.
+    /// Return the messages to the broker immediately, because this process is exiting.
     Return,
 }
 
@@ -212,26 +212,27 @@ impl ProcessingError {
     }
 }
 
-/// Acknowledges a processed message, and returns or postpones one that failed.
+/// Acknowledges the message if `outcome` is a success. Otherwise reports the error and applies the resulting
+/// [`ErrorAction`].
 pub async fn settle_delivery(
     host: &Host,
     delivery: &Delivery,
     outcome: Result<(), ProcessingError>,
 ) {
-    let remedy = match outcome {
+    let action = match outcome {
         Ok(()) => ErrorAction::Acknowledge,
         Err(trouble) => {
             let about = |code, cause| build_incident(&delivery.message, code, cause);
             trouble.report(host, about).await
         }
     };
-    let answered = match remedy {
+    let ack_result = match action {
         ErrorAction::Acknowledge => delivery.handle.ack().await,
         ErrorAction::Retry => delivery.handle.retry_later(RETRY_AFTER).await,
         ErrorAction::Postpone => postpone(host, delivery).await,
         ErrorAction::Return => delivery.handle.retry_later(Duration::ZERO).await,
     };
-    if let Err(error) = answered {
+    if let Err(error) = ack_result {
         // The broker will redeliver the message, which is harmless.
         tracing::debug!(
             reason = format_error_chain(&error),
@@ -244,9 +245,9 @@ pub async fn settle_delivery(
 /// identifies only its stream.
 pub fn report_newer(host: &Host, subject: &str) {
     let stream = host.journal.stream_count().stream_of_subject(subject);
-    let why = UnreadyReason::new("event from a newer version: upgrade required").within(stream);
+    let reason = UnreadyReason::new("event from a newer version: upgrade required").within(stream);
     // There may be thousands of such events, each retried repeatedly, so log only the first.
-    if host.health.unready_temporarily("upgrade", why) {
+    if host.health.unready_temporarily("upgrade", reason) {
         tracing::error!(subject, "event from a newer version: upgrade required");
     }
 }
@@ -266,10 +267,10 @@ pub async fn postpone(host: &Host, delivery: &Delivery) -> Result<(), journal::U
 
 /// Builds the timer that replaces a postponed message.
 ///
-/// It keeps the message's ID, so that attempts started under that ID can still be taken over. `due` is the
-/// message's timestamp. Resulting decisions are dated no earlier, even if this process's clock is wrong. If the
-/// message was itself a timer, its key is lost, and the process that next settles the aggregate schedules that
-/// timer again.
+/// The timer keeps the message's ID, so that attempts started under that ID can still be taken over. `due` is the
+/// message's timestamp. Decisions triggered by the timer are never dated before `due`, even if this process's clock
+/// is wrong. If the message was itself a timer, its key is lost, and the process that next handles the aggregate
+/// schedules the original timer again.
 pub fn build_postpone_timer(
     host: &Host,
     aggregate: &AggregateId,

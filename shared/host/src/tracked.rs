@@ -1,14 +1,14 @@
-//! A process's view of one aggregate, and appends to it. Every writer uses this module.
+//! Caches the state of one aggregate and appends events to it. Every writer uses this module.
 //!
 //! How fresh a state must be depends on the decision:
 //!
 //! * **A decision to append** is protected by the broker's optimistic concurrency check, which rejects an event if
 //!   its version is already taken. The check is unreliable only for versions that may have been purged, and after a
-//!   reconnection, when the last known events may have been lost. Nothing is appended to such a state. See
-//!   [`freshness`](crate::freshness).
-//! * **A decision to append nothing** has no such check. A service triggered by an event decides from a state that
-//!   includes that event, because later events will trigger it again. A request is served from the leader's state.
-//!   See [`Tracked::catch_up`].
+//!   reconnection, when the last known events may have been lost. In those cases the state is refreshed before any
+//!   append. See [`freshness`](crate::freshness).
+//! * **A decision to append nothing** has no such check. A service that handles an event only needs a state that
+//!   includes that event, because later events will trigger the service again. A request is served from the stream
+//!   leader's state. See [`Tracked::catch_up`].
 
 use contracts::{
     event::Event, position::Position, record::RecordedEvent, subject::AggregateId, time::Timestamp,
@@ -23,7 +23,7 @@ use crate::{
     write::{SealedEvent, WriteError, WriteOutcome, Writer},
 };
 
-/// How far a state can be trusted.
+/// Whether the cached state can be used for a decision, or must be read first.
 #[derive(Debug, Clone, Copy)]
 enum Trust {
     /// Nothing has been read yet. The first read may use any replica that has the triggering event.
@@ -43,13 +43,14 @@ pub enum LoadedEvents {
     FullHistory(Vec<(Position, RecordedEvent)>),
 }
 
-/// The fold of one aggregate's events, and how far it can be trusted.
+/// The cached state of one aggregate, and whether it is up to date.
 #[derive(Debug, Clone)]
 pub struct Tracked<A> {
     pub state: A,
     as_of: AsOf,
     trust: Trust,
-    /// An event that was delivered before anything was read.
+    /// An event that the broker delivered before the state was first loaded. The load then reads only the preceding
+    /// events.
     delivered: Option<RecordedEvent>,
 }
 
@@ -123,7 +124,7 @@ impl<A: Aggregate> Tracked<A> {
         }
     }
 
-    /// Brings the state up to date if it may be behind `version` or behind the leader.
+    /// Brings the state up to date if it may be older than `version` or than the stream leader's state.
     pub async fn refresh(
         &mut self,
         host: &Host,
@@ -158,8 +159,8 @@ impl<A: Aggregate> Tracked<A> {
         Ok(())
     }
 
-    /// Loads and returns the whole history. Returns no events for an aggregate that is restored from its most
-    /// recent events.
+    /// Reloads the state and returns the whole history. The returned list is empty if the aggregate type sets
+    /// `RESTORED_FROM_LAST`.
     pub async fn load(
         &mut self,
         host: &Host,
@@ -232,8 +233,8 @@ impl<A: Aggregate> Tracked<A> {
         appended
     }
 
-    /// Stores the events of one decision, each chained to its predecessor. Returns those known to be stored, which
-    /// may be only a prefix. The rest must be decided again.
+    /// Stores the events of one decision, each hash-chained to its predecessor. Returns the events known to be
+    /// stored. If that is only a prefix, the caller must run the decider again.
     pub async fn append_all(
         &mut self,
         writer: &Writer<'_>,

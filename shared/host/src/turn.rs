@@ -1,4 +1,5 @@
-//! Requests a turn on an execution that another process writes to continuously.
+//! Prevents writer starvation on a busy execution. A writer requests a *turn*: a short pause in the appends of the
+//! process that drives the execution, during which the writer can append without a conflict.
 
 use contracts::subject::{AggregateId, AggregateKind};
 use journal::format_error_chain;
@@ -6,7 +7,8 @@ use journal::turn::{Turn, TurnState};
 
 use crate::process::Host;
 
-/// A writer's request for a turn. It is sent only after a write conflict and costs nothing before then.
+/// A request that the process driving an execution pause, so that this writer can append. Nothing is sent until a
+/// write conflict occurs.
 pub struct TurnRequest<'a> {
     host: &'a Host,
     aggregate: &'a AggregateId,
@@ -27,7 +29,7 @@ impl<'a> TurnRequest<'a> {
     }
 
     /// Requests that the process driving the execution pause its writes. Call this after each conflict, because the
-    /// previous turn may have expired.
+    /// previous pause may have expired.
     pub async fn request(&mut self) {
         // Only executions have a driving process.
         if self.aggregate.kind() == AggregateKind::Execution {
@@ -36,7 +38,7 @@ impl<'a> TurnRequest<'a> {
         }
     }
 
-    /// Ends the turn so that other writers resume immediately.
+    /// Announces that this writer has finished, so that paused writers resume immediately.
     pub async fn finish(self) {
         if self.is_requested {
             self.announce(TurnState::Finished).await;
@@ -50,7 +52,8 @@ impl<'a> TurnRequest<'a> {
             state,
         };
         if let Err(error) = self.host.journal.announce_turn(&turn).await {
-            // Turns are advisory. Every append has a concurrency check regardless.
+            // The announcement is only an optimization, so a failure is harmless. Every append still has a
+            // concurrency check.
             tracing::debug!(reason = format_error_chain(&error), aggregate = %self.aggregate, "cannot announce a turn");
         }
     }

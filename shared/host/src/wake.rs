@@ -15,7 +15,7 @@ use telemetry::trace::event_span::Parent;
 pub struct Wake {
     pub aggregate: AggregateId,
     pub id: EventId,
-    /// The version that the fold must reach before deciding.
+    /// The version up to which the aggregate must be loaded before the decider runs.
     pub version: u64,
     /// When the event was stored or the timer was due.
     pub time: Timestamp,
@@ -23,8 +23,8 @@ pub struct Wake {
     pub timer: Option<String>,
     /// The event itself, if the message carries one.
     pub event: Option<RecordedEvent>,
-    /// The [`journal::Journal::epoch`] of the connection that delivered the message. In a later epoch the event may
-    /// have been lost.
+    /// The [`journal::Journal::epoch`] of the connection that delivered the message. If the epoch has changed
+    /// since, the broker may have lost the event.
     pub epoch: u64,
 }
 
@@ -84,7 +84,7 @@ impl Wake {
             | AggregateKind::Schedule => None,
         };
         match about {
-            // A resolved incident triggers the execution that it concerned, at any version.
+            // When an incident is resolved, process the affected execution again, whatever its version.
             Some(id) => Self {
                 aggregate: AggregateId::execution(aggregate.workspace().clone(), id),
                 id: recorded.id(),

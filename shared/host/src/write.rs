@@ -30,8 +30,8 @@ pub enum WriteError {
     Append(#[source] AppendError),
 }
 
-/// Returns the cause for the events that follow `state`. It uses the aggregate's own trace, or otherwise the
-/// request's `traceparent` and `tracestate`.
+/// Builds the [`Cause`] for the events appended after `state`. Uses the aggregate's own trace if it has one,
+/// otherwise the request's `traceparent` and `tracestate`.
 pub fn cause<A: Aggregate>(
     state: &A,
     id: Option<EventId>,
@@ -48,7 +48,7 @@ pub fn cause<A: Aggregate>(
     }
 }
 
-/// The origin of appended events: the process, the aggregate and the cause.
+/// Appends events to one aggregate and records which process and cause produced them.
 pub struct Writer<'a> {
     pub host: &'a Host,
     pub aggregate: &'a AggregateId,
@@ -95,10 +95,10 @@ impl Writer<'_> {
             parent,
         } = self.seal(state, event, self.parent)?;
         let version = recorded.version();
-        let began = self.start_append(version, as_of)?;
+        let started = self.start_append(version, as_of)?;
         let appended = self.host.journal.append(&envelope).await;
-        let position = appended.map_err(|error| self.record_failure(error, version, began))?;
-        self.report_stored(&recorded, after.as_ref(), parent, began);
+        let position = appended.map_err(|error| self.record_failure(error, version, started))?;
+        self.report_stored(&recorded, after.as_ref(), parent, started);
         Ok((position, recorded))
     }
 
@@ -132,8 +132,8 @@ impl Writer<'_> {
             .map(|it| (it.envelope, (it.recorded, it.previous_head, it.parent)))
             .unzip();
         let version_of = |index: usize| events.get(index).map_or(0, |(it, ..)| it.version());
-        let began = match self.start_append(version_of(0), as_of) {
-            Ok(began) => began,
+        let started = match self.start_append(version_of(0), as_of) {
+            Ok(started) => started,
             Err(error) => {
                 return WriteOutcome {
                     stored: Vec::new(),
@@ -144,13 +144,13 @@ impl Writer<'_> {
         let (count, failed) = match self.host.journal.append_all(&envelopes, until).await {
             Ok(count) => (count, None),
             Err(AppendAllError { stored, source }) => {
-                let failed = self.record_failure(source, version_of(stored), began);
+                let failed = self.record_failure(source, version_of(stored), started);
                 (stored, Some(failed))
             }
         };
         let stored = events.into_iter().take(count);
         let stored = stored.map(|(recorded, after, parent)| {
-            self.report_stored(&recorded, after.as_ref(), parent, began);
+            self.report_stored(&recorded, after.as_ref(), parent, started);
             recorded
         });
         WriteOutcome {
@@ -170,11 +170,11 @@ impl Writer<'_> {
         }
     }
 
-    fn record_failure(&self, error: AppendError, version: u64, began: Instant) -> WriteError {
+    fn record_failure(&self, error: AppendError, version: u64, started: Instant) -> WriteError {
         self.host
             .metrics
             .log
-            .record_failure(&error, began.elapsed());
+            .record_failure(&error, started.elapsed());
         match error {
             AppendError::Conflict { .. } => WriteError::Conflict { version },
             AppendError::NotClaimChecked { .. }
@@ -191,11 +191,11 @@ impl Writer<'_> {
         recorded: &RecordedEvent,
         after: Option<&Head>,
         parent: Parent,
-        began: Instant,
+        started: Instant,
     ) {
         self.host
             .metrics
-            .record_stored(&recorded.event, began.elapsed());
+            .record_stored(&recorded.event, started.elapsed());
         if let Some(tracer) = &self.host.tracer
             && let Some(span) = event_span::span(recorded, after, self.cause, parent)
         {

@@ -47,7 +47,7 @@ pub struct AppendAllError {
     pub source: AppendError,
 }
 
-/// Returns `true` if the deadline has passed. After that, only the first event may still be appended.
+/// Returns `true` if the deadline has passed. The first event of a batch is appended regardless of the deadline.
 pub(crate) fn is_past_deadline(until: Option<Instant>) -> bool {
     until.is_some_and(|until| Instant::now() > until)
 }

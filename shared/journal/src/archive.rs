@@ -1,6 +1,6 @@
-//! The archive: the sealed history of executions (`shared/docs/internals/event-log.md`, "Archive"). This module defines the format
-//! and when a window may be archived. [`crate::jetstream::Archiver`] writes the archive, and every journal reads
-//! it.
+//! The archive: immutable long-term storage for the events of executions (`shared/docs/internals/event-log.md`,
+//! "Archive"). This module defines the format and when a window may be archived. [`crate::jetstream::Archiver`]
+//! writes the archive, and every journal reads it.
 //!
 //! * A *window* is an aligned block of sequences in one execution stream. The boundaries are fixed, so all
 //!   archivers write identical bytes and can safely run concurrently.
@@ -29,8 +29,8 @@ pub(crate) mod seal;
 pub(crate) const PARTS_ROOT: &str = "cp.archive";
 pub(crate) const SEALS_ROOT: &str = "cp.sealed";
 
-/// The number of sequences in a window, fixed when the log is created. An archiver keeps one window in memory, and
-/// a seal lists up to this many parts in one message.
+/// The number of sequences that are archived together as one [`Window`], fixed when the log is created. An archiver
+/// keeps one window in memory, and the window's seal lists up to this many archive objects in one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WindowSize(u64);
 
@@ -77,21 +77,21 @@ pub struct Window {
     pub last: u64,
 }
 
-/// The part of each stream that stays live even after it is archived: at least the newest `events` events, and all
-/// events younger than `age`.
+/// The retention rule for an execution stream. The newest `events` events, and all events younger than `age`, are
+/// not purged from the stream even if they are already archived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LiveWindow {
     events: u64,
     age: Duration,
 }
 
-/// The minimum age of a purged event. It is twice the five minutes after which a fold is too stale to append on
-/// (`shared/docs/internals/event-log.md`, "Appending"), because the optimistic concurrency check for a version succeeds again once
-/// that version is purged.
+/// The minimum age of an event before it may be purged. Once a version is purged, the optimistic concurrency check
+/// for that version succeeds again. This limit is therefore twice the five minutes after which a loaded state is
+/// too stale to append to (`shared/docs/internals/event-log.md`, "Appending").
 pub const LIVE_AGE_MIN: Duration = Duration::from_mins(10);
 
-/// An event followed by this many newer events in its stream stays live only for the minimum age. Otherwise broker
-/// memory and purge time would grow with the hourly event rate.
+/// Once this many newer events follow an event in its stream, the event may be purged after only [`LIVE_AGE_MIN`].
+/// Otherwise broker memory and purge time would grow with the hourly event rate.
 pub const EARLY_PURGE_EVENTS: u64 = 1_000_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -103,7 +103,8 @@ pub enum InvalidLiveWindow {
 }
 
 impl LiveWindow {
-    /// The default window. A broker uses about 8 MB for the subjects of events older than an hour.
+    /// The default retention. A broker uses about 8 MB for the subjects of retained events that are older than an
+    /// hour.
     pub const DEFAULT: Self = Self {
         events: 100_000,
         age: Duration::from_hours(1),
@@ -111,7 +112,8 @@ impl LiveWindow {
 
     pub fn try_new(events: u64, age: Duration) -> Result<Self, InvalidLiveWindow> {
         if events == 0 {
-            // An empty stream would be indistinguishable from a fully purged one.
+            // Retain at least one event, because a fully purged stream would be indistinguishable from an empty
+            // one.
             return Err(InvalidLiveWindow::Events);
         }
         if age < LIVE_AGE_MIN && cfg!(not(feature = "failpoints")) {
@@ -128,7 +130,7 @@ impl LiveWindow {
         self.age
     }
 
-    /// Returns the age at which an event may leave the live window, given that `newer` events follow it.
+    /// Returns the age at which an event may be purged, given that `newer` events follow it.
     pub fn retention_age(self, newer: u64) -> Duration {
         if newer < EARLY_PURGE_EVENTS {
             self.age
@@ -158,7 +160,7 @@ pub enum ArchiveError {
         first: u64,
         reason: String,
     },
-    /// Another archiver did this concurrently. Read the stream state again.
+    /// Another archiver archived the window concurrently. Read the stream state again.
     #[error("window {index} of `{}` was archived concurrently by another archiver", stream.name())]
     ConcurrentlyArchived { stream: StreamId, index: u64 },
     #[error("window {index} of `{}` is not the next to be {doing}", stream.name())]
@@ -176,7 +178,7 @@ pub enum ArchiveError {
 pub enum PurgeOutcome {
     /// The last purged sequence.
     UpTo(u64),
-    /// The events are still in the live window.
+    /// The events are too recent to purge. See [`LiveWindow`].
     StillLive(SealDue),
     /// A consumer has not acknowledged the events after `floor`. `floor` is `None` if the consumer was never
     /// created.
@@ -186,7 +188,7 @@ pub enum PurgeOutcome {
     },
 }
 
-/// When a window may be sealed.
+/// When a window becomes eligible for archiving.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SealDue {
     Now,
