@@ -1,9 +1,11 @@
-//! Generates manifests and a bridge file for existing tools. A reviewer checks them, especially the effects and
-//! risks, and signs the manifests.
+//! Generates manifests and a bridge file for existing tools. A reviewer checks the generated files, especially the
+//! effects and risks, and signs the manifests.
 //!
 //! * `classification`: detects likely payments, and reads that can exfiltrate data
 //! * `access`: maps credentials to a server's security schemes
-//! * `revision`, `merging`, `splitting`: preserve earlier edits and keep manifests within limits
+//! * `revision`, `merging`: preserve the reviewer's edits from the previous import
+//! * `renaming`, `earlier_versions`: keep action names and earlier skill versions across imports
+//! * `splitting`: splits a large import into several skills, called parts
 
 mod access;
 mod classification;
@@ -140,7 +142,7 @@ impl DiscoveredActions {
                 required_capabilities: Optional::Absent,
             },
             metadata: match serde_json::to_value(metadata) {
-                Ok(Value::Object(members)) => Optional::Present(members),
+                Ok(Value::Object(fields)) => Optional::Present(fields),
                 Ok(_) | Err(_) => Optional::Absent,
             },
             signature: None,

@@ -81,10 +81,11 @@ impl Server {
         let url = Url::parse(text).ok();
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
         let url = url.ok_or_else(|| BridgeFileError::Url(text.to_owned()))?;
-        let what = "the bridge's certificates";
-        let client = match Watched::load(what, options.tls.paths(), || options.client(&url)) {
+        let description = "the bridge's certificates";
+        let client = match Watched::load(description, options.tls.paths(), || options.client(&url))
+        {
             Ok(client) => client,
-            // The rest of the URL may contain a secret.
+            // Report only the origin, because the rest of the URL may contain a secret.
             Err(SetupError::Private(_)) => {
                 return Err(BridgeFileError::Private(url.origin().ascii_serialization()));
             }

@@ -71,10 +71,10 @@ pub async fn discover(
     timeouts: Timeouts,
 ) -> Result<ImportedServer, ImportError> {
     let endpoint = Endpoint::new(&server, timeouts.start_ms)?;
-    let link = McpConnection::open(&endpoint).await?;
-    let listing = tokio::time::timeout(endpoint.start_timeout, list(&link, &endpoint)).await;
-    let info = link.peer().peer_info();
-    link.close().await;
+    let connection = McpConnection::open(&endpoint).await?;
+    let listing = tokio::time::timeout(endpoint.start_timeout, list(&connection, &endpoint)).await;
+    let info = connection.peer().peer_info();
+    connection.close().await;
     let listing = listing.map_err(|_| OpenError::Timeout(endpoint.start_timeout))??;
     let mut actions = Actions {
         timeout_ms: timeouts.call_ms.unwrap_or(CALL_TIMEOUT_MS_DEFAULT),
@@ -90,7 +90,8 @@ pub async fn discover(
     if let Some((resources, templates)) = &listing.resources {
         actions.add_resources(resources, templates);
     }
-    // A stdio server is designed for one client, but the bridge sends it calls from all agents and plans.
+    // A stdio server is designed for one client, but the bridge sends it calls from all agents and plans. Run its
+    // writes one at a time.
     let is_process = matches!(server, McpServer::Process(_));
     for action in actions.requests.values_mut() {
         action.exclusive = is_process && action.method.is_tool() && !action.reads_only;
@@ -112,7 +113,7 @@ pub async fn discover(
     })
 }
 
-async fn list(link: &McpConnection, endpoint: &Endpoint) -> Result<Listing, OpenError> {
+async fn list(connection: &McpConnection, endpoint: &Endpoint) -> Result<Listing, OpenError> {
     /// Treats an unimplemented method as an empty list. Some servers declare a capability but implement only some
     /// of its requests.
     fn optional<T>(listed: Result<Vec<T>, ServiceError>) -> Result<Vec<T>, ServiceError> {
@@ -123,9 +124,9 @@ async fn list(link: &McpConnection, endpoint: &Endpoint) -> Result<Listing, Open
             listed => listed,
         }
     }
-    let peer = link.peer();
+    let peer = connection.peer();
     let failed =
-        |what| move |it: ServiceError| OpenError::List(what, endpoint.redact(&it.to_string()));
+        |kind| move |it: ServiceError| OpenError::List(kind, endpoint.redact(&it.to_string()));
     let capabilities = peer.peer_info().map(|info| info.capabilities.clone());
     let capabilities = capabilities.unwrap_or_default();
     let mut listing = Listing {
@@ -191,7 +192,7 @@ impl Actions {
             }
             (definition.retry, definition.remembers_keys) = (Some(retry), Some(is_idempotent));
         }
-        // The result of a read is data, which may start with any word.
+        // Do not check reads for error prefixes: their result is data, which may start with any word.
         let may_hide_errors = definition.effect != Effect::Read && tool.output_schema.is_none();
         let error_prefixes = ERROR_PREFIXES.iter().filter(|_| may_hide_errors);
         let request = McpAction {
@@ -282,7 +283,8 @@ impl Actions {
             visible: BTreeMap::new(),
             timeout_ms: Some(self.timeout_ms),
             retry: None,
-            // Always set, because otherwise raising the effect to `write` would imply it.
+            // Set this explicitly, so that a reviewer who raises the effect to `write` does not also mark the
+            // action as idempotent.
             remembers_keys: Some(false),
             mcp: Some(listing),
         }

@@ -42,7 +42,8 @@ pub fn classify_result(
     };
     secrets.mask_json(&mut result);
     if let Value::Object(fields) = &mut result {
-        // These fields describe the bridge's connection. The agent's connection has its own values.
+        // Remove the fields that describe the bridge's connection to the server. The agent's connection has its
+        // own values for them.
         for field in ["resultType", "ttlMs", "cacheScope"] {
             fields.shift_remove(field);
         }

@@ -105,11 +105,11 @@ impl Access {
                 configured.schemes.insert(name.clone());
             }
         }
-        // The files may exist only on the bridge's machine.
-        let given = [&self.credentials, &self.headers, &self.query]
+        // An unreadable secret file is only a note, because the file may exist only on the bridge's machine.
+        let secret_files = [&self.credentials, &self.headers, &self.query]
             .into_iter()
             .flat_map(BTreeMap::values);
-        let unreadable = given
+        let unreadable = secret_files
             .chain(&self.token_file)
             .filter_map(|file| outbound::secret::read(file).err());
         configured
@@ -152,7 +152,8 @@ impl ConfiguredServer {
                 && !matches!(scheme, Scheme::ClientCertificate | Scheme::Unsupported(_))
         });
         match usable {
-            // Swagger 2.0 has no other way to declare a bearer token.
+            // Treat an API key in the `Authorization` header as a bearer token, because Swagger 2.0 has no other
+            // way to declare one.
             Some((name, Scheme::Header(header))) if header.eq_ignore_ascii_case(AUTHORIZATION) => {
                 self.notes.push(format!(
                     "to use a prefix other than `Bearer`, such as `token`, include it in the file and pass \
@@ -166,7 +167,7 @@ impl ConfiguredServer {
     }
 
     fn add(&mut self, name: &str, scheme: &Scheme, file: &Path) -> Result<(), String> {
-        let how = match scheme {
+        let method = match scheme {
             Scheme::Bearer | Scheme::OAuth { .. } => {
                 self.set_header(AUTHORIZATION, secret(file, "Bearer "))?;
                 "as a bearer token".to_owned()
@@ -195,7 +196,7 @@ impl ConfiguredServer {
                 return Err(describe_options(name, scheme));
             }
         };
-        let note = format!("`{}` is sent {how} (scheme `{name}`)", file.display());
+        let note = format!("`{}` is sent {method} (scheme `{name}`)", file.display());
         self.notes.push(note);
         self.schemes.insert(name.to_owned());
         Ok(())
@@ -270,8 +271,8 @@ fn describe_options(name: &str, scheme: &Scheme) -> String {
             "`--client-id` and `--client-secret-file` for OAuth, or `--token-file`".to_owned()
         }
         Scheme::ClientCertificate => "`--client-cert-file` and `--client-key-file`".to_owned(),
-        Scheme::Unsupported(what) => {
-            return format!("the security scheme `{name}` is not supported: {what}");
+        Scheme::Unsupported(description) => {
+            return format!("the security scheme `{name}` is not supported: {description}");
         }
         Scheme::Bearer
         | Scheme::Basic

@@ -86,8 +86,9 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
     }
     action.amount = total(&objects);
     action.risk = action.risk.max(DeclaredRisk::Medium);
-    // An action has only one effect, so a label keeps the rules for its other effect in force. The label
-    // `external` is not used, because it would require approval for every payment regardless of budgets.
+    // An action has only one effect. If it is also irreversible or external, add a label so that the policy rules
+    // for both effects apply. Avoid the label `external`, which would require approval for every payment
+    // regardless of budgets.
     match action.effect {
         Effect::Irreversible => drop(action.labels.insert("money".to_owned())),
         Effect::External => drop(action.labels.insert(OPEN_WORLD.to_owned())),

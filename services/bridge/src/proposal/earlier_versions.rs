@@ -23,7 +23,8 @@ impl EarlierVersions {
             if new.is_some_and(|new| new.version == old.version) {
                 continue;
             }
-            // A part with no remaining actions uses the same server as the other parts.
+            // A large import is split into several skills (parts). If this part is no longer generated, compare it
+            // with the first part, because all parts use the same server.
             let is_part =
                 |first: &&BridgedSkill| part_number(&first.key, old.key.as_str()).is_some();
             let new = new.or_else(|| current.first().filter(is_part));
@@ -47,7 +48,8 @@ pub fn is_same_server(old: &Tools, new: &Tools) -> bool {
         (Tools::Http(old), Tools::Http(new)) => old.server.url == new.server.url,
         (Tools::Mcp(old), Tools::Mcp(new)) => match (&old.server, &new.server) {
             (McpServer::Http(old), McpServer::Http(new)) => old.url == new.url,
-            // A process's environment variables may determine which data it operates on.
+            // Compare the whole process configuration, because its environment variables may determine which data
+            // it operates on.
             (old, new) => old == new,
         },
         (Tools::Http(_) | Tools::Mcp(_), _) => false,

@@ -4,10 +4,11 @@ use compiler::schema::join;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// Fields that a diff shows in full, and whose edits are kept even if the new proposal lacks them.
+/// Fields whose values a diff shows in full. Edits to these fields are kept even if the new proposal lacks the
+/// field.
 const ATOMIC_FIELDS: [&str; 2] = ["/definition/amount", "/definition/retry"];
 
-/// A list that is derived from the actions, so diffs omit it.
+/// The path of the route list. Diffs omit the list, because it is derived from the actions.
 const ROUTES: &str = "/tools/http/routes";
 
 /// Fields whose arrays are sets.
@@ -16,7 +17,8 @@ const SETS: [&str; 2] = ["/labels", "/required"];
 /// Server settings whose values are never shown, because they may contain a literal secret.
 const CONFIDENTIAL: [&str; 4] = ["/headers", "/query", "/auth", "/environment"];
 
-/// A value that differs between two documents. An absent side means that it was added or removed.
+/// A value that differs between two documents. `from` is absent if the value was added, and `to` is absent if it
+/// was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Change {
     pub path: String,
@@ -26,8 +28,8 @@ pub struct Change {
     pub to: Option<Value>,
 }
 
-/// Applies the edits between `base` and `edited` to `new`. If both sides changed the same value, the edit wins,
-/// unless the value no longer exists.
+/// Applies the edits between `base` and `edited` to `new`. If `edited` and `new` both changed a value, `edited`
+/// wins, unless `new` removed the value.
 pub fn merge(
     path: &str,
     base: Option<&Value>,

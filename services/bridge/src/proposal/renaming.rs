@@ -1,4 +1,5 @@
-//! Keeps the name of an HTTP operation whose `operationId` has changed, because policies and edits refer to it.
+//! Keeps the action name of an HTTP operation whose `operationId` has changed, because policies and the reviewer's
+//! edits refer to that name.
 
 use std::collections::BTreeMap;
 

@@ -35,8 +35,9 @@ const EDITABLE_FIELDS: [&str; 10] = [
     "readsOnly",
 ];
 
-/// A skill without its identity, with each action's `definition` and `call` side by side. The unedited proposal is
-/// saved in this form, so that the next import can distinguish edits from changes in the source.
+/// A skill's manifest and bridge file entry, combined and stripped of key and version. Each action has a
+/// `definition` (from the manifest) and a `call` (from the bridge file). The unedited proposal is saved in this
+/// form, so that the next import can distinguish the reviewer's edits from changes to the server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Snapshot {
@@ -59,7 +60,7 @@ struct Edit {
 /// The files of the previous import. All are absent in a first import.
 #[derive(Debug, Default)]
 pub struct PreviousImport {
-    /// The manifests by part number.
+    /// The manifests by part number. A large import is split into several skills, called parts.
     pub manifests: BTreeMap<usize, SkillManifest>,
     pub bridge: Option<BridgeFile>,
     pub proposed: Option<Snapshot>,
@@ -151,7 +152,8 @@ pub fn revise(
             compare(&key, own, Some(&merged), &mut changes);
             compare(&key, Some(&new.settings), Some(&merged), &mut kept);
         } else {
-            // A new part inherits the edited settings, but not another part's playbooks.
+            // This part of the split skill is new. It inherits the edited settings of the first part, except for
+            // its playbooks.
             let playbooks = new.settings.pointer("/manifest/metadata/playbooks");
             take(&mut merged, "/manifest/metadata", "playbooks");
             put(&mut merged, "/manifest/metadata", "playbooks", playbooks);
@@ -190,7 +192,8 @@ pub fn revise(
 #[derive(Default)]
 struct EditedSnapshot {
     actions: Map<String, Value>,
-    /// The settings of each part, and the part of each action.
+    /// The settings of each skill that the import was split into, by part number. `parts` maps each action to its
+    /// part number.
     settings: BTreeMap<usize, Value>,
     parts: BTreeMap<String, usize>,
 }
@@ -230,7 +233,8 @@ impl EditedSnapshot {
             edited.actions.extend(part.actions);
             edited.settings.insert(*number, part.settings);
         }
-        // A reimported action returns to its earlier part, because policies refer to the part.
+        // Put a reimported action back into the skill (part) that contained it before, because policies refer to
+        // that skill's key.
         for entry in entries {
             let number = if entry.key == *key {
                 Some(1)
@@ -276,8 +280,8 @@ impl Snapshot {
         })
     }
 
-    /// Builds a substitute for a proposal that was not saved. The reviewed fields, server settings and playbooks
-    /// are then treated as edits.
+    /// Builds the merge base when the previous proposal was not saved. It omits `EDITABLE_FIELDS`, the server
+    /// settings and the playbooks, so that the merge treats their current values as edits.
     fn unreviewed(settings: &Value, actions: &Map<String, Value>) -> Self {
         let (mut settings, mut actions) = (settings.clone(), actions.clone());
         let tools = server_section_pointer(&settings);
@@ -296,7 +300,8 @@ impl Snapshot {
         }
     }
 
-    /// Applies the edits between the actions of `base` and `edited`, and records the edits to absent actions.
+    /// Applies the edits between the actions of `base` and `edited` to this snapshot's actions. Edits to actions
+    /// that this import omits are saved in `absent`.
     fn merge_actions(&mut self, base: &Self, mut edited: Map<String, Value>) -> Value {
         let mut proposed = base.actions.clone();
         for (name, edit) in &base.absent {
@@ -319,7 +324,7 @@ impl Snapshot {
 
 type Skill = (SkillManifest, BridgedSkill);
 
-/// Builds one part from its settings and the named actions.
+/// Builds the manifest and bridge file entry of one skill from `settings` and the actions in `names`.
 fn assemble(
     key: &SkillKey,
     proposal: &Proposal,

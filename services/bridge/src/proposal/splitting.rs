@@ -1,4 +1,4 @@
-//! Splits actions across as many skills as the manifest limits require.
+//! Splits the actions of an import across as many skills, called parts, as the manifest size limits require.
 
 use std::{collections::BTreeMap, ops::Add};
 
@@ -33,18 +33,18 @@ impl Size {
 
     /// Returns the size of an action's entry in a manifest, including its compiled patterns.
     fn of_action(name: &str, definition: &Value) -> Self {
-        let mut room = LIMIT.pattern_bytes;
+        let mut budget = LIMIT.pattern_bytes;
         let schemas = ["input", "output"].into_iter();
         for schema in schemas.filter_map(|field| definition.get(field)) {
             // An invalid schema counts as zero, and the review reports it.
             if schema.to_string().contains("\"pattern") {
-                let _ = schema::check(schema, &mut room);
+                let _ = schema::check(schema, &mut budget);
             }
         }
         let size = Self::of(definition);
         Self {
             bytes: size.bytes + name.len() + r#""":,"#.len(),
-            pattern_bytes: LIMIT.pattern_bytes - room,
+            pattern_bytes: LIMIT.pattern_bytes - budget,
             ..size
         }
     }
@@ -96,18 +96,18 @@ pub fn assign<'a>(
         }
         fits
     };
-    let mut unplaced = Vec::new();
+    let mut unassigned = Vec::new();
     for (name, definition) in definitions {
         let size = Size::of_action(name, definition);
         let stays = previous
             .get(name)
             .is_some_and(|it| add(*it, name, size, 10));
         if !stays {
-            unplaced.push((name, size));
+            unassigned.push((name, size));
         }
     }
     let mut number = 1;
-    for (name, size) in unplaced {
+    for (name, size) in unassigned {
         while !add(number, name, size, 8) {
             number += 1;
         }
