@@ -126,12 +126,12 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 fn describe_scope(hold: &Hold) -> String {
-    let reach = if hold.everywhere {
+    let suffix = if hold.everywhere {
         " in every workspace"
     } else {
         ""
     };
-    format!("{}{reach}", hold.scope)
+    format!("{}{suffix}", hold.scope)
 }
 
 fn render_placed(screen: Screen, output: &PlaceOutput) -> String {
@@ -146,14 +146,15 @@ fn render_placed(screen: Screen, output: &PlaceOutput) -> String {
         let held = screen.waiting("held");
         return format!("{held}  {scope}  no new steps start, and running steps finish");
     }
-    let why = reason.as_deref().map(sanitize_text);
-    let why = why.map_or_else(String::new, |why| format!(": {why}"));
+    let reason_text = reason.as_deref().map(sanitize_text);
+    let reason_text =
+        reason_text.map_or_else(String::new, |reason_text| format!(": {reason_text}"));
     let held = screen.waiting("already held");
-    format!("{held}  {scope}  since {placed_at} by {placed_by}{why}")
+    format!("{held}  {scope}  since {placed_at} by {placed_by}{reason_text}")
 }
 
-/// Returns a warning if the hold covers an actor that has no executions. Identity providers can issue any ID, so a
-/// typo cannot be rejected outright.
+/// Returns a warning if the hold targets an actor that has no executions, which suggests a typo. This is not an
+/// error, because an identity provider can issue any ID.
 async fn unknown_actor_warning(api: &Api, hold: &Hold) -> Option<String> {
     let HoldScope::Actor(actor) = &hold.scope else {
         return None;

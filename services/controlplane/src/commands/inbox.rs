@@ -41,12 +41,12 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     } = command;
     let context = global.context()?;
     let workspace = workspace.unwrap_or_else(|| context.workspace.clone());
-    let refusals = RejectionReader::open(&reader_options(&context)?)
+    let reader = RejectionReader::open(&reader_options(&context)?)
         .await
         .map_err(connection_error)?;
-    let found = refusals.list(&workspace, after, usize::from(limit)).await;
+    let found = reader.list(&workspace, after, usize::from(limit)).await;
     let found = found.map_err(|error| Failure::unreachable("cannot read the inbox", error))?;
-    refusals.close().await;
+    reader.close().await;
     print_rejections(global.screen(), &found);
     Ok(())
 }
@@ -54,7 +54,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
 fn print_rejections(screen: Screen, found: &[(u64, InboxRejection)]) {
     let items: Vec<Value> = found
         .iter()
-        .map(|(number, refusal)| json!({ "number": number, "refusal": refusal }))
+        .map(|(number, rejection)| json!({ "number": number, "refusal": rejection }))
         .collect();
     screen.print_result(&json!({ "items": items }), || {
         if found.is_empty() {
@@ -62,16 +62,16 @@ fn print_rejections(screen: Screen, found: &[(u64, InboxRejection)]) {
         }
         let rows: Vec<Vec<String>> = found
             .iter()
-            .map(|(number, refusal)| {
-                let problem = &refusal.problem;
-                let by = sender(&refusal.subject);
+            .map(|(number, rejection)| {
+                let problem = &rejection.problem;
+                let by = sender(&rejection.subject);
                 let reason = match problem.findings.first() {
                     Some(first) => format!("{}: {}", first.path, first.message),
                     None => problem.detail.clone(),
                 };
                 vec![
                     number.to_string(),
-                    refusal.refused_at.to_string(),
+                    rejection.refused_at.to_string(),
                     by.map_or_else(String::new, |(_, principal)| principal.to_string()),
                     problem.code.to_string(),
                     truncate_text(&sanitize_text(&reason), REASON_CHARS),

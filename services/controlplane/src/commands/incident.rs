@@ -80,8 +80,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 let next = output.next_cursor.clone().filter(|_| all);
                 screen.print_result(&output, || render_incidents(screen, &output.items));
                 let Some(next) = next else {
-                    let told = format!("{shown} of {}, {} open", output.total, output.open);
-                    screen.line(&screen.faint(&told));
+                    let summary = format!("{shown} of {}, {} open", output.total, output.open);
+                    screen.line(&screen.faint(&summary));
                     return Ok(());
                 };
                 input.cursor = Some(next);
@@ -125,19 +125,19 @@ fn render_incident(screen: Screen, item: &IncidentSummary) -> String {
         "{code}  {}",
         screen.bold(&item.incident_id.to_string())
     )];
-    let mut say = |topic: &str, text: &str| lines.push(screen.labeled(topic, text));
-    say("about", &item.about);
-    say("cause", &item.cause);
-    say(
+    let mut add_line = |topic: &str, text: &str| lines.push(screen.labeled(topic, text));
+    add_line("about", &item.about);
+    add_line("cause", &item.cause);
+    add_line(
         "raised",
         &format!("by {} at {}", item.service, item.raised_at),
     );
     if let (Some(by), Some(at)) = (&item.resolved_by, item.resolved_at) {
         let reason = item.reason.as_deref();
         let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
-        say("resolved", &format!("by {by} at {at}{reason}"));
+        add_line("resolved", &format!("by {by} at {at}{reason}"));
     } else {
-        say("fix", &item.advice);
+        add_line("fix", &item.advice);
     }
     lines.join("\n")
 }

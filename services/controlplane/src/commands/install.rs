@@ -67,13 +67,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         })?;
         options = options.credentials(&args.nats_user, password.trim_end());
     }
-    let asked = InstallOptions {
+    let install_options = InstallOptions {
         replicas: args.replicas,
         republish: args.republish.map(Switch::is_on),
         inboxes: read_principals(args.principals.as_deref())?.workspaces(),
         ..InstallOptions::new(args.streams)
     };
-    let installed = install(&options, asked).await?;
+    let installed = install(&options, install_options).await?;
     print_summary(global.screen(), &args, &installed);
     Ok(())
 }
@@ -88,7 +88,7 @@ fn print_summary(screen: Screen, args: &Args, installed: &InstallReport) {
         "durability": args.durability,
     });
     screen.print_result(&report, || {
-        let made = describe_changes(installed);
+        let changes = describe_changes(installed);
         let durability = match args.durability {
             DurabilityLevel::Process => "durability process: the broker's default settings are sufficient",
             DurabilityLevel::Disk => {
@@ -97,7 +97,7 @@ fn print_summary(screen: Screen, args: &Args, installed: &InstallReport) {
                  environment"
             }
         };
-        format!("{made}\n{durability}")
+        format!("{changes}\n{durability}")
     });
 }
 
@@ -152,7 +152,7 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
         .with_context(|| format!("cannot create `{}`", args.passwords.display()))?;
     let passwords = Passwords(args.passwords.clone());
     let principals = read_principals(args.principals.as_deref())?;
-    let known = UserInputs {
+    let inputs = UserInputs {
         principals: &principals,
         streams: args.streams,
         workspace: &args.workspace,
@@ -172,7 +172,7 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
                 key_file,
                 client_ca_file: args.tls_client_ca.clone(),
             }),
-        users: users(&passwords, &known)?,
+        users: users(&passwords, &inputs)?,
         callers: principal_users(&passwords, &principals)?,
     };
     print_line(config.render().trim_end());

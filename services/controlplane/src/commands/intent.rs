@@ -1,4 +1,4 @@
-//! `intent submit`
+//! `intent submit`: submits an intent and optionally follows its execution.
 
 use std::path::PathBuf;
 
@@ -58,8 +58,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let body = submit.body(session.api.workspace.as_str())?;
     let key = submit.key.clone().unwrap_or_else(random_secret);
     let api = &session.api;
-    let asked = api.call_with_key(OperationName::IntentSubmit, &body, Some(&key));
-    let output: SubmitOutput = asked.await.inspect_err(|failure| {
+    let request = api.call_with_key(OperationName::IntentSubmit, &body, Some(&key));
+    let output: SubmitOutput = request.await.inspect_err(|failure| {
         if failure.is_outcome_unknown() && !session.screen.is_json() {
             eprintln!(
                 "the intent may still have been accepted: retry with `--key {}` to avoid a duplicate",
@@ -98,7 +98,7 @@ impl Submit {
         };
         body.entry("workspaceId")
             .or_insert_with(|| json!(workspace));
-        let given = [
+        let overrides = [
             ("text", self.text.as_ref().map(|text| json!(text))),
             (
                 "channelKey",
@@ -106,11 +106,11 @@ impl Submit {
             ),
             ("start", self.start.as_ref().map(|start| json!(start))),
             ("mode", self.mode.as_ref().map(|mode| json!(mode))),
-            ("deadlineAt", self.deadline.map(|instant| json!(instant))),
+            ("deadlineAt", self.deadline.map(|deadline| json!(deadline))),
         ];
-        for (member, value) in given {
+        for (field, value) in overrides {
             if let Some(value) = value {
-                body.insert(member.to_owned(), value);
+                body.insert(field.to_owned(), value);
             }
         }
         self.planned.add_to_body(&mut body)?;

@@ -1,6 +1,6 @@
 //! `login` and `context`: manage the user's credentials for several control planes. Each context is a file owned by
-//! the user. The CLI uses the context that was specified explicitly, then that of a control plane in the current
-//! directory, then the most recently selected one.
+//! the user. The CLI chooses a context in this order: the one specified explicitly, the one of a control plane in
+//! the current directory, and the most recently selected one.
 
 use std::{
     fs,
@@ -63,12 +63,12 @@ pub enum Command {
 
 pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
     if !is_valid_name(&args.name) {
-        let what = "a context name must be 1 to 64 letters, digits, `-` or `_`";
-        return Err(Failure::Usage(format!("`{}`: {what}", args.name)));
+        let problem = "a context name must be 1 to 64 letters, digits, `-` or `_`";
+        return Err(Failure::Usage(format!("`{}`: {problem}", args.name)));
     }
     if !args.url.starts_with("http://") && !args.url.starts_with("https://") {
-        let what = "the URL must start with `https://`, or `http://` for a local control plane";
-        return Err(Failure::Usage(format!("`{}`: {what}", args.url)));
+        let problem = "the URL must start with `https://`, or `http://` for a local control plane";
+        return Err(Failure::Usage(format!("`{}`: {problem}", args.url)));
     }
     let token = read_token(args.token_file.as_deref())?;
     let mut context = Context {
@@ -100,8 +100,8 @@ pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
     context
         .identities
         .insert(IDENTITY_NAME.to_owned(), identity);
-    let kept = global.context_store()?;
-    let file = kept.file(&args.name);
+    let store = global.context_store()?;
+    let file = store.file(&args.name);
     if let Some(directory) = file.parent() {
         fs::create_dir_all(directory)
             .with_context(|| format!("cannot create `{}`", directory.display()))?;
@@ -109,7 +109,7 @@ pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
     context
         .write(&file)
         .with_context(|| format!("cannot write `{}`", file.display()))?;
-    kept.select(&args.name)?;
+    store.select(&args.name)?;
     global.screen().print_result(&me, || {
         format!(
             "logged in as {} in workspace {}, with grants: {}\ncontext {} is now the default",
@@ -126,8 +126,8 @@ pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads the token from a file or standard input. A command-line argument would be visible to every user on the
-/// machine.
+/// Reads the token from a file or standard input. The token is not accepted as an argument, because every user on
+/// the machine can see command lines.
 fn read_token(file: Option<&Path>) -> Result<String, Failure> {
     let text = if let Some(file) = file {
         fs::read_to_string(file)
@@ -151,23 +151,23 @@ fn read_token(file: Option<&Path>) -> Result<String, Failure> {
 }
 
 pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
-    let kept = global.context_store()?;
+    let store = global.context_store()?;
     match command {
-        Command::List => list(&kept, global.screen()),
+        Command::List => list(&store, global.screen()),
         Command::Use { name } => {
-            kept.existing_file(&name)?;
-            kept.select(&name)?;
+            store.existing_file(&name)?;
+            store.select(&name)?;
             let screen = global.screen();
             screen.print_result(&json!({ "chosen": name }), || {
                 format!("context {name} is now the default")
             });
         }
         Command::Remove { name } => {
-            let file = kept.existing_file(&name)?;
+            let file = store.existing_file(&name)?;
             fs::remove_file(&file)
                 .with_context(|| format!("cannot remove `{}`", file.display()))?;
-            if kept.selected().as_deref() == Some(name.as_str()) {
-                kept.clear_selection()?;
+            if store.selected().as_deref() == Some(name.as_str()) {
+                store.clear_selection()?;
             }
             let screen = global.screen();
             screen.print_result(&json!({ "removed": name }), || {
@@ -178,11 +178,11 @@ pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn list(kept: &ContextStore, screen: Screen) {
-    let chosen = kept.selected();
-    let all = kept.all();
-    let is_chosen = |name: &str| chosen.as_deref() == Some(name);
-    let who = |context: &Context| {
+fn list(store: &ContextStore, screen: Screen) {
+    let selected = store.selected();
+    let all = store.all();
+    let is_selected = |name: &str| selected.as_deref() == Some(name);
+    let identity_ids = |context: &Context| {
         let ids = context.identities.values();
         ids.map(|it| it.id.to_string())
             .collect::<Vec<_>>()
@@ -194,7 +194,7 @@ fn list(kept: &ContextStore, screen: Screen) {
             json!({
                 "name": name, "url": context.url, "workspace": context.workspace,
                 "identities": context.identities.values().map(|it| &it.id).collect::<Vec<_>>(),
-                "chosen": is_chosen(name),
+                "chosen": is_selected(name),
             })
         })
         .collect();
@@ -206,10 +206,10 @@ fn list(kept: &ContextStore, screen: Screen) {
             .iter()
             .map(|(name, context)| {
                 vec![
-                    if is_chosen(name) { "*" } else { "" }.to_owned(),
+                    if is_selected(name) { "*" } else { "" }.to_owned(),
                     name.clone(),
                     context.workspace.to_string(),
-                    who(context),
+                    identity_ids(context),
                     context.url.clone(),
                 ]
             })

@@ -67,13 +67,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         };
         let stop = Stop::on_signals()?;
         let public = args.public_url.unwrap_or(url);
-        let door = http::McpEndpoint::new(bare, &public, args.identity_provider)?.with_wait(wait);
-        let place = ListenSettings {
+        let endpoint =
+            http::McpEndpoint::new(bare, &public, args.identity_provider)?.with_wait(wait);
+        let settings = ListenSettings {
             listen,
             tls,
             address_file: args.address_file,
         };
-        return http::serve(door, place, global.screen(), stop.graceful_token()).await;
+        return http::serve(endpoint, settings, global.screen(), stop.graceful_token()).await;
     }
     let session = global.session("submitter")?;
     mcp::stdio::serve(session.api, wait).await

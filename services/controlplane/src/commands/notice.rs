@@ -41,11 +41,11 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         Command::Set { file } => {
             let output: SetOutput = api.call(OperationName::NoticeSet, &read(&file)?).await?;
             screen.print_result(&output, || {
-                let standing = output.destinations.as_ref().map_or_else(
+                let status_table = output.destinations.as_ref().map_or_else(
                     || screen.waiting(&format!("the rules were saved, but {NO_NOTIFIER}")),
                     |destinations| render_destinations(screen, destinations),
                 );
-                format!("{}\n\n{standing}", render_rules(screen, &output.rules))
+                format!("{}\n\n{status_table}", render_rules(screen, &output.rules))
             });
             Ok(())
         }
@@ -55,16 +55,16 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 if output.rules.is_empty() {
                     return "no notification rules: add some with `notice set`".to_owned();
                 }
-                let standing = render_destinations(screen, &output.destinations);
-                format!("{}\n\n{standing}", render_rules(screen, &output.rules))
+                let status_table = render_destinations(screen, &output.destinations);
+                format!("{}\n\n{status_table}", render_rules(screen, &output.rules))
             });
             Ok(())
         }
         Command::Test { destination } => {
             let input = TestInput { destination };
             let sent: Result<TestOutput, _> = api.call(OperationName::NoticeTest, &input).await;
-            if let Err(Failure::Rejected(refusal)) = &sent
-                && refusal.code == Code::OutcomePending.as_str()
+            if let Err(Failure::Rejected(rejection)) = &sent
+                && rejection.code == Code::OutcomePending.as_str()
             {
                 return Err(Failure::Unsuccessful(NO_NOTIFIER.to_owned()));
             }
@@ -80,8 +80,12 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                     )
                 }
                 DestinationState::Failing | DestinationState::Unknown => {
-                    let why = error.as_deref().unwrap_or_default();
-                    format!("{}  {name}: {}", screen.alert("failed"), sanitize_text(why))
+                    let cause = error.as_deref().unwrap_or_default();
+                    format!(
+                        "{}  {name}: {}",
+                        screen.alert("failed"),
+                        sanitize_text(cause)
+                    )
                 }
             });
             match state {

@@ -163,20 +163,20 @@ async fn list(global: &GlobalArgs, limit: u32, at_least: Option<Positions>) -> R
     let screen = session.screen;
     screen.print_result(&output, || {
         let row = |item: &BundleSummary| {
-            let instant = |at: Option<Timestamp>| at.map_or(String::new(), |at| at.to_string());
+            let format_time = |at: Option<Timestamp>| at.map_or(String::new(), |at| at.to_string());
             vec![
                 item.status.as_str().to_owned(),
                 item.requested_by.to_string(),
-                instant(item.answered_at),
-                instant(item.replaced_at),
+                format_time(item.answered_at),
+                format_time(item.replaced_at),
                 item.hash.to_string(),
             ]
         };
         let rows: Vec<_> = output.items.iter().map(row).collect();
         let headings = ["STATUS", "REQUESTED BY", "FROM", "UNTIL", "HASH"];
         let table = screen.table(&headings, &rows);
-        let told = format!("{} of {}", rows.len(), output.total);
-        format!("{table}\n{}", screen.faint(&told))
+        let summary = format!("{} of {}", rows.len(), output.total);
+        format!("{table}\n{}", screen.faint(&summary))
     });
     Ok(())
 }
@@ -263,15 +263,16 @@ fn default(global: &GlobalArgs, write: Option<&Path>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns warnings about omissions that are valid but may be unintentional.
+/// Returns warnings if the bundle lacks policies, trusted publishers or approvers. Such a bundle is valid, but
+/// probably a mistake.
 fn warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
     let policies = bundle.policies.is_empty();
     let policies = policies.then_some("this bundle has no policies, so it denies everything");
     let trust = bundle.trust.publishers.is_empty();
     let trust =
         trust.then_some("this bundle trusts no publishers, so no skills can be installed and installed skills are denied");
-    let lacks = policies.into_iter().chain(trust).map(str::to_owned);
-    lacks
+    let omissions = policies.into_iter().chain(trust).map(str::to_owned);
+    omissions
         .chain(approvers::approver_warnings(bundle, global))
         .collect()
 }
@@ -308,41 +309,41 @@ fn render_explanation(screen: Screen, output: &ExplainOutput, facts: bool) -> St
         screen.bold("bundle     "),
         sanitize_text(&output.policy_version)
     ));
-    if let Some(again) = &output.reevaluation {
+    if let Some(reevaluation) = &output.reevaluation {
         lines.push(format!(
             "{} {}",
             screen.bold("reevaluated"),
-            render_reevaluation(screen, again)
+            render_reevaluation(screen, reevaluation)
         ));
     }
     for policy in output.policies.iter().flatten() {
         lines.push(String::new());
         lines.push(screen.bold(&sanitize_text(&policy.id)));
-        for (name, said) in policy.annotations.iter().flatten() {
+        for (name, value) in policy.annotations.iter().flatten() {
             lines.push(screen.faint(&format!(
                 "  @{}: {}",
                 sanitize_text(name),
-                sanitize_text(said)
+                sanitize_text(value)
             )));
         }
         for line in policy.text.as_deref().unwrap_or_default().lines() {
             lines.push(format!("  {}", sanitize_text(line)));
         }
     }
-    if let Some(seen) = output.facts.as_ref().filter(|_| facts) {
+    if let Some(recorded_facts) = output.facts.as_ref().filter(|_| facts) {
         lines.push(String::new());
         lines.push(screen.bold("facts"));
-        lines.push(pretty_json(&Value::Object(seen.clone()), "  "));
+        lines.push(pretty_json(&Value::Object(recorded_facts.clone()), "  "));
     }
     lines.join("\n")
 }
 
-fn render_reevaluation(screen: Screen, again: &Reevaluation) -> String {
-    match (again.same, &again.reason) {
+fn render_reevaluation(screen: Screen, reevaluation: &Reevaluation) -> String {
+    match (reevaluation.same, &reevaluation.reason) {
         (Some(true), _) => screen.success("the recorded facts produce the same verdict"),
         (Some(false), _) => {
-            let verdict = again.verdict.map_or("", |verdict| verdict.as_str());
-            let steps = again.steps.iter().flatten();
+            let verdict = reevaluation.verdict.map_or("", |verdict| verdict.as_str());
+            let steps = reevaluation.steps.iter().flatten();
             let steps: Vec<_> = steps.map(ToString::to_string).collect();
             screen.alert(&format!(
                 "the verdict differs: {verdict} {}",

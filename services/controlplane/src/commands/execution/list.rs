@@ -94,8 +94,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let next = output.next_cursor.clone().filter(|_| all);
         screen.print_result(&output, || table(screen, &output.items));
         let Some(next) = next else {
-            let told = format!("{shown} of {}", output.total);
-            screen.line(&screen.faint(&told));
+            let summary = format!("{shown} of {}", output.total);
+            screen.line(&screen.faint(&summary));
             return Ok(());
         };
         input.cursor = Some(next);
@@ -156,7 +156,7 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
     let row = |item: &ExecutionSummary| {
         let waits = item.waiting_for.iter().flatten();
         let waits: Vec<_> = waits.map(|wait| wait.as_str()).collect();
-        let in_doubt = item.may_have_been_done == Some(true);
+        let is_outcome_unknown = item.may_have_been_done == Some(true);
         let error = item.error_code.clone().unwrap_or_default();
         vec![
             item.execution_id.to_string(),
@@ -165,7 +165,7 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
             item.risk_tier.map_or("", |tier| tier.as_str()).to_owned(),
             item.updated_at.to_string(),
             waits.join(", "),
-            if in_doubt {
+            if is_outcome_unknown {
                 format!("outcome unknown; {error}")
             } else {
                 error

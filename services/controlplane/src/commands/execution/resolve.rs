@@ -20,8 +20,8 @@ pub struct Args {
     step: StepId,
     #[command(flatten)]
     what: ResolutionArgs,
-    /// With `--done`, the step's output: a file, `-` for standard input, or JSON. It must match the action's
-    /// output schema. It is optional if no other step reads it or has a condition
+    /// With `--done`, the step's output: a file, `-` for standard input, or JSON. The output must match the
+    /// action's output schema. Optional if no other step reads the output or has a condition
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
     output: Option<String>,
     /// Only record the outcome, and leave the failed execution stopped
@@ -66,7 +66,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     let session = global.session("admin")?;
     let (api, screen) = (&session.api, session.screen);
-    // Pin the request to the current run, so that a delayed request cannot affect a later one.
+    // Include the current run ID, so that a delayed request cannot affect a later run.
     let execution = calls::execution(api, args.execution, None).await?.execution;
     let input = ResolveInput {
         execution_id: args.execution,

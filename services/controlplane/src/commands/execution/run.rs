@@ -135,24 +135,25 @@ pub async fn retry(
         from,
         inputs,
     };
-    let asked = api.call(OperationName::ExecutionRetry, &input).await;
-    let output: RetryOutput = match asked {
-        // Prompt only for unknown outcomes. The rejection itself lists steps that definitely completed.
-        Err(refused)
-            if is_outcome_unknown(&refused)
+    let result = api.call(OperationName::ExecutionRetry, &input).await;
+    let output: RetryOutput = match result {
+        // Prompt only if a step's outcome is unknown. If the steps definitely completed, the server's error
+        // already lists them.
+        Err(failure)
+            if is_outcome_unknown(&failure)
                 && failed.may_have_been_done.is_some()
                 && input.confirm.is_none()
                 && can_prompt(screen) =>
         {
-            let doubts: Vec<_> = unknown_outcome_warnings(&failed).collect();
-            if !is_confirmed(screen, &doubts) {
+            let warnings: Vec<_> = unknown_outcome_warnings(&failed).collect();
+            if !is_confirmed(screen, &warnings) {
                 return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
             }
-            // Confirm only the steps that were shown, not any added since.
+            // Confirm only the steps that the prompt listed, not steps whose outcome became unknown after it.
             input.confirm = failed.may_have_been_done;
             api.call(OperationName::ExecutionRetry, &input).await?
         }
-        Err(refused) if is_outcome_unknown(&refused) => {
+        Err(failure) if is_outcome_unknown(&failure) => {
             let hint = if input.inputs.is_some() {
                 "repeat a completed step with `--confirm <step>`; resolve an unknown outcome before you change its inputs"
             } else if failed.may_have_been_done.is_none() {
@@ -161,9 +162,9 @@ pub async fn retry(
                 "record what happened with `execution resolve`, or repeat a step with `--confirm <step>`"
             };
             screen.with_notes_to_stderr().note("hint", hint);
-            return Err(refused);
+            return Err(failure);
         }
-        answered => answered?,
+        other => other?,
     };
     screen.print_result(&output, || {
         let status = screen.state(output.status.as_str());
@@ -173,22 +174,22 @@ pub async fn retry(
 }
 
 fn is_outcome_unknown(failure: &Failure) -> bool {
-    matches!(failure, Failure::Rejected(refusal) if refusal.code == Code::MayHaveBeenDone.as_str())
+    matches!(failure, Failure::Rejected(rejection) if rejection.code == Code::MayHaveBeenDone.as_str())
 }
 
 fn can_prompt(screen: Screen) -> bool {
     !screen.is_json() && io::stdin().is_terminal() && io::stdout().is_terminal()
 }
 
-/// Prints the warnings about possible earlier effects and prompts whether to run again.
-fn is_confirmed(screen: Screen, doubts: &[String]) -> bool {
-    for doubt in doubts {
-        screen.line(&screen.alert(doubt));
+/// Warns that steps may already have taken effect, and returns whether the user wants to run them again.
+fn is_confirmed(screen: Screen, warnings: &[String]) -> bool {
+    for warning in warnings {
+        screen.line(&screen.alert(warning));
     }
     let mut out = io::stdout().lock();
     let mut answer = String::new();
     let question = "Check whether the effect has happened. Run it again? [y/N] ";
-    let asked = write!(out, "{question}").and_then(|()| out.flush());
-    let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
+    let result = write!(out, "{question}").and_then(|()| out.flush());
+    let read = result.and_then(|()| io::stdin().read_line(&mut answer));
     read.is_ok() && matches!(answer.trim(), "y" | "Y" | "yes")
 }

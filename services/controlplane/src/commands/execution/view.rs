@@ -33,17 +33,17 @@ pub fn render_values(screen: Screen, values: &StepValues) -> String {
 /// Formats an execution as text.
 pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
     let mut lines = Vec::new();
-    let mut say = |topic: &str, text: String| {
+    let mut add_line = |topic: &str, text: String| {
         if !text.is_empty() {
             lines.push(format!("{} {text}", screen.bold(&format!("{topic:<11}"))));
         }
     };
-    say("execution", record.execution_id.to_string());
-    for doubt in unknown_outcome_warnings(record) {
-        say("warning", screen.alert(&doubt));
+    add_line("execution", record.execution_id.to_string());
+    for warning in unknown_outcome_warnings(record) {
+        add_line("warning", screen.alert(&warning));
     }
-    say("status", screen.state(record.status.as_str()));
-    say(
+    add_line("status", screen.state(record.status.as_str()));
+    add_line(
         "request",
         record
             .text
@@ -56,22 +56,22 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
             .channel_key
             .as_deref()
             .map(|key| format!(" via {}", sanitize_text(key)));
-        say(
+        add_line(
             "requester",
             format!("{}{}", actor.id, channel.unwrap_or_default()),
         );
     }
     if let Some(Occurrence { id, at, .. }) = &record.schedule {
-        say("schedule", format!("{id}, due at {at}"));
+        add_line("schedule", format!("{id}, due at {at}"));
     }
-    say("created", record.created_at.to_string());
-    say("updated", record.updated_at.to_string());
+    add_line("created", record.created_at.to_string());
+    add_line("updated", record.updated_at.to_string());
     if let Some(hash) = &record.plan_hash {
-        say("plan", hash.to_string());
+        add_line("plan", hash.to_string());
     }
     if let Some(verdict) = record.verdict {
         let tier = record.risk_tier.map_or("", |tier| tier.as_str());
-        say(
+        add_line(
             "verdict",
             format!(
                 "{}, risk {}",
@@ -90,19 +90,19 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
             sanitize_text(&failure.code),
             message.unwrap_or_default()
         );
-        say("failure", screen.alert(&text));
+        add_line("failure", screen.alert(&text));
     }
     for held in record.held.iter().flatten() {
         let reason = sanitize_text(held.hold.reason.as_deref().unwrap_or("no reason given"));
         let text = format!("placed by {}: {reason}", held.hold.placed_by);
-        say("hold", screen.waiting(&text));
+        add_line("hold", screen.waiting(&text));
     }
     for comment in record.comments.iter().flatten() {
         let (by, at, text) = (&comment.by, comment.at, sanitize_text(&comment.text));
-        say("comment", format!("{by} at {at}: {text}"));
+        add_line("comment", format!("{by} at {at}: {text}"));
     }
     for finding in format_findings(record.findings.iter().flatten()) {
-        say("finding", finding);
+        add_line("finding", finding);
     }
     let steps = record.steps.as_deref().unwrap_or_default();
     if !steps.is_empty() {
@@ -160,8 +160,8 @@ fn steps_table(screen: Screen, steps: &[StepSummary]) -> String {
 
 /// Returns whether a step is displayed. A compensation step is hidden until the rollback reaches it.
 fn is_displayed(step: &StepSummary) -> bool {
-    let is_left_out = step.status == StepStatus::Skipped && step.skipped_because.is_none();
-    let is_idle = is_left_out || step.status == StepStatus::Pending;
+    let is_omitted = step.status == StepStatus::Skipped && step.skipped_because.is_none();
+    let is_idle = is_omitted || step.status == StepStatus::Pending;
     step.undoes.is_none() || !is_idle
 }
 
@@ -171,10 +171,10 @@ fn describe_compensation(record: &ExecutionRecord) -> Vec<String> {
     let steps = steps.filter(|step| step.status == StepStatus::Pending);
     let mut lines: Vec<String> = steps
         .filter_map(|step| {
-            let did = format!("{}/{}", step.uses.key, step.action);
-            let undone = step.undoes.as_ref()?;
+            let action = format!("{}/{}", step.uses.key, step.action);
+            let compensated = step.undoes.as_ref()?;
             Some(format!(
-                "`{undone}` is compensated by {did} if the run fails"
+                "`{compensated}` is compensated by {action} if the run fails"
             ))
         })
         .collect();
@@ -203,13 +203,13 @@ fn describe_awaited_worker(step: &StepSummary) -> Option<String> {
     let next = step.next_attempt_at?;
     let is_awaited = step.error_code.as_deref() == Some("NO_WORKER");
     is_awaited.then(|| {
-        let why = step
+        let cause = step
             .error_message
             .as_deref()
             .map(sanitize_text)
             .unwrap_or_default();
         format!(
-            "`{}` is waiting for a worker: {why}; next attempt at {next}",
+            "`{}` is waiting for a worker: {cause}; next attempt at {next}",
             step.id
         )
     })
@@ -226,8 +226,8 @@ fn describe_schema_mismatch(step: &StepSummary) -> Option<String> {
 
 /// Describes who corrected a step's inputs.
 fn describe_correction(step: &StepSummary) -> Option<String> {
-    let said = step.corrected.as_ref()?;
-    let (by, at, reason) = (&said.by, said.at, sanitize_text(&said.reason));
+    let entry = step.corrected.as_ref()?;
+    let (by, at, reason) = (&entry.by, entry.at, sanitize_text(&entry.reason));
     Some(format!(
         "{by} corrected the inputs of `{}` at {at}: {reason}",
         step.id
@@ -242,11 +242,11 @@ fn describe_earlier_runs(step: &StepSummary) -> impl Iterator<Item = String> {
 
 /// Describes how an operator resolved a step.
 fn describe_resolution(step: &StepSummary) -> Option<String> {
-    let said = step.resolved.as_ref()?;
-    let what = said.resolution.told();
-    let (by, at, reason) = (&said.by, said.at, sanitize_text(&said.reason));
+    let entry = step.resolved.as_ref()?;
+    let outcome = entry.resolution.told();
+    let (by, at, reason) = (&entry.by, entry.at, sanitize_text(&entry.reason));
     Some(format!(
-        "{by} reported at {at} that `{}` {what}: {reason}",
+        "{by} reported at {at} that `{}` {outcome}: {reason}",
         step.id
     ))
 }

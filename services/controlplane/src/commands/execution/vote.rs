@@ -1,5 +1,5 @@
-//! `execution approve|reject`: shows a pending step and casts a vote. The vote identifies what was shown, so that
-//! it cannot apply to anything else.
+//! `execution approve|reject`: shows a pending step and casts a vote. The vote is bound to the step and inputs that
+//! were shown, so it is rejected if they have changed.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -33,7 +33,7 @@ use crate::{
     },
 };
 
-/// The number of pinned digest characters shown: enough to distinguish builds of a skill.
+/// How many characters of a skill's pinned digest are shown: enough to distinguish builds of the skill.
 const PIN_CHARS: usize = 20;
 
 #[derive(Debug, clap::Args)]
@@ -78,8 +78,8 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     let screen = session.screen;
     let mut votes = ballot.approval.votes.iter();
     let is_repeated = votes.any(|vote| vote.by == session.api.principal);
-    let given = ballot.approval.votes.len() + usize::from(!is_repeated);
-    let missing = u64::from(ballot.approval.quorum).saturating_sub(given as u64);
+    let votes_cast = ballot.approval.votes.len() + usize::from(!is_repeated);
+    let missing = u64::from(ballot.approval.quorum).saturating_sub(votes_cast as u64);
     let pending = if missing > 0 && output.status == Status::Blocked {
         format!(": the step needs {}", count(missing, "more vote"))
     } else {
@@ -128,12 +128,12 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
             ));
         }
     }
-    let what = match ballots.len() {
+    let subject = match ballots.len() {
         1 => "this step".to_owned(),
         count => format!("these {count} steps"),
     };
-    confirm(screen, "approve", &what, approve.yes)?;
-    let mut refused = 0;
+    confirm(screen, "approve", &subject, approve.yes)?;
+    let mut rejected = 0;
     for ballot in &ballots {
         let step = &ballot.step.id;
         match cast_approval(api, ballot, approve.note.clone()).await {
@@ -141,10 +141,10 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
                 format!("{}  {step}", screen.success("approved"))
             }),
             // Another approver may have decided the step in the meantime.
-            Err(Failure::Rejected(refusal)) => {
-                refused += 1;
-                screen.print_result(&refusal, || {
-                    format!("{}  {step}: {}", screen.alert("failed"), refusal.detail)
+            Err(Failure::Rejected(rejection)) => {
+                rejected += 1;
+                screen.print_result(&rejection, || {
+                    format!("{}  {step}: {}", screen.alert("failed"), rejection.detail)
                 });
             }
             Err(failure) => return Err(failure),
@@ -159,9 +159,9 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
             approve.execution
         ));
     }
-    if refused > 0 {
+    if rejected > 0 {
         return Err(Failure::Unsuccessful(format!(
-            "{refused} of {} votes were not accepted",
+            "{rejected} of {} votes were not accepted",
             ballots.len()
         )));
     }
@@ -199,8 +199,8 @@ async fn fetch_approvals(
         cursor: None,
         at_least,
     };
-    let asked = api.call(OperationName::ApprovalList, &input);
-    let output: approval::ListOutput = asked.await?;
+    let request = api.call(OperationName::ApprovalList, &input);
+    let output: approval::ListOutput = request.await?;
     Ok(output.items)
 }
 
@@ -223,12 +223,12 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
         details: seen,
     } = ballot;
     let mut lines = Vec::new();
-    let mut say = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
-    say("request", record.text.clone().unwrap_or_default());
+    let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
+    add_line("request", record.text.clone().unwrap_or_default());
     if let Some(actor) = &record.actor {
-        say("requester", describe_actor(actor));
+        add_line("requester", describe_actor(actor));
     }
-    say(
+    add_line(
         "step",
         format!(
             "{}: {}@{}/{}",
@@ -236,16 +236,16 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
         ),
     );
     let pin = step.uses.digest.to_string();
-    say("pinned", truncate_text(&pin, PIN_CHARS));
+    add_line("pinned", truncate_text(&pin, PIN_CHARS));
     if let Some(facts) = seen.as_ref().and_then(|seen| seen.facts.as_ref()) {
-        say("publisher", facts.publisher.clone());
-        say("effect", effect_label(facts.effect).to_owned());
+        add_line("publisher", facts.publisher.clone());
+        add_line("effect", effect_label(facts.effect).to_owned());
     }
-    say("reason", approval.reason.clone());
+    add_line("reason", approval.reason.clone());
     if let Some(tier) = step.tier {
-        say("risk", tier.as_str().to_owned());
+        add_line("risk", tier.as_str().to_owned());
     }
-    say("plan hash", approval.plan_hash.to_string());
+    add_line("plan hash", approval.plan_hash.to_string());
     match seen {
         Some(seen) => {
             // Show the inputs in full, without wrapping.
@@ -256,7 +256,7 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
                 inputs.trim_start()
             ));
         }
-        None => say(
+        None => add_line(
             "inputs",
             format!(
                 "hidden (requires the `trace.payloads` grant); digest {}",
@@ -299,7 +299,7 @@ async fn show_and_confirm(
 }
 
 /// Prompts for confirmation of the vote, unless `yes` is set.
-fn confirm(screen: Screen, verb: &str, what: &str, yes: bool) -> Result<(), Failure> {
+fn confirm(screen: Screen, verb: &str, subject: &str, yes: bool) -> Result<(), Failure> {
     if yes {
         return Ok(());
     }
@@ -310,8 +310,8 @@ fn confirm(screen: Screen, verb: &str, what: &str, yes: bool) -> Result<(), Fail
     }
     let mut out = io::stdout().lock();
     let mut answer = String::new();
-    let asked = write!(out, "{verb} {what}? [y/N] ").and_then(|()| out.flush());
-    let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
+    let request = write!(out, "{verb} {subject}? [y/N] ").and_then(|()| out.flush());
+    let read = request.and_then(|()| io::stdin().read_line(&mut answer));
     match (read, answer.trim()) {
         (Ok(_), "y" | "Y" | "yes") => Ok(()),
         (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful("no vote was cast".to_owned())),
