@@ -1,5 +1,6 @@
-//! The deliveries that a driver holds. They are kept alive while it works, acknowledged when the execution is idle,
-//! and released when another process takes over the execution.
+//! The broker deliveries that a driver has received but not yet acknowledged. They are reported as in progress
+//! while the driver works, acknowledged when the execution is idle, and released when another process takes over
+//! the execution.
 
 use std::{
     collections::BTreeSet,
@@ -13,7 +14,7 @@ use journal::{Unavailable, delivery::Handle, format_error_chain};
 use telemetry::trace::event_span::Parent;
 use tokio::time::Instant;
 
-/// The wake-up that the current decisions are based on.
+/// The `Wake` (a delivered event or timer) that new events record as their cause.
 #[derive(Debug, Clone, Copy)]
 pub struct CausingWake {
     pub wake: EventId,
@@ -22,15 +23,15 @@ pub struct CausingWake {
 
 struct HeldDelivery {
     wake: EventId,
-    /// The parent span for the events that result from the wake-up.
+    /// The parent span for the events that this delivery causes.
     parent: Parent,
     /// The version that the folded state must reach before the delivery may be acknowledged.
     version: u64,
     handle: Handle,
     /// When the delivery was last reported to the broker as in progress.
     touched: Instant,
-    /// True if no decision has considered the wake-up yet. Attempts that another process started under it may then
-    /// be taken over.
+    /// True if no decision has been made since the delivery arrived. A fresh delivery lets this process take over
+    /// the attempts that another process started for the same `Wake`.
     fresh: bool,
 }
 
@@ -56,7 +57,8 @@ impl Deliveries {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a delivery. If its wake-up is already held, only the handle is replaced.
+    /// Adds a delivery. If it is a redelivery of a `Wake` that is already held, replaces that entry's handle
+    /// instead.
     pub fn add(&self, wake: &Wake, handle: Handle, received: Instant) {
         let mut all = self.lock();
         if let Some(held) = all.iter_mut().find(|held| held.wake == wake.id) {
@@ -79,14 +81,14 @@ impl Deliveries {
         self.lock().is_empty()
     }
 
-    /// Returns `true` if a wake-up is held and no other process can have received it yet.
+    /// Returns `true` if this process holds the delivery of `wake` and the broker cannot have redelivered it yet.
     pub fn holds(&self, wake: EventId, ack_wait: Duration) -> bool {
         let all = self.lock();
         all.iter()
             .any(|held| held.wake == wake && !is_lost(held.touched, ack_wait))
     }
 
-    /// Returns the version that includes the events of all held wake-ups.
+    /// Returns the highest aggregate version among the held deliveries.
     pub fn version(&self) -> u64 {
         self.lock()
             .iter()
@@ -95,10 +97,10 @@ impl Deliveries {
             .unwrap_or(0)
     }
 
-    /// Returns the wake-up that new events record as their cause.
+    /// Returns the held `Wake` that new events record as their cause.
     ///
-    /// Any wake-up that is held until the execution is idle would work, but another process that also received one
-    /// may already have acknowledged it when the execution was last idle. This function therefore picks the newest,
+    /// Any `Wake` that stays unacknowledged until the execution is idle would work. However, another process that
+    /// also received an older one may already have acknowledged it. This function therefore picks the newest,
     /// breaking ties by the most recent progress report.
     pub fn cause(&self) -> Option<CausingWake> {
         let all = self.lock();
@@ -110,7 +112,7 @@ impl Deliveries {
             })
     }
 
-    /// Returns all held wake-ups with their versions.
+    /// Returns the `Wake` ID and aggregate version of each held delivery.
     pub fn wakes(&self) -> Vec<(EventId, u64)> {
         self.lock()
             .iter()
@@ -118,7 +120,7 @@ impl Deliveries {
             .collect()
     }
 
-    /// Returns the wake-ups that no decision has considered yet.
+    /// Returns the `Wake` IDs of the deliveries that arrived since the last decision.
     pub fn fresh(&self) -> BTreeSet<EventId> {
         let all = self.lock();
         all.iter()
@@ -127,14 +129,15 @@ impl Deliveries {
             .collect()
     }
 
-    /// Marks all wake-ups as considered.
+    /// Clears `fresh` on all deliveries after a decision.
     pub fn mark_considered(&self) {
         for held in self.lock().iter_mut() {
             held.fresh = false;
         }
     }
 
-    /// Releases the wake-ups under which another process now drives the execution. That process acknowledges them.
+    /// Releases the deliveries of `wakes` without acknowledging them. The process that has taken over the execution
+    /// acknowledges them.
     pub fn release(&self, wakes: &BTreeSet<EventId>) {
         self.release_where(|held| wakes.contains(&held.wake));
     }
@@ -145,13 +148,13 @@ impl Deliveries {
         self.release_where(|held| is_lost(held.touched, ack_wait));
     }
 
-    fn release_where(&self, which: impl Fn(&HeldDelivery) -> bool) {
+    fn release_where(&self, predicate: impl Fn(&HeldDelivery) -> bool) {
         self.lock().retain(|held| {
-            let goes = which(held);
-            if goes {
+            let should_release = predicate(held);
+            if should_release {
                 held.handle.release();
             }
-            !goes
+            !should_release
         });
     }
 
@@ -171,7 +174,8 @@ impl Deliveries {
                 Ok(()) => {
                     let mut all = self.lock();
                     let held = all.iter_mut().find(|held| held.wake == wake);
-                    // After a pause, the progress report may have been sent too late.
+                    // If the process was paused, the progress report may have arrived after a redelivery, so it
+                    // does not renew a lost delivery.
                     if let Some(held) = held.filter(|held| !is_lost(held.touched, ack_wait)) {
                         held.touched = now;
                     }

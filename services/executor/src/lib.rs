@@ -2,11 +2,12 @@
 //! stored in the log before the effect begins.
 //!
 //! Decisions are made in `domain::execution`. This crate determines which process drives an execution, which one
-//! may dispatch an attempt, and when a wake-up is acknowledged: see "Driving an execution" in `shared/docs/internals/architecture.md`.
+//! may dispatch an attempt, and when a delivered event or timer (a `Wake`) is acknowledged: see "Driving an
+//! execution" in `shared/docs/internals/architecture.md`.
 //!
 //! * [`fleet`]: one driver per active execution, with a limit on their number
-//! * [`driver`]: drives one execution from a wake-up until it is idle
-//! * [`held`], [`calls`]: the driver's deliveries and its in-flight attempts
+//! * [`driver`]: drives one execution until it is idle
+//! * [`held`], [`calls`]: the driver's unacknowledged deliveries and its in-flight attempts
 //! * [`lifting`]: resumes executions when a hold is lifted
 //! * [`turns`]: pauses that let other processes write
 //! * [`dispatch`]: one attempt, from its stored start event to its outcome

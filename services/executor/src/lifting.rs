@@ -1,8 +1,8 @@
-//! Wakes held executions when a hold is lifted.
+//! Resumes held executions when a hold is lifted.
 //!
-//! Each held execution sets the timer [`HOLD_LIFTED`] and then checks the holds again, so an execution that is not
-//! listed here has already seen that the hold was lifted. The message is acknowledged only after all timers are set
-//! to fire. If this process crashes earlier, another process finishes the work.
+//! Each held execution sets the timer [`HOLD_LIFTED`] and then checks the holds again, so an execution whose timer
+//! this module does not find has already seen that the hold was lifted. The `HoldLifted` message is acknowledged
+//! only after all timers are set to fire. If this process crashes earlier, another process finishes the work.
 //!
 //! An agent's calls resume one at a time, in the order that the agent made them. Each call gets a timer named after
 //! its predecessor, which the predecessor fires with [`resume_next`].
@@ -54,7 +54,7 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Processing
                 .armed(Service::Executor, workspace, HOLD_LIFTED)
                 .await?,
         );
-        // Listing a workspace takes one request per shard.
+        // Listing a workspace's timers takes one request per shard, so report progress to prevent a redelivery.
         let _ = delivery.handle.in_progress().await;
     }
     tracing::info!(scope = %lifted.scope, executions = waiting.len(), "hold lifted");
@@ -66,16 +66,16 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Processing
             ordered.into_iter().map(|(id, _)| id).collect()
         };
     }
-    let pace = u64::from(lifted.per_second.unwrap_or(RESUMES_PER_SECOND_MAX).max(1));
-    let mut told = Instant::now();
-    for (place, execution) in (0_u64..).zip(waiting) {
-        let after_ms = place * 1000 / pace;
+    let per_second = u64::from(lifted.per_second.unwrap_or(RESUMES_PER_SECOND_MAX).max(1));
+    let mut last_progress = Instant::now();
+    for (index, execution) in (0_u64..).zip(waiting) {
+        let after_ms = index * 1000 / per_second;
         host.journal
             .arm(&resume_timer(host, execution, after_ms))
             .await?;
         failpoint::reach("after-lifted");
-        if told.elapsed() > host.ack_wait / 4 {
-            told = Instant::now();
+        if last_progress.elapsed() > host.ack_wait / 4 {
+            last_progress = Instant::now();
             // If the progress report is lost, another process may repeat this work, which is harmless.
             let _ = delivery.handle.in_progress().await;
         }
@@ -98,8 +98,8 @@ async fn queue_calls(
         };
         let queue = (execution.workspace().clone(), agent);
         let mut after_ms = 0;
-        if let Some((predecessor, its_ms)) = last.get(&queue) {
-            after_ms = PREDECESSORS_MS_MAX.min(its_ms + PREDECESSOR_MS_MAX);
+        if let Some((predecessor, predecessor_ms)) = last.get(&queue) {
+            after_ms = PREDECESSORS_MS_MAX.min(predecessor_ms + PREDECESSOR_MS_MAX);
             host.journal
                 .arm(&queued_timer(host, execution, *predecessor, after_ms))
                 .await?;
@@ -112,7 +112,8 @@ async fn queue_calls(
     Ok(first)
 }
 
-/// Resumes the call queued behind this one, once this one has finished or is waiting for something external.
+/// Resumes the agent's next queued call, once the given execution has finished or is waiting for something
+/// external.
 pub async fn resume_next(host: &Host, known: &ExecutionState) -> Result<(), ProcessingError> {
     let is_busy =
         |state: &StepState| matches!(state, StepState::Proposed { .. } | StepState::Started(_));
@@ -132,14 +133,15 @@ pub async fn resume_next(host: &Host, known: &ExecutionState) -> Result<(), Proc
         host.journal
             .arm(&queued_timer(host, next.clone(), known.id, 0))
             .await?;
-        // Also fire its other timer, so that it is not listed when the next hold is lifted.
+        // Also fire the call's `HOLD_LIFTED` timer, so that the call is not treated as held when the next hold is
+        // lifted.
         host.journal.arm(&resume_timer(host, next, 0)).await?;
     }
     Ok(())
 }
 
-fn is_agent_call(known: &ExecutionState) -> bool {
-    known.intent.channel_key.as_deref() == Some(MCP_CHANNEL)
+fn is_agent_call(state: &ExecutionState) -> bool {
+    state.intent.channel_key.as_deref() == Some(MCP_CHANNEL)
 }
 
 fn queued_timer_key(predecessor: ExecutionId) -> String {
@@ -164,18 +166,18 @@ async fn oldest_first(
     delivery: &Delivery,
     executions: Vec<AggregateId>,
 ) -> Vec<HeldExecution> {
-    let mut dated = Vec::new();
+    let mut by_submission_time = Vec::new();
     for batch in executions.chunks(READ_CONCURRENCY) {
-        dated.extend(
+        by_submission_time.extend(
             join_all(batch.iter().map(|id| async move {
                 let execution = aggregate::load::<Execution>(host.journal.as_ref(), id, 0)
                     .await
                     .ok();
-                let known = execution.as_ref().and_then(Execution::valid_state);
-                let call = known.filter(|known| is_agent_call(known) && !known.is_finished());
-                let agent = call.map(|known| known.intent.actor.id.clone());
+                let state = execution.as_ref().and_then(Execution::valid_state);
+                let call = state.filter(|state| is_agent_call(state) && !state.is_finished());
+                let agent = call.map(|state| state.intent.actor.id.clone());
                 (
-                    known.map(|known| known.intent.received_at),
+                    state.map(|state| state.intent.received_at),
                     (id.clone(), agent),
                 )
             }))
@@ -183,11 +185,15 @@ async fn oldest_first(
         );
         let _ = delivery.handle.in_progress().await;
     }
-    dated.sort_by_key(|(submitted_at, _)| *submitted_at);
-    dated.into_iter().map(|(_, waiting)| waiting).collect()
+    by_submission_time.sort_by_key(|(submitted_at, _)| *submitted_at);
+    by_submission_time
+        .into_iter()
+        .map(|(_, waiting)| waiting)
+        .collect()
 }
 
-/// Returns the hold and the lift event that a message refers to. A timer represents a postponed message.
+/// Returns the hold and the `HoldLifted` event that a message refers to. The message is either the event itself or
+/// the timer that replaced it when it was postponed.
 async fn load_lift_event(
     host: &Host,
     message: &Message,
@@ -209,8 +215,8 @@ async fn load_lift_event(
     }
 }
 
-/// Builds the wake-up for a held execution, regardless of its version. Each wake-up has its own time and therefore
-/// its own ID, so that no other process can mistake it for one that it received.
+/// Builds the timer that resumes a held execution, regardless of its version. Each timer has its own due time and
+/// therefore its own `Wake` ID, so that no other process can mistake it for one that it received.
 fn resume_timer(host: &Host, execution: AggregateId, after_ms: u64) -> Timer {
     Timer {
         service: Service::Executor,

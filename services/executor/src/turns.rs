@@ -1,4 +1,5 @@
-//! Turns that let other writers append to an execution that this process is driving.
+//! Lets other writers, such as a cancellation request, append to an execution that this process is driving. A
+//! writer requests a turn: a short period in which the driver does not write.
 
 use std::{
     collections::BTreeMap,
@@ -42,11 +43,11 @@ impl WriterTurns {
         }
     }
 
-    /// Returns when the last turn expires, or `None` if no writer has a turn.
+    /// Returns the time at which the last turn expires, or `None` if no writer has a turn.
     fn last_expiry(&self) -> Option<Instant> {
         let mut writers = self.writers();
         let now = Instant::now();
-        writers.retain(|_, ends| *ends > now);
+        writers.retain(|_, expires_at| *expires_at > now);
         writers.values().max().copied()
     }
 
@@ -62,17 +63,17 @@ impl WriterTurns {
         let Some(end) = self.last_expiry() else {
             return false;
         };
-        let passed = async {
+        let wait = async {
             loop {
                 // Created before the check, so that the end of a turn is not missed.
-                let over = self.0.turn_ended.notified();
+                let turn_ended = self.0.turn_ended.notified();
                 if !self.has_writers() {
                     return;
                 }
-                over.await;
+                turn_ended.await;
             }
         };
-        if timeout_at(end, passed).await.is_err() {
+        if timeout_at(end, wait).await.is_err() {
             self.writers().clear();
         }
         true

@@ -45,8 +45,8 @@ pub(crate) fn routes(intake: Arc<Intake>) -> Router {
             let ids = ids.map_err(|error| {
                 one_finding("", INVALID_VALUE, format!("invalid URL path: {error}"))
             })?;
-            let named = ids.iter().map(|(name, id)| (name.to_owned(), id.into()));
-            handle_request(&intake, resource.operation, named.collect(), request).await
+            let path_params = ids.iter().map(|(name, id)| (name.to_owned(), id.into()));
+            handle_request(&intake, resource.operation, path_params.collect(), request).await
         };
         router.route(resource.path, any(serve))
     });
@@ -68,11 +68,11 @@ async fn handle_operation(
     handle_request(&intake, operation, Map::new(), request).await
 }
 
-/// Handles one request. `named` contains the input fields that were given as path parameters.
+/// Handles one request. The map argument contains the input fields that were given as path parameters.
 async fn handle_request(
     intake: &Intake,
     operation: OperationName,
-    named: Map<String, Value>,
+    path_params: Map<String, Value>,
     request: Request,
 ) -> Result<Response, HttpRejection> {
     let received = Instant::now();
@@ -96,11 +96,11 @@ async fn handle_request(
     } else {
         admitted.read_object(&parts.headers, body).await?
     };
-    for (member, value) in named {
-        let other = input.insert(member.clone(), value.clone());
+    for (field, value) in path_params {
+        let other = input.insert(field.clone(), value.clone());
         if other.is_some_and(|other| other != value) {
             let message = "conflicts with the value in the URL path: omit this field".to_owned();
-            return Err(one_finding(&format!("/{member}"), INVALID_VALUE, message).into());
+            return Err(one_finding(&format!("/{field}"), INVALID_VALUE, message).into());
         }
     }
     let call = Call {
@@ -113,14 +113,14 @@ async fn handle_request(
         has_own_span: true,
         received,
     };
-    let about = execution(&input);
-    let asked = async {
+    let execution_id = execution(&input);
+    let handling = async {
         logging::record_trace(call.traceparent());
-        if let Some(execution) = about {
+        if let Some(execution) = execution_id {
             logging::record_execution(&execution.to_string());
         }
-        let answered = dispatch_command(&call, operation, input).await;
-        if let Err(problem) = &answered {
+        let result = dispatch_command(&call, operation, input).await;
+        if let Err(problem) = &result {
             // The detail of an invalid-input error quotes the input, which must not be logged.
             let is_quoting = problem.code == Code::InvalidInput;
             tracing::debug!(
@@ -130,14 +130,14 @@ async fn handle_request(
                 "request rejected"
             );
         }
-        answered
+        result
     };
-    let answered = asked
+    let result = handling
         .instrument(logging::operation_span(operation.entry().key))
         .await;
-    answered
+    result
         .map(|mut response| {
-            if let Some(execution) = about {
+            if let Some(execution) = execution_id {
                 let began = None;
                 response.extensions_mut().insert(ExecutionTrace {
                     execution,
@@ -146,8 +146,8 @@ async fn handle_request(
             }
             response
         })
-        .map_err(|problem| match about {
-            Some(about) => problem.with_instance(execution_path(about)).into(),
+        .map_err(|problem| match execution_id {
+            Some(execution_id) => problem.with_instance(execution_path(execution_id)).into(),
             None => problem.into(),
         })
 }

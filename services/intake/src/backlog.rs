@@ -46,8 +46,8 @@ impl Backlog {
     /// Admits one more execution, or rejects it if the backlog is full.
     pub async fn admit(&self, journal: &dyn Journal) -> Result<(), Problem> {
         self.refresh(journal).await;
-        let mut seen = self.cached();
-        let waiting = seen.waiting + seen.admitted_since;
+        let mut cached = self.cached();
+        let waiting = cached.waiting + cached.admitted_since;
         if waiting >= self.max {
             let detail = format!(
                 "{waiting} executions are waiting to start and the limit is {}: retry after the delay in \
@@ -56,22 +56,22 @@ impl Backlog {
             );
             return Err(Problem::new(Code::RateLimited, detail));
         }
-        seen.admitted_since += 1;
+        cached.admitted_since += 1;
         Ok(())
     }
 
     /// Refreshes the backlog size if it is stale. If another request is already refreshing it, the previous value
     /// is used.
     async fn refresh(&self, journal: &dyn Journal) {
-        let is_due = |seen: &CachedSize| seen.at.is_none_or(|at| at.elapsed() >= CACHE_TTL);
+        let is_due = |cached: &CachedSize| cached.at.is_none_or(|at| at.elapsed() >= CACHE_TTL);
         if !is_due(&self.cached()) {
             return;
         }
-        let Ok(_looking) = self.refresh_lock.try_lock() else {
+        let Ok(refresh_guard_unused) = self.refresh_lock.try_lock() else {
             return;
         };
-        let looked = timeout(QUERY_TIMEOUT, journal.backlog()).await;
-        let waiting = match looked {
+        let result = timeout(QUERY_TIMEOUT, journal.backlog()).await;
+        let waiting = match result {
             Ok(Ok(waiting)) => waiting,
             // Fail open if the size is unknown. If the broker cannot accept more events, the append reports it.
             Ok(Err(error)) => {

@@ -117,22 +117,22 @@ fn build_event(
     data: Option<Map<String, Value>>,
     mut findings: Vec<Finding>,
 ) -> Result<Event, Vec<Finding>> {
-    let mut check = |name: &'static str, wanted: &str, is_valid: &dyn Fn(&str) -> bool| {
+    let mut check = |name: &'static str, expected: &str, is_valid: &dyn Fn(&str) -> bool| {
         let path = format!("/{name}");
         // An attribute of the wrong type has already been reported.
-        let is_named = findings.iter().any(|it| it.path == path);
+        let is_reported = findings.iter().any(|it| it.path == path);
         match attributes.get(name) {
             Some(text) if is_valid(text) => Some(text.clone()),
             Some(_) => {
-                findings.push(finding(&path, INVALID_VALUE, format!("must be {wanted}")));
+                findings.push(finding(&path, INVALID_VALUE, format!("must be {expected}")));
                 None
             }
-            None if is_named => None,
+            None if is_reported => None,
             None => {
                 findings.push(finding(
                     &path,
                     MISSING_MEMBER,
-                    format!("is required and must be {wanted}"),
+                    format!("is required and must be {expected}"),
                 ));
                 None
             }
@@ -193,8 +193,8 @@ fn is_json(media_type: &str) -> bool {
 }
 
 fn object(data: Value, path: &str, findings: &mut Vec<Finding>) -> Option<Map<String, Value>> {
-    if let Value::Object(members) = data {
-        return Some(members);
+    if let Value::Object(fields) = data {
+        return Some(fields);
     }
     let message = "must be an object with the input of `controlPlane.intent.submit`".to_owned();
     findings.push(finding(path, WRONG_TYPE, message));
@@ -212,11 +212,11 @@ fn unquote(text: &str) -> Cow<'_, str> {
     let mut characters = quoted.chars();
     while let Some(character) = characters.next() {
         // A backslash escapes the next character.
-        let meant = match character {
+        let unescaped = match character {
             '\\' => characters.next(),
             other => Some(other),
         };
-        unquoted.extend(meant);
+        unquoted.extend(unescaped);
     }
     unquoted.into()
 }
@@ -230,7 +230,7 @@ fn decode_base64_data(encoded: &Value, findings: &mut Vec<Finding>) -> Option<Ma
         return None;
     };
     match body::parse_object(&bytes) {
-        Ok(members) => Some(members),
+        Ok(fields) => Some(fields),
         Err(problem) => {
             findings.push(finding(path, INVALID_VALUE, problem.detail));
             None

@@ -4,8 +4,8 @@
 //! Rejections and duplicate requests append nothing, so they are decided against the leader's state: see
 //! [`host::tracked`].
 //!
-//! A running execution is written to continuously. A request that loses a race against the execution's driver
-//! requests a turn, so that a cancellation is decided within a few rounds, however fast the steps are.
+//! An execution's driver may write continuously. A request that loses a race against the driver asks it to pause (a
+//! `TurnRequest`), so that a cancellation is decided within a few rounds, however fast the steps are.
 
 use contracts::{
     event::Event,
@@ -31,11 +31,12 @@ use telemetry::{logging, metrics::decisions::Outcome, trace::event_span::Parent}
 
 use crate::{Intake, call::Call, error_response, history::History, queue::QueueSlot};
 
-/// The maximum number of decision rounds when other processes keep writing first. An execution's driver writes at
-/// most once between two turns, so reaching this limit indicates a failure, not ordinary contention.
+/// The maximum number of decision rounds when other processes keep writing first. An execution's driver pauses on
+/// request and writes at most once between two pauses, so reaching this limit indicates a failure, not ordinary
+/// contention.
 const ROUNDS_MAX: usize = 50;
 
-/// The readiness topic for a broker that is reachable but not responding.
+/// The name of the readiness check that fails when the broker is reachable but not responding.
 const LOG: &str = "log";
 
 const NO_RESPONSE: UnreadyReason =
@@ -86,9 +87,9 @@ impl Call<'_> {
         A: Aggregate + Clone + 'static,
         D: Fn(&History<A>, Timestamp) -> Decision,
     {
-        let mut place = self.intake.queue.enter(aggregate).await;
-        let guess: History<A> = match place.take() {
-            Some(left) => left,
+        let mut slot = self.intake.queue.enter(aggregate).await;
+        let guess: History<A> = match slot.take() {
+            Some(handed_off) => handed_off,
             None => {
                 self.intake
                     .load(aggregate, ReadConsistency::Nearest)
@@ -99,13 +100,13 @@ impl Call<'_> {
             logging::record_trace(guess.state().traceparent());
         }
         let trace = self.traceparent();
-        self.decide(place, guess, aggregate, (trace, request), decide)
+        self.decide(slot, guess, aggregate, (trace, request), decide)
             .await
     }
 
-    /// Like [`Self::commit`], but starts from a guess of the stored events. `by` contains the caller's
-    /// `traceparent` and a cause. The cause distinguishes these events from those of another process that makes the
-    /// same decision at the same time.
+    /// Like [`Self::commit`], but starts from `guess`, an unconfirmed history, instead of loading one. `by`
+    /// contains the caller's `traceparent` and a cause. The cause distinguishes these events from those of another
+    /// process that makes the same decision at the same time.
     pub async fn commit_from_guess<A, D>(
         &self,
         guess: History<A>,
@@ -117,14 +118,14 @@ impl Call<'_> {
         A: Aggregate + Clone + 'static,
         D: Fn(&History<A>, Timestamp) -> Decision,
     {
-        let mut place = self.intake.queue.enter(aggregate).await;
-        let guess = place.take().unwrap_or(guess);
-        self.decide(place, guess, aggregate, by, decide).await
+        let mut slot = self.intake.queue.enter(aggregate).await;
+        let guess = slot.take().unwrap_or(guess);
+        self.decide(slot, guess, aggregate, by, decide).await
     }
 
     async fn decide<A, D>(
         &self,
-        place: QueueSlot<'_>,
+        slot: QueueSlot<'_>,
         guess: History<A>,
         aggregate: &AggregateId,
         (traceparent, cause): (Option<&str>, Option<EventId>),
@@ -139,24 +140,24 @@ impl Call<'_> {
         } else {
             Parent::Root
         };
-        let asked = Lineage {
+        let lineage = Lineage {
             traceparent,
             tracestate: self.tracestate.as_deref(),
             parent,
             cause,
         };
-        let deciding = self.intake.decide(place, guess, aggregate, asked, decide);
-        let decided = deciding.await;
-        let outcome = match &decided {
-            Ok(done) if done.appended => Outcome::Appended,
+        let deciding = self.intake.decide(slot, guess, aggregate, lineage, decide);
+        let result = deciding.await;
+        let outcome = match &result {
+            Ok(committed) if committed.appended => Outcome::Appended,
             Ok(_) => Outcome::Nothing,
             // An error prevented the decision, so it is not counted.
-            Err(problem) if problem.status >= 500 => return decided,
+            Err(problem) if problem.status >= 500 => return result,
             Err(_) => Outcome::Rejected,
         };
         let decisions = &self.intake.host.metrics.decisions;
         decisions.record(self.operation.entry().key, outcome);
-        decided
+        result
     }
 }
 
@@ -171,8 +172,8 @@ impl Intake {
         loaded.map_err(|error| self.handle_load_error(&error))
     }
 
-    /// Like a confirmed [`Self::load_error`], optimized for an aggregate that is almost always new. Reads nothing if it
-    /// does not exist.
+    /// Like [`Self::load`] with `ReadConsistency::Confirmed`, but optimized for an aggregate that is almost always
+    /// new. Reads no events if the aggregate does not exist.
     pub async fn load_if_exists<A: Aggregate>(
         &self,
         aggregate: &AggregateId,
@@ -182,8 +183,8 @@ impl Intake {
         }
         let history = self.load(aggregate, ReadConsistency::Confirmed).await?;
         if history.events.is_empty() {
-            // The log's concurrency check would also miss the events, and would let the aggregate be created
-            // twice.
+            // The aggregate exists, but its events cannot be read. The log's concurrency check would miss them
+            // too, so fail rather than create the aggregate twice.
             return Err(error_response::unreadable_error(aggregate));
         }
         Ok(history)
@@ -214,32 +215,32 @@ impl Intake {
         error_response::load_error(error)
     }
 
-    /// Makes a decision against a guess of the stored events and appends the resulting events.
+    /// Makes a decision against `guess`, a possibly stale history, and appends the resulting events.
     async fn decide<A, D>(
         &self,
-        mut place: QueueSlot<'_>,
+        mut slot: QueueSlot<'_>,
         mut guess: History<A>,
         aggregate: &AggregateId,
-        asked: Lineage<'_>,
+        lineage: Lineage<'_>,
         decide: D,
     ) -> Result<Committed<A>, Problem>
     where
         A: Aggregate + Clone + 'static,
         D: Fn(&History<A>, Timestamp) -> Decision,
     {
-        let confirmed = place.has_waited;
+        let confirmed = slot.has_waited;
         if confirmed {
             self.catch_up(&mut guess, aggregate).await?;
         }
         let mut turn = TurnRequest::new(&self.host, aggregate);
-        let decided = self
-            .decide_in_turn(guess, confirmed, &mut turn, asked, decide)
+        let result = self
+            .decide_in_turn(guess, confirmed, &mut turn, lineage, decide)
             .await;
         turn.finish().await;
-        if let Ok(done) = &decided {
-            place.hand_off(&done.history);
+        if let Ok(committed) = &result {
+            slot.hand_off(&committed.history);
         }
-        decided
+        result
     }
 
     async fn decide_in_turn<A, D>(
@@ -247,7 +248,7 @@ impl Intake {
         guess: History<A>,
         mut confirmed: bool,
         turn: &mut TurnRequest<'_>,
-        asked: Lineage<'_>,
+        lineage: Lineage<'_>,
         decide: D,
     ) -> Result<Committed<A>, Problem>
     where
@@ -261,7 +262,7 @@ impl Intake {
             match decide(&history, now) {
                 Ok(events) if !events.is_empty() => {
                     if self
-                        .store(&mut history, aggregate, asked, events, now)
+                        .store(&mut history, aggregate, lineage, events, now)
                         .await?
                     {
                         return Ok(Committed {
@@ -295,16 +296,16 @@ impl Intake {
         &self,
         history: &mut History<A>,
         aggregate: &AggregateId,
-        asked: Lineage<'_>,
+        lineage: Lineage<'_>,
         events: Vec<Event>,
         now: Timestamp,
     ) -> Result<bool, Problem> {
-        let trace = (asked.traceparent, asked.tracestate);
+        let trace = (lineage.traceparent, lineage.tracestate);
         let writer = Writer {
             host: &self.host,
             aggregate,
-            cause: &write::cause(history.state(), asked.cause, trace),
-            parent: asked.parent,
+            cause: &write::cause(history.state(), lineage.cause, trace),
+            parent: lineage.parent,
             now,
         };
         for event in events {

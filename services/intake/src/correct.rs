@@ -37,21 +37,21 @@ pub(crate) async fn correct(
         plan_hash: None,
         inputs_digest: input.inputs_digest,
     };
-    let done = commit_on_existing(call, execution_id, |known, now| {
-        intake::correct(known, &ballot, &inputs, &reason, &catalogue, now)
+    let committed = commit_on_existing(call, execution_id, |state, now| {
+        intake::correct(state, &ballot, &inputs, &reason, &catalogue, now)
     })
     .await?;
-    let corrected_at = done.history.last(|event| {
-        let Event::StepCorrected(said) = event else {
+    let corrected_at = committed.history.last(|event| {
+        let Event::StepCorrected(corrected) = event else {
             return None;
         };
-        (said.step_id == step_id).then_some(said.corrected_at)
+        (corrected.step_id == step_id).then_some(corrected.corrected_at)
     });
     Ok(CorrectOutput {
         execution_id,
-        status: status(&done.history),
+        status: status(&committed.history),
         corrected_at: corrected_at.ok_or_else(missing_event_error)?,
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
         step_id,
     })
 }

@@ -60,31 +60,31 @@ pub(crate) async fn handle_events(
     let headers = &parts.headers;
     let mut admitted = intake.authenticator.admit(&Caller::of(&parts)).await?;
     let kinds = [STRUCTURED, BATCH, JSON];
-    let (kind, sent) = admitted.read_json(headers, body, &kinds).await?;
+    let (kind, payload) = admitted.read_json(headers, body, &kinds).await?;
     let (intake, principal) = (&intake, &admitted.principal);
-    let asked = RequestTrace {
+    let trace = RequestTrace {
         traceparent: instrumentation::propagated_traceparent(&parts.extensions, headers),
         tracestate: instrumentation::tracestate(headers),
         has_own_span: kind != BATCH,
     };
     if kind == BATCH {
-        return Ok(submit_batch(intake, principal, &asked, sent).await?);
+        return Ok(submit_batch(intake, principal, &trace, payload).await?);
     }
     let event = if kind == STRUCTURED {
-        parse_event(sent)
+        parse_event(payload)
     } else {
         let pairs = headers
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_bytes()));
-        cloud_event::parse_binary(pairs, sent).map_err(invalid)
+        cloud_event::parse_binary(pairs, payload).map_err(invalid)
     };
-    let submitted = submit(intake, principal, &asked, event?).await?;
+    let submitted = submit(intake, principal, &trace, event?).await?;
     Ok(created(&submitted))
 }
 
 /// Parses a single event, which must be an object.
-pub(crate) fn parse_event(sent: Value) -> Result<Event, Problem> {
-    let Value::Object(event) = sent else {
+pub(crate) fn parse_event(payload: Value) -> Result<Event, Problem> {
+    let Value::Object(event) = payload else {
         return Err(Problem::of(Code::InvalidJson));
     };
     cloud_event::parse_structured(event).map_err(invalid)
@@ -94,7 +94,7 @@ pub(crate) fn parse_event(sent: Value) -> Result<Event, Problem> {
 pub(crate) async fn submit(
     intake: &Intake,
     principal: &Principal,
-    asked: &RequestTrace,
+    trace: &RequestTrace,
     mut event: Event,
 ) -> Result<Submitted, Problem> {
     let Some(Data::Json(Value::Object(data))) = event.take_data().2 else {
@@ -108,7 +108,7 @@ pub(crate) async fn submit(
             (Some(parent), tracestate(own(TRACESTATE).as_deref()))
         }
         Some(_) => (None, None),
-        None => (asked.traceparent.clone(), asked.tracestate.clone()),
+        None => (trace.traceparent.clone(), trace.tracestate.clone()),
     };
     let call = Call {
         intake,
@@ -117,10 +117,10 @@ pub(crate) async fn submit(
         headers: &HeaderMap::new(),
         traceparent,
         tracestate,
-        has_own_span: asked.has_own_span,
+        has_own_span: trace.has_own_span,
         received: Instant::now(),
     };
-    let once = ScopedIdempotencyKey {
+    let idempotency_key = ScopedIdempotencyKey {
         endpoint: SubmissionEndpoint::CloudEvents,
         sender: event.source(),
         value: event.id(),
@@ -129,7 +129,7 @@ pub(crate) async fn submit(
         .map_err(|problem| prefix_finding_paths("/data", problem))?;
     let submitting = async {
         logging::record_trace(call.traceparent());
-        intent::submit(&call, input, Some(once)).await
+        intent::submit(&call, input, Some(idempotency_key)).await
     };
     let submitted = submitting.instrument(logging::operation_span(OPERATION.entry().key));
     let submitted = submitted.await;
@@ -148,10 +148,10 @@ struct AcceptedEvent {
 async fn submit_batch(
     intake: &Intake,
     principal: &Principal,
-    asked: &RequestTrace,
-    sent: Value,
+    trace: &RequestTrace,
+    payload: Value,
 ) -> Result<Response, Problem> {
-    let Value::Array(events) = sent else {
+    let Value::Array(events) = payload else {
         return Err(Problem::new(
             Code::InvalidJson,
             "a batch must be an array of events",
@@ -163,17 +163,17 @@ async fn submit_batch(
         );
         return Err(Problem::new(Code::BodyTooLarge, detail));
     }
-    let taking = events.into_iter().map(async |sent| {
-        let event = parse_event(sent)?;
+    let submissions = events.into_iter().map(async |payload| {
+        let event = parse_event(payload)?;
         let (source, id) = (event.source().clone(), event.id().to_owned());
-        let submitted = submit(intake, principal, asked, event).await?.output;
+        let submitted = submit(intake, principal, trace, event).await?.output;
         Ok(AcceptedEvent {
             source,
             id,
             submitted,
         })
     });
-    let outcomes: Vec<Result<AcceptedEvent, Problem>> = stream::iter(taking)
+    let outcomes: Vec<Result<AcceptedEvent, Problem>> = stream::iter(submissions)
         .buffered(BATCH_CONCURRENCY)
         .collect()
         .await;
@@ -181,7 +181,7 @@ async fn submit_batch(
     let mut findings = Vec::new();
     for (index, outcome) in outcomes.into_iter().enumerate() {
         match outcome {
-            Ok(taken) => items.push(taken),
+            Ok(accepted) => items.push(accepted),
             // The error is transient, so the caller can retry the whole batch.
             Err(problem) if is_transient(&problem) => return Err(problem),
             Err(problem) => findings.extend(

@@ -23,11 +23,17 @@ use crate::{
 };
 
 pub(crate) async fn start(call: &Call<'_>, input: StartInput) -> Result<StartOutput, Problem> {
-    let done = commit_on_existing(call, input.execution_id, |known, now| {
-        intake::start(known, input.plan_id, input.mode, call.actor(), now)
+    let committed = commit_on_existing(call, input.execution_id, |execution_state, now| {
+        intake::start(
+            execution_state,
+            input.plan_id,
+            input.mode,
+            call.actor(),
+            now,
+        )
     })
     .await?;
-    let mut history = done.history;
+    let mut history = committed.history;
     let aggregate = aggregate(call, input.execution_id);
     call.outcome(&mut history, &aggregate, start_outcome).await
 }
@@ -58,31 +64,34 @@ fn latest_run(history: &History<Execution>) -> Option<StartedRun> {
 }
 
 fn start_outcome(history: &History<Execution>) -> Outcome<StartOutput> {
-    let known = match history.state() {
-        Execution::Valid(known) => known,
+    let execution_state = match history.state() {
+        Execution::Valid(execution_state) => execution_state,
         Execution::Corrupt(_) => return Some(Err(Rejection::Corrupt.problem())),
         Execution::NeverReceived => return None,
     };
-    let begun = latest_run(history);
+    let latest = latest_run(history);
     // A failed run may be followed by another run. In that case, wait for the new one.
-    let runs = known.run_id() == begun.as_ref().map(|run| run.run_id) && !awaits_run(known);
-    match begun {
-        Some(StartedRun { run_id, at, .. }) if runs => Some(Ok(StartOutput {
+    let is_current_run = execution_state.run_id() == latest.as_ref().map(|run| run.run_id)
+        && !awaits_run(execution_state);
+    match latest {
+        Some(StartedRun { run_id, at, .. }) if is_current_run => Some(Ok(StartOutput {
             run_id,
-            status: known.status(),
+            status: execution_state.status(),
             started_at: at,
-            plan_hash: known.compiled().map(|compiled| compiled.deterministic_hash),
+            plan_hash: execution_state
+                .compiled()
+                .map(|compiled| compiled.deterministic_hash),
             position: Some(history.position()),
         })),
-        Some(_) | None if known.is_finished() || known.stop.is_some() => {
-            Some(Err(Rejection::Finished(known.status()).problem()))
+        Some(_) | None if execution_state.is_finished() || execution_state.stop.is_some() => {
+            Some(Err(Rejection::Finished(execution_state.status()).problem()))
         }
         Some(_) | None => None,
     }
 }
 
-fn awaits_run(known: &ExecutionState) -> bool {
-    known.status() == Status::Verified
+fn awaits_run(execution_state: &ExecutionState) -> bool {
+    execution_state.status() == Status::Verified
 }
 
 pub(crate) async fn approve(
@@ -97,29 +106,29 @@ pub(crate) async fn approve(
         inputs_digest: input.inputs_digest,
     };
     let note = input.note.as_deref();
-    let done = commit_on_existing(call, input.execution_id, |known, now| {
-        intake::approve(known, &ballot, note, now)
+    let committed = commit_on_existing(call, input.execution_id, |execution_state, now| {
+        intake::approve(execution_state, &ballot, note, now)
     })
     .await?;
     // The vote is recorded, whether by this request or an earlier one.
-    let vote = done.history.last(|event| {
+    let vote = committed.history.last(|event| {
         let Event::ExecutionApproved(vote) = event else {
             return None;
         };
-        let is_it = vote.step_id == input.step_id
+        let is_match = vote.step_id == input.step_id
             && vote.by.acting_principal() == ballot.by.acting_principal()
             && input.block_id.is_none_or(|block| block == vote.block_id);
-        is_it.then_some((vote.approved_at, vote.block_id))
+        is_match.then_some((vote.approved_at, vote.block_id))
     });
     let (approved_at, block_id) = vote.ok_or_else(missing_event_error)?;
     Ok(ApproveOutput {
         execution_id: input.execution_id,
-        plan_hash: block(&done.history, &input.step_id).map(|block| block.opened.plan_hash),
+        plan_hash: block(&committed.history, &input.step_id).map(|block| block.opened.plan_hash),
         step_id: input.step_id,
-        status: status(&done.history),
+        status: status(&committed.history),
         approved_at,
         block_id: Some(block_id),
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }
 
@@ -131,11 +140,11 @@ pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<Reject
         plan_hash: input.plan_hash,
         inputs_digest: input.inputs_digest,
     };
-    let done = commit_on_existing(call, input.execution_id, |known, now| {
-        intake::reject(known, &ballot, &input.reason, now)
+    let committed = commit_on_existing(call, input.execution_id, |execution_state, now| {
+        intake::reject(execution_state, &ballot, &input.reason, now)
     })
     .await?;
-    let vote = done.history.last(|event| {
+    let vote = committed.history.last(|event| {
         let Event::ExecutionRejected(vote) = event else {
             return None;
         };
@@ -144,23 +153,23 @@ pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<Reject
     let (rejected_at, block_id) = vote.ok_or_else(missing_event_error)?;
     Ok(RejectOutput {
         execution_id: input.execution_id,
-        plan_hash: block(&done.history, &input.step_id).map(|block| block.opened.plan_hash),
+        plan_hash: block(&committed.history, &input.step_id).map(|block| block.opened.plan_hash),
         step_id: input.step_id,
-        status: status(&done.history),
+        status: status(&committed.history),
         rejected_at,
         block_id: Some(block_id),
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }
 
 pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<CancelOutput, Problem> {
     let by = call.resolve_actor(Some(&input.cancelled_by))?;
     let reason = input.reason.as_deref();
-    let done = commit_on_existing(call, input.execution_id, |known, now| {
-        intake::cancel(known, &by, reason, now)
+    let committed = commit_on_existing(call, input.execution_id, |execution_state, now| {
+        intake::cancel(execution_state, &by, reason, now)
     })
     .await?;
-    let requested = done.history.last(|event| {
+    let requested = committed.history.last(|event| {
         if let Event::CancelRequested(request) = event {
             Some(request.requested_at)
         } else {
@@ -169,9 +178,9 @@ pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<Cancel
     });
     Ok(CancelOutput {
         execution_id: input.execution_id,
-        status: status(&done.history),
+        status: status(&committed.history),
         cancelled_at: requested.ok_or_else(missing_event_error)?,
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }
 
@@ -184,7 +193,7 @@ where
     D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
     commit_on_state(call, id, |state, now| {
-        intake::require_existing(state, id).and_then(|known| decide(known, now))
+        intake::require_existing(state, id).and_then(|execution_state| decide(execution_state, now))
     })
     .await
 }
@@ -222,7 +231,7 @@ pub(crate) fn status(history: &History<Execution>) -> Status {
     history.state().status().unwrap_or(Status::Received)
 }
 
-/// Returns the error for events that lack something their folded state contains.
+/// Returns the internal error for an event that the aggregate's state implies but its history does not contain.
 pub(crate) fn missing_event_error() -> Problem {
     Problem::new(
         Code::Internal,

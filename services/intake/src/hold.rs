@@ -18,7 +18,7 @@ pub(crate) async fn place(call: &Call<'_>, input: PlaceInput) -> Result<PlaceOut
     check_reason_length(input.reason.as_deref())?;
     check_scope_matches(call, scope).await?;
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), scope);
-    let done = call
+    let committed = call
         .commit::<Holds, _>(&aggregate, |history, now| {
             let reason = input.reason.as_deref();
             Ok(hold::place(
@@ -30,35 +30,35 @@ pub(crate) async fn place(call: &Call<'_>, input: PlaceInput) -> Result<PlaceOut
             ))
         })
         .await?;
-    let placed = done.history.state().active.clone();
+    let placed = committed.history.state().active.clone();
     Ok(PlaceOutput {
         hold: placed.ok_or_else(missing_event_error)?,
-        placed: done.appended,
-        position: Some(done.history.position()),
+        placed: committed.appended,
+        position: Some(committed.history.position()),
     })
 }
 
 pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput, Problem> {
     check_reason_length(input.reason.as_deref())?;
-    if let Some(pace) = input.per_second
-        && !(1..=RESUMES_PER_SECOND_MAX).contains(&pace)
+    if let Some(per_second) = input.per_second
+        && !(1..=RESUMES_PER_SECOND_MAX).contains(&per_second)
     {
         let message = format!("must be between 1 and {RESUMES_PER_SECOND_MAX}");
         return Err(one_finding("/perSecond", INVALID_VALUE, message));
     }
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), &input.scope);
-    let done = call
+    let committed = call
         .commit::<Holds, _>(&aggregate, |history, now| {
             let (scope, by, reason) = (&input.scope, call.actor(), input.reason.as_deref());
             hold::lift(history.state(), scope, by, reason, input.per_second, now)
                 .map_err(IntoProblem::problem)
         })
         .await?;
-    let lifted = done.history.state().lifted.as_ref();
+    let lifted = committed.history.state().lifted.as_ref();
     Ok(LiftOutput {
         lifted_at: lifted.ok_or_else(missing_event_error)?.lifted_at,
         scope: input.scope,
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }
 
