@@ -5,6 +5,7 @@
 //! * `lookaround`: bounds patterns that need backtracking
 //! * `references`: resolves a schema's references
 //! * [`findings`]: turns validation errors into readable messages
+//! * [`misspelled`]: detects misspelled field names that a schema would accept
 
 mod cost;
 pub mod findings;
@@ -39,11 +40,11 @@ pub struct InvalidSchema(pub String);
 /// Maximum number of violations reported for one instance.
 const VIOLATIONS_MAX: usize = 50;
 
-/// The memory charged per pattern if all patterns of its schema are small.
+/// The memory budget for each compiled regular expression, if every expression in the schema fits within it.
 pub const SMALL_PATTERN_BYTES: usize = 128 * 1024;
 
-/// Maximum sizes of a small and a large compiled pattern, in bytes. An email address pattern takes 30 KiB. A
-/// pattern for 60 Unicode letters takes 3 MiB and 30 ms.
+/// Maximum sizes of a small and a large compiled pattern, in bytes. For scale, an email address pattern takes 30
+/// KiB, and a pattern for 60 Unicode letters takes 3 MiB and 30 ms to compile.
 const PATTERN_BYTES: [usize; 2] = [SMALL_PATTERN_BYTES, 4 * 1024 * 1024];
 
 /// Limit on the compiled patterns of one schema, in bytes: 512 small ones, or 16 large ones. It bounds the memory
@@ -64,9 +65,10 @@ pub const fn manifest_patterns_bytes_max(rules: u32) -> usize {
 /// rejected again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum SchemaDialect {
-    /// Rules 1: no lookaround in patterns, and only references that are pointers from the root.
+    /// Version 1 of the rules: patterns cannot use lookaround, and references must be JSON pointers from the root.
     Strict,
-    /// Rules 2 and later: also the forms that common schema generators produce.
+    /// Version 2 of the rules and later: also accepts the patterns and references that common schema generators
+    /// produce.
     #[default]
     Extended,
 }
@@ -81,49 +83,53 @@ impl SchemaDialect {
     }
 }
 
-/// Checks that `schema` is valid and self-contained, and that its validation cost is bounded. A schema never
-/// depends on the network. `room` is the remaining memory for patterns, in bytes, and is reduced by this schema's
+/// Checks that `schema` is valid, needs no network access to resolve its references, and has a bounded validation
+/// cost. `remaining_bytes` is the memory still available for compiled patterns, and is reduced by this schema's
 /// patterns.
-pub fn check(schema: &Value, room: &mut usize) -> Result<(), InvalidSchema> {
-    check_with_dialect(SchemaDialect::Extended, schema, room)
+pub fn check(schema: &Value, remaining_bytes: &mut usize) -> Result<(), InvalidSchema> {
+    check_with_dialect(SchemaDialect::Extended, schema, remaining_bytes)
 }
 
 /// Like [`check`], but for the given dialect.
 pub fn check_with_dialect(
-    spelling: SchemaDialect,
+    dialect: SchemaDialect,
     schema: &Value,
-    room: &mut usize,
+    remaining_bytes: &mut usize,
 ) -> Result<(), InvalidSchema> {
     if !matches!(schema, Value::Object(_) | Value::Bool(_)) {
         return Err(InvalidSchema("a JSON Schema must be an object".to_owned()));
     }
-    let patterns = cost::count_patterns(schema, spelling).map_err(InvalidSchema)?;
-    let looks_around = spelling == SchemaDialect::Extended
+    let patterns = cost::count_patterns(schema, dialect).map_err(InvalidSchema)?;
+    let uses_lookaround = dialect == SchemaDialect::Extended
         && lookaround::needs_backtracking(schema).map_err(InvalidSchema)?;
-    let mut fault = "the manifest has too many patterns, or they are too large".to_owned();
-    for each in PATTERN_BYTES {
-        let Some(left) = room
-            .checked_sub(patterns * each)
-            .filter(|_| patterns * each <= PATTERNS_BYTES_MAX)
+    let mut error = "the manifest has too many patterns, or they are too large".to_owned();
+    for pattern_bytes in PATTERN_BYTES {
+        let Some(left) = remaining_bytes
+            .checked_sub(patterns * pattern_bytes)
+            .filter(|_| patterns * pattern_bytes <= PATTERNS_BYTES_MAX)
         else {
             break;
         };
-        let compiled = match spelling {
-            SchemaDialect::Strict => compile(schema, each),
-            SchemaDialect::Extended if looks_around => {
-                compile_backtracking(schema, each, lookaround::backtrack_limit_for(schema))
+        let compiled = match dialect {
+            SchemaDialect::Strict => compile(schema, pattern_bytes),
+            SchemaDialect::Extended if uses_lookaround => compile_backtracking(
+                schema,
+                pattern_bytes,
+                lookaround::backtrack_limit_for(schema),
+            ),
+            SchemaDialect::Extended => {
+                compile(&references::with_encoded_references(schema), pattern_bytes)
             }
-            SchemaDialect::Extended => compile(&references::with_encoded_references(schema), each),
         };
         match compiled {
             Ok(_) => {
-                *room = left;
+                *remaining_bytes = left;
                 return Ok(());
             }
-            Err(InvalidSchema(why)) => fault = why,
+            Err(InvalidSchema(reason)) => error = reason,
         }
     }
-    Err(InvalidSchema(fault))
+    Err(InvalidSchema(error))
 }
 
 /// Compiles a schema whose patterns run in linear time. Publishers write the patterns and callers choose the input,
@@ -135,15 +141,15 @@ fn compile(schema: &Value, pattern_bytes: usize) -> Result<Validator, InvalidSch
         .map_err(|error| InvalidSchema(error.to_string().chars().take(300).collect()))
 }
 
-/// Compiles a schema whose patterns use lookaround. Matching backtracks at most `tries` times.
+/// Compiles a schema whose patterns use lookaround. Matching backtracks at most `backtrack_limit` times.
 fn compile_backtracking(
     schema: &Value,
     pattern_bytes: usize,
-    tries: usize,
+    backtrack_limit: usize,
 ) -> Result<Validator, InvalidSchema> {
     let patterns = PatternOptions::fancy_regex()
         .size_limit(pattern_bytes)
-        .backtrack_limit(tries);
+        .backtrack_limit(backtrack_limit);
     jsonschema::options()
         .with_pattern_options(patterns)
         .build(&references::with_encoded_references(schema))
@@ -157,7 +163,7 @@ pub fn validate_instance(
 ) -> Result<Vec<SchemaViolation>, InvalidSchema> {
     let instance = &*decimal::approximate_tagged(instance);
     let validator = cached_validator(schema, instance)?;
-    let mut faults: Vec<SchemaViolation> = validator
+    let mut violations: Vec<SchemaViolation> = validator
         .iter_errors(instance)
         .take(VIOLATIONS_MAX)
         .map(|error| SchemaViolation {
@@ -167,8 +173,8 @@ pub fn validate_instance(
             message: error.masked().to_string(),
         })
         .collect();
-    faults.sort();
-    Ok(faults)
+    violations.sort();
+    Ok(violations)
 }
 
 /// Capacity of the compiled schema cache. In most installations this covers all actions in use.
@@ -204,32 +210,36 @@ impl CompiledSchema {
         schema: &Value,
         instance: &Value,
     ) -> Result<Rc<Validator>, InvalidSchema> {
-        let kept = match self {
+        let cache = match self {
             Self::Linear(validator) => return Ok(Rc::clone(validator)),
-            Self::Backtracking(kept) => kept,
+            Self::Backtracking(cache) => cache,
         };
-        let tries = lookaround::backtrack_limit_for(instance);
-        if let Some(validator) = kept.get(&tries) {
+        let backtrack_limit = lookaround::backtrack_limit_for(instance);
+        if let Some(validator) = cache.get(&backtrack_limit) {
             return Ok(Rc::clone(validator));
         }
-        let validator = Rc::new(compile_backtracking(schema, PATTERN_BYTES[1], tries)?);
-        kept.insert(tries, Rc::clone(&validator));
+        let validator = Rc::new(compile_backtracking(
+            schema,
+            PATTERN_BYTES[1],
+            backtrack_limit,
+        )?);
+        cache.insert(backtrack_limit, Rc::clone(&validator));
         Ok(validator)
     }
 }
 
 fn cached_validator(schema: &Value, instance: &Value) -> Result<Rc<Validator>, InvalidSchema> {
     let text = schema.to_string();
-    COMPILED.with_borrow_mut(|kept| {
-        if let Some(compiled) = kept.get_mut(&text) {
+    COMPILED.with_borrow_mut(|cache| {
+        if let Some(compiled) = cache.get_mut(&text) {
             return compiled.for_instance(schema, instance);
         }
         let mut compiled = CompiledSchema::of(schema)?;
         let validator = compiled.for_instance(schema, instance)?;
-        if kept.len() >= COMPILED_MAX {
-            kept.clear();
+        if cache.len() >= COMPILED_MAX {
+            cache.clear();
         }
-        kept.insert(text, compiled);
+        cache.insert(text, compiled);
         Ok(validator)
     })
 }
@@ -258,18 +268,18 @@ pub enum SchemaLookup<'a> {
 }
 
 fn child_schema<'a>(schema: &'a Value, token: &str) -> SchemaLookup<'a> {
-    let Value::Object(members) = schema else {
+    let Value::Object(fields) = schema else {
         return SchemaLookup::Open;
     };
-    if let Some(found) = members.get("properties").and_then(|all| all.get(token)) {
+    if let Some(found) = fields.get("properties").and_then(|all| all.get(token)) {
         return SchemaLookup::Found(found);
     }
     if token.bytes().all(|b| b.is_ascii_digit())
-        && let Some(items) = members.get("items")
+        && let Some(items) = fields.get("items")
     {
         return SchemaLookup::Found(items);
     }
-    match members.get("additionalProperties") {
+    match fields.get("additionalProperties") {
         Some(Value::Bool(false)) => SchemaLookup::Absent,
         Some(schema @ Value::Object(_)) => SchemaLookup::Found(schema),
         _ => scalar_or_open(schema),
@@ -278,9 +288,9 @@ fn child_schema<'a>(schema: &'a Value, token: &str) -> SchemaLookup<'a> {
 
 fn scalar_or_open(schema: &Value) -> SchemaLookup<'_> {
     let types = types(schema);
-    let may_hold_members =
+    let may_have_children =
         types.is_empty() || types.contains(&"object") || types.contains(&"array");
-    if may_hold_members {
+    if may_have_children {
         SchemaLookup::Open
     } else {
         SchemaLookup::Absent
@@ -318,15 +328,15 @@ pub fn with_defaults(schema: &Value, value: &Value) -> Value {
 
 fn fill(schema: &Value, value: &mut Value) {
     let properties = schema.get("properties").and_then(Value::as_object);
-    let (Some(properties), Value::Object(members)) = (properties, value) else {
+    let (Some(properties), Value::Object(fields)) = (properties, value) else {
         return;
     };
     for (name, property) in properties {
-        if let (None, Some(default)) = (members.get(name), property.get("default")) {
-            members.insert(name.clone(), default.clone());
+        if let (None, Some(default)) = (fields.get(name), property.get("default")) {
+            fields.insert(name.clone(), default.clone());
         }
-        if let Some(member) = members.get_mut(name) {
-            fill(property, member);
+        if let Some(field) = fields.get_mut(name) {
+            fill(property, field);
         }
     }
 }

@@ -71,7 +71,8 @@ pub enum Builtin {
 }
 
 impl EntryPoint {
-    /// Returns whether a step of this skill only waits, in which case no process owns it.
+    /// Returns whether a step of this skill only waits for a timer or a signal. Such a step needs no process to run
+    /// it.
     pub fn is_wait_only(&self) -> bool {
         matches!(self, Self::Builtin(Builtin::Wait | Builtin::Signal))
     }

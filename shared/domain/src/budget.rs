@@ -1,8 +1,8 @@
-//! A single budget total, such as one actor's refunds on one day, folded from its events.
+//! The running total of one budget, such as one actor's refunds on one day, folded from its events.
 //!
 //! The verifier appends a reservation before the verdict that allows a step to start. The optimistic concurrency
-//! check on that append serializes all verdicts that use the total, so two steps can never both claim the last of
-//! the budget. Every event contains the new total, so the state can be restored from the last [`RECENT_MAX`]
+//! check on that append serializes all verdicts that use the total, so two steps can never both claim the same
+//! remaining amount. Every event contains the new total, so the state can be restored from the last [`RECENT_MAX`]
 //! events.
 
 use std::{
@@ -19,9 +19,10 @@ use contracts::{
     time::Timestamp,
 };
 
-/// The number of recent events that are searched for a reservation. If a verifier crashes between a reservation and
-/// its verdict, the next verifier finds the reservation among them. An older reservation is made again and cannot
-/// be released, so a total is never too low.
+/// The number of recent events that are searched for a reservation. If a verifier crashes after storing a
+/// reservation but before storing the verdict, the next verifier finds the reservation in these events and reuses
+/// it. A reservation that is too old to be found is counted again and cannot be released, so a total may be too
+/// high but never too low.
 pub const RECENT_MAX: usize = 64;
 
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -74,7 +75,8 @@ impl Budget {
         self.recent.back().map(|it| total(it)).unwrap_or_default()
     }
 
-    /// Returns the version and total at which a recent reservation was made, unless it has since been released.
+    /// Finds a reservation in the recent events, and returns the version and total just after it was made. Returns
+    /// `None` if the reservation has since been released.
     pub fn find(&self, reservation: &Reservation) -> Option<(u64, Tally)> {
         let versions = (1..=self.version).rev();
         for (version, event) in versions.zip(self.recent.iter().rev()) {
@@ -95,32 +97,42 @@ impl Budget {
     pub fn reserve(
         &mut self,
         label: Label<'_>,
-        share: &Reservation,
+        reservation: &Reservation,
         now: Timestamp,
     ) -> Option<Event> {
-        if self.find(share).is_some() {
+        if self.find(reservation).is_some() {
             return None;
         }
         let (reserved, imported) = self.reserved_and_imported();
-        let change = BudgetChange::Reserved(share.clone());
-        Some(self.update(label, change, (reserved.plus(&share.share), imported), now))
+        let change = BudgetChange::Reserved(reservation.clone());
+        Some(self.update(
+            label,
+            change,
+            (reserved.plus(&reservation.share), imported),
+            now,
+        ))
     }
 
     /// Releases a reservation. Returns `None` if it is not among the recent events or was already released.
     pub fn release(
         &mut self,
         label: Label<'_>,
-        share: &Reservation,
+        reservation: &Reservation,
         now: Timestamp,
     ) -> Option<Event> {
-        self.find(share)?;
+        self.find(reservation)?;
         let (reserved, imported) = self.reserved_and_imported();
-        let change = BudgetChange::Released(share.clone());
-        Some(self.update(label, change, (reserved.minus(&share.share), imported), now))
+        let change = BudgetChange::Released(reservation.clone());
+        Some(self.update(
+            label,
+            change,
+            (reserved.minus(&reservation.share), imported),
+            now,
+        ))
     }
 
-    /// Imports a total kept by an earlier release. The total may still grow during a rolling upgrade, and is then
-    /// imported again. Returns `None` if the log already contains it.
+    /// Imports a total that an earlier release stored outside the log. That total may still grow during a rolling
+    /// upgrade, and is then imported again. Returns `None` if the log already contains the total.
     pub fn import(
         &mut self,
         label: Label<'_>,
@@ -143,12 +155,13 @@ impl Budget {
             window: &recorded.window,
         };
         match &recorded.change {
-            // After a restart, a verifier does not see archived events, and may repeat their reservations.
-            BudgetChange::Reserved(share) => {
+            // After a restart, a verifier cannot see archived events and may repeat a reservation. Keep only the
+            // last event, so that replay accepts the repetition.
+            BudgetChange::Reserved(reservation) => {
                 budget.recent.drain(..budget.recent.len().saturating_sub(1));
-                budget.reserve(label, share, now)
+                budget.reserve(label, reservation, now)
             }
-            BudgetChange::Released(share) => budget.release(label, share, now),
+            BudgetChange::Released(reservation) => budget.release(label, reservation, now),
             BudgetChange::Imported(id) => {
                 budget.import(label, (*id, recorded.imported.get(id)?), now)
             }

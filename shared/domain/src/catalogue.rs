@@ -25,8 +25,8 @@ use semver::Version;
 
 use crate::{hold::ActiveHolds, notices::Notices};
 
-/// The skills, policies and holds as of [`Catalogue::sequence`]. Cloning is cheap because the documents
-/// are shared.
+/// The skills, policies and holds as of [`Catalogue::sequence`]. Cloning is cheap because manifests and policy
+/// bundles are reference-counted.
 #[derive(Debug, Clone)]
 pub struct Catalogue {
     sequence: u64,
@@ -46,7 +46,8 @@ type Versions = BTreeMap<Version, Arc<InstalledSkill>>;
 #[derive(Debug, Clone)]
 struct PendingInstallation {
     manifest: Arc<SkillManifest>,
-    /// Whether the skill was disabled while the request was pending. The later command wins.
+    /// Whether the skill was disabled while the request was pending. If so, the skill is installed disabled,
+    /// because the disable command is the more recent one.
     disabled: bool,
 }
 
@@ -119,7 +120,7 @@ impl Catalogue {
         self.sequence
     }
 
-    /// Advances to `sequence`. The events in between belong to other workspaces.
+    /// Advances to `sequence` without applying events. Used to skip events that belong to other workspaces.
     pub fn advance_to(&mut self, sequence: u64) {
         self.sequence = self.sequence.max(sequence);
     }
@@ -204,7 +205,7 @@ impl Catalogue {
                 let schedules = self.schedules.entry(workspace.clone()).or_default();
                 schedules.remove(&event.schedule_id);
             }
-            // Executions and incidents are not in this stream.
+            // Events of executions, budgets and incidents are not stored in the catalog stream.
             Event::IntentReceived(_)
             | Event::PlanDrafted(_)
             | Event::PlanVerificationRequested(_)
@@ -300,17 +301,17 @@ impl Catalogue {
         all.into_iter().flatten().chain([workspace]).collect()
     }
 
-    /// Returns the first hold that covers a step using this skill, in an execution requested by `asker`.
+    /// Returns the first hold that covers a step using this skill, in an execution submitted by `requester`.
     pub fn covering_hold(
         &self,
         workspace: &WorkspaceId,
-        asker: &Actor,
+        requester: &Actor,
         pin: &Pin,
     ) -> Option<&Arc<Hold>> {
         self.applicable_holds(workspace).find_map(|placed| {
             let skill = self.skill(workspace, pin);
             let publisher = skill.map(|skill| skill.publisher.as_str());
-            placed.covering(asker, &pin.key, publisher)
+            placed.covering(requester, &pin.key, publisher)
         })
     }
 
@@ -411,8 +412,8 @@ impl Catalogue {
             .get(action)
     }
 
-    /// Returns the sequence at which an action's [successor](Self::successor) was installed, if its policy facts
-    /// differ from those of the pinned action.
+    /// Returns the sequence at which an action's [successor](Self::successor) was installed, if the successor
+    /// differs from the pinned action in a field that policy reads, such as its effect or risk.
     pub fn reclassified_at(
         &self,
         workspace: &WorkspaceId,

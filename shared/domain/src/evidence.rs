@@ -1,8 +1,8 @@
 //! Tamper evidence for third parties: a Merkle tree over each stream, and signed checkpoints of the roots.
 //!
 //! A hash chain detects an event that was modified or removed from the middle of a history. It does not detect a
-//! history that was truncated, omitted or forged entirely. A retained checkpoint detects those too, because every
-//! later log must extend it.
+//! history that was truncated, omitted or forged entirely. An auditor who keeps a checkpoint can detect those cases
+//! too, because every later log must extend that checkpoint.
 //!
 //! * [`tree`]: hashes, proofs and proof verification, as defined by RFC 6962
 //! * [`checkpoint`]: the size and root of each stream, as a signed note

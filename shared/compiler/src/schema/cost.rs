@@ -26,8 +26,8 @@ const DEPTH_MAX: usize = 128;
 const VISITS_MAX: usize = 1_000_000;
 
 /// Returns the number of patterns in a schema, or an error if validation could be too expensive.
-pub(super) fn count_patterns(schema: &Value, spelling: SchemaDialect) -> Result<usize, String> {
-    let references = match spelling {
+pub(super) fn count_patterns(schema: &Value, dialect: SchemaDialect) -> Result<usize, String> {
+    let references = match dialect {
         SchemaDialect::Strict => None,
         SchemaDialect::Extended => Some(References::of(schema)?),
     };
@@ -45,33 +45,33 @@ pub(super) fn count_patterns(schema: &Value, spelling: SchemaDialect) -> Result<
     Ok(parts.patterns)
 }
 
-/// The subschemas of a schema. Each comes after the subschemas that it applies to the same location.
+/// The subschemas of a schema, in topological order: each subschema comes after those in its `in_place` list.
 struct SchemaGraph<'s> {
     root: &'s Value,
     /// `None` if only references that are pointers from the root are followed.
     references: Option<References<'s>>,
     all: Vec<Subschema<'s>>,
-    /// Subschema indexes, keyed by memory address. `None` marks a subschema whose same-location subschemas are
-    /// still being added.
+    /// Indexes into `all`, keyed by the subschema's memory address. `None` marks a subschema that is still being
+    /// added, so that reference cycles are detected.
     indexes: HashMap<*const Value, Option<usize>>,
     patterns: usize,
     /// Subschemas whose children have not been visited yet.
     pending: Vec<(usize, &'s Map<String, Value>)>,
 }
 
-/// The indexes of the subschemas that apply at or below the location of one subschema.
+/// The children of one subschema, as indexes into `SchemaGraph::all`.
 #[derive(Default)]
 struct Subschema<'s> {
-    /// Subschemas that apply to the same location.
+    /// Subschemas that apply to the same value as this one, such as those in `$ref` and `allOf`.
     in_place: Vec<usize>,
-    /// Subschemas for the fields of an object: `members` for named fields, `others` for the remaining fields, and
-    /// `any` and `names` for all fields.
+    /// Subschemas for the fields of an object: `fields` by name, `other_fields` for the remaining fields,
+    /// `all_fields` for every field's value, and `field_names` for every field's name.
     fields: BTreeMap<&'s str, usize>,
     other_fields: Vec<usize>,
     all_fields: Vec<usize>,
     field_names: Vec<usize>,
-    /// Subschemas for the items of a list: `items` by position, `rest` for the remaining items, and `each` for all
-    /// items.
+    /// Subschemas for the items of a list: `items` by position, `other_items` for the remaining items, and
+    /// `all_items` for every item.
     items: Vec<usize>,
     other_items: Vec<usize>,
     all_items: Vec<usize>,
@@ -81,11 +81,12 @@ struct Subschema<'s> {
 type ApplicationCounts = BTreeMap<usize, u64>;
 
 impl<'s> SchemaGraph<'s> {
-    /// Adds a subschema after its same-location subschemas, and returns its index.
+    /// Adds a subschema and returns its index. The subschemas that apply to the same value, such as those in `$ref`
+    /// and `allOf`, are added first.
     fn add(&mut self, schema: &'s Value, nested: usize) -> Result<usize, String> {
-        let place = std::ptr::from_ref(schema);
-        match self.indexes.get(&place) {
-            Some(Some(part)) => return Ok(*part),
+        let key = std::ptr::from_ref(schema);
+        match self.indexes.get(&key) {
+            Some(Some(subschema)) => return Ok(*subschema),
             Some(None) => return Err("the schema has an infinite reference cycle".to_owned()),
             None => {}
         }
@@ -94,50 +95,50 @@ impl<'s> SchemaGraph<'s> {
                 "the schema has a chain of more than {NESTED_MAX} nested or referenced subschemas"
             ));
         }
-        self.indexes.insert(place, None);
+        self.indexes.insert(key, None);
         let mut beside = Vec::new();
-        if let Value::Object(members) = schema {
+        if let Value::Object(keywords_map) = schema {
             let is_strict = self.references.is_none();
-            if is_strict && !std::ptr::eq(schema, self.root) && members.contains_key("$id") {
+            if is_strict && !std::ptr::eq(schema, self.root) && keywords_map.contains_key("$id") {
                 return Err("`$id` is only allowed at the root of the schema".to_owned());
             }
             for keyword in ["$dynamicRef", "$recursiveRef"] {
-                if members.contains_key(keyword) {
+                if keywords_map.contains_key(keyword) {
                     return Err(format!("`{keyword}` is not supported: use `$ref`"));
                 }
             }
-            if let Some(Value::String(reference)) = members.get("$ref") {
+            if let Some(Value::String(reference)) = keywords_map.get("$ref") {
                 beside.push(self.add(self.resolve_reference(schema, reference)?, nested + 1)?);
             }
             for keyword in ["allOf", "anyOf", "oneOf"] {
-                for part in array_subschemas(members, keyword) {
-                    beside.push(self.add(part, nested + 1)?);
+                for subschema in array_subschemas(keywords_map, keyword) {
+                    beside.push(self.add(subschema, nested + 1)?);
                 }
             }
-            for part in ["not", "if", "then", "else"]
+            for subschema in ["not", "if", "then", "else"]
                 .iter()
-                .filter_map(|keyword| members.get(*keyword))
+                .filter_map(|keyword| keywords_map.get(*keyword))
             {
-                beside.push(self.add(part, nested + 1)?);
+                beside.push(self.add(subschema, nested + 1)?);
             }
             for keyword in ["dependentSchemas", "dependencies"] {
-                for (_, part) in named_subschemas(members, keyword) {
-                    beside.push(self.add(part, nested + 1)?);
+                for (_, subschema) in named_subschemas(keywords_map, keyword) {
+                    beside.push(self.add(subschema, nested + 1)?);
                 }
             }
-            self.patterns += usize::from(members.contains_key("pattern"));
-            self.patterns += named_subschemas(members, "patternProperties").count();
+            self.patterns += usize::from(keywords_map.contains_key("pattern"));
+            self.patterns += named_subschemas(keywords_map, "patternProperties").count();
         }
-        let number = self.all.len();
+        let index = self.all.len();
         self.all.push(Subschema {
             in_place: beside,
             ..Subschema::default()
         });
-        self.indexes.insert(place, Some(number));
-        if let Value::Object(members) = schema {
-            self.pending.push((number, members));
+        self.indexes.insert(key, Some(index));
+        if let Value::Object(keywords_map) = schema {
+            self.pending.push((index, keywords_map));
         }
-        Ok(number)
+        Ok(index)
     }
 
     fn resolve_reference(&self, from: &Value, reference: &str) -> Result<&'s Value, String> {
@@ -156,17 +157,17 @@ impl<'s> SchemaGraph<'s> {
 
     /// Adds all descendants of the subschemas added so far.
     fn descend(&mut self) -> Result<(), String> {
-        while let Some((number, members)) = self.pending.pop() {
+        while let Some((index, keywords_map)) = self.pending.pop() {
             let mut below = Subschema::default();
-            for (name, part) in named_subschemas(members, "properties") {
-                below.fields.insert(name, self.add(part, 0)?);
+            for (name, subschema) in named_subschemas(keywords_map, "properties") {
+                below.fields.insert(name, self.add(subschema, 0)?);
             }
-            for (_, part) in named_subschemas(members, "patternProperties") {
-                below.all_fields.push(self.add(part, 0)?);
+            for (_, subschema) in named_subschemas(keywords_map, "patternProperties") {
+                below.all_fields.push(self.add(subschema, 0)?);
             }
             for keyword in ["prefixItems", "items"] {
-                for part in array_subschemas(members, keyword) {
-                    below.items.push(self.add(part, 0)?);
+                for subschema in array_subschemas(keywords_map, keyword) {
+                    below.items.push(self.add(subschema, 0)?);
                 }
             }
             let others = ["additionalProperties", "unevaluatedProperties"];
@@ -177,14 +178,16 @@ impl<'s> SchemaGraph<'s> {
                 (&rest, &mut below.other_items),
                 (&["contains"], &mut below.all_items),
             ] {
-                let found = keywords.iter().filter_map(|keyword| members.get(*keyword));
-                for part in found.filter(|part| !part.is_array()) {
-                    parts.push(self.add(part, 0)?);
+                let found = keywords
+                    .iter()
+                    .filter_map(|keyword| keywords_map.get(*keyword));
+                for subschema in found.filter(|subschema| !subschema.is_array()) {
+                    parts.push(self.add(subschema, 0)?);
                 }
             }
-            if let Some(part) = self.all.get_mut(number) {
-                below.in_place = std::mem::take(&mut part.in_place);
-                *part = below;
+            if let Some(subschema) = self.all.get_mut(index) {
+                below.in_place = std::mem::take(&mut subschema.in_place);
+                *subschema = below;
             }
         }
         Ok(())
@@ -192,21 +195,21 @@ impl<'s> SchemaGraph<'s> {
 
     /// Checks the number of subschema applications at every possible location, level by level.
     fn check_applications(&self, root: usize) -> Result<(), String> {
-        let mut places = vec![ApplicationCounts::from([(root, 1)])];
-        let (mut seen, mut looked_at) = (BTreeSet::new(), 0);
+        let mut locations = vec![ApplicationCounts::from([(root, 1)])];
+        let (mut seen, mut visits) = (BTreeSet::new(), 0);
         for _ in 0..DEPTH_MAX {
             let mut deeper = Vec::new();
-            for place in places {
-                if !seen.insert(place.clone()) {
+            for key in locations {
+                if !seen.insert(key.clone()) {
                     continue;
                 }
-                let all = self.with_in_place(place);
-                looked_at += all.len();
+                let all = self.with_in_place(key);
+                visits += all.len();
                 if all
                     .values()
                     .fold(0, |sum: u64, times| sum.saturating_add(*times))
                     > APPLICATIONS_MAX
-                    || looked_at > VISITS_MAX
+                    || visits > VISITS_MAX
                 {
                     return Err(format!(
                         "after following references, more than {APPLICATIONS_MAX} subschemas may apply to a \
@@ -215,26 +218,26 @@ impl<'s> SchemaGraph<'s> {
                 }
                 deeper.extend(self.child_applications(&all));
             }
-            places = deeper;
+            locations = deeper;
         }
         Ok(())
     }
 
-    /// Adds the subschemas that apply to the same location. A subschema has a lower index than those that contain
-    /// or reference it, so one pass in descending order is enough.
-    fn with_in_place(&self, mut open: ApplicationCounts) -> ApplicationCounts {
+    /// Extends the counts with all `in_place` subschemas, transitively. A subschema has a lower index than those
+    /// that contain or reference it, so one pass in descending order is enough.
+    fn with_in_place(&self, mut pending: ApplicationCounts) -> ApplicationCounts {
         let mut all = ApplicationCounts::new();
-        while let Some((number, times)) = open.pop_last() {
-            for part in self
+        while let Some((index, times)) = pending.pop_last() {
+            for subschema in self
                 .all
-                .get(number)
+                .get(index)
                 .into_iter()
-                .flat_map(|part| &part.in_place)
+                .flat_map(|subschema| &subschema.in_place)
             {
-                let known = open.entry(*part).or_default();
+                let known = pending.entry(*subschema).or_default();
                 *known = known.saturating_add(times);
             }
-            all.insert(number, times);
+            all.insert(index, times);
         }
         all
     }
@@ -243,62 +246,65 @@ impl<'s> SchemaGraph<'s> {
     fn child_applications(&self, applied: &ApplicationCounts) -> Vec<ApplicationCounts> {
         let parts = || {
             let parts = applied.iter();
-            parts.filter_map(|(number, times)| Some((self.all.get(*number)?, *times)))
+            parts.filter_map(|(index, times)| Some((self.all.get(*index)?, *times)))
         };
         let names: BTreeSet<Option<&str>> = parts()
-            .flat_map(|(part, _)| part.fields.keys().copied().map(Some))
+            .flat_map(|(subschema, _)| subschema.fields.keys().copied().map(Some))
             .chain([None])
             .collect();
-        let items = parts().map(|(part, _)| part.items.len()).max().unwrap_or(0);
-        let of_members = names.into_iter().map(|name| {
-            sum_counts(parts().flat_map(move |(part, times)| {
-                let own = name.and_then(|name| part.fields.get(name));
-                let others = part.other_fields.iter().filter(move |_| own.is_none());
+        let items = parts()
+            .map(|(subschema, _)| subschema.items.len())
+            .max()
+            .unwrap_or(0);
+        let of_fields = names.into_iter().map(|name| {
+            sum_counts(parts().flat_map(move |(subschema, times)| {
+                let own = name.and_then(|name| subschema.fields.get(name));
+                let others = subschema.other_fields.iter().filter(move |_| own.is_none());
                 own.into_iter()
                     .chain(others)
-                    .chain(&part.all_fields)
+                    .chain(&subschema.all_fields)
                     .map(move |it| (*it, times))
             }))
         });
-        let of_items = (0..=items).map(|place| {
-            sum_counts(parts().flat_map(move |(part, times)| {
-                let own = part.items.get(place);
-                let rest = part.other_items.iter().filter(move |_| own.is_none());
+        let of_items = (0..=items).map(|key| {
+            sum_counts(parts().flat_map(move |(subschema, times)| {
+                let own = subschema.items.get(key);
+                let rest = subschema.other_items.iter().filter(move |_| own.is_none());
                 own.into_iter()
                     .chain(rest)
-                    .chain(&part.all_items)
+                    .chain(&subschema.all_items)
                     .map(move |it| (*it, times))
             }))
         });
-        let of_names = sum_counts(
-            parts().flat_map(|(part, times)| part.field_names.iter().map(move |it| (*it, times))),
-        );
-        let all = of_members.chain(of_items).chain([of_names]);
-        all.filter(|place| !place.is_empty()).collect()
+        let of_names = sum_counts(parts().flat_map(|(subschema, times)| {
+            subschema.field_names.iter().map(move |it| (*it, times))
+        }));
+        let all = of_fields.chain(of_items).chain([of_names]);
+        all.filter(|key| !key.is_empty()).collect()
     }
 }
 
 fn sum_counts(parts: impl Iterator<Item = (usize, u64)>) -> ApplicationCounts {
     let mut all = ApplicationCounts::new();
-    for (part, times) in parts {
-        let known = all.entry(part).or_default();
+    for (subschema, times) in parts {
+        let known = all.entry(subschema).or_default();
         *known = known.saturating_add(times);
     }
     all
 }
 
 fn array_subschemas<'s>(
-    members: &'s Map<String, Value>,
+    keywords_map: &'s Map<String, Value>,
     keyword: &str,
 ) -> impl Iterator<Item = &'s Value> {
-    let parts = members.get(keyword).and_then(Value::as_array);
+    let parts = keywords_map.get(keyword).and_then(Value::as_array);
     parts.into_iter().flatten()
 }
 
 fn named_subschemas<'s>(
-    members: &'s Map<String, Value>,
+    keywords_map: &'s Map<String, Value>,
     keyword: &str,
 ) -> impl Iterator<Item = (&'s String, &'s Value)> {
-    let parts = members.get(keyword).and_then(Value::as_object);
+    let parts = keywords_map.get(keyword).and_then(Value::as_object);
     parts.into_iter().flatten()
 }

@@ -10,8 +10,8 @@ pub const UNKNOWN_MEMBER: &str = "UNKNOWN_MEMBER";
 pub const WRONG_TYPE: &str = "WRONG_TYPE";
 pub const INVALID_VALUE: &str = "INVALID_VALUE";
 
-/// Maximum number of findings in one response. It is more than anyone fixes before retrying, and fewer than a 1 MiB
-/// body could cause.
+/// Maximum number of findings in one response. A 1 MiB body could cause far more, but a caller is unlikely to fix
+/// more than this before retrying.
 pub const FINDINGS_MAX: usize = 100;
 
 /// Maximum length of a finding's path or message. A submitted field name may be very long.
@@ -21,10 +21,10 @@ const FINDING_CHARS_MAX: usize = 256;
 pub fn validate_document(schema: &Value, input: &Value) -> Vec<Finding> {
     let mut findings = check_formats(schema, input);
     match super::validate_instance(schema, input) {
-        Ok(faults) => findings.extend(
-            faults
+        Ok(violations) => findings.extend(
+            violations
                 .into_iter()
-                .flat_map(|fault| explain_violation(schema, input, fault)),
+                .flat_map(|violation| explain_violation(schema, input, violation)),
         ),
         Err(error) => findings.push(finding(String::new(), INVALID_VALUE, error.to_string())),
     }
@@ -33,51 +33,51 @@ pub fn validate_document(schema: &Value, input: &Value) -> Vec<Finding> {
     findings
 }
 
-fn explain_violation(schema: &Value, input: &Value, fault: SchemaViolation) -> Vec<Finding> {
-    let described = find_subschema(schema, &fault.path);
+fn explain_violation(schema: &Value, input: &Value, violation: SchemaViolation) -> Vec<Finding> {
+    let subschema = find_subschema(schema, &violation.path);
     match (
-        fault.keyword.as_str(),
-        described,
-        input.pointer(&fault.path),
+        violation.keyword.as_str(),
+        subschema,
+        input.pointer(&violation.path),
     ) {
-        ("required" | "additionalProperties", Some(described), Some(Value::Object(found))) => {
-            field_findings(described, &fault, found)
+        ("required" | "additionalProperties", Some(subschema), Some(Value::Object(found))) => {
+            field_findings(subschema, &violation, found)
         }
         // An optional field may be null or valid. If it is neither, report only the errors in its value.
-        ("anyOf", Some(described), Some(found)) => {
-            validate_subschema(described, schema, found, &fault.path)
+        ("anyOf", Some(subschema), Some(found)) => {
+            validate_subschema(subschema, schema, found, &violation.path)
         }
-        ("oneOf", Some(described), Some(found)) if !variants(described).is_empty() => {
-            let variants = variants(described);
+        ("oneOf", Some(subschema), Some(found)) if !variants(subschema).is_empty() => {
+            let variants = variants(subschema);
             let mut present = variants.iter().filter(|(tag, _)| found.get(tag).is_some());
             if let (Some((_, variant)), None) = (present.next(), present.next()) {
-                return validate_subschema(variant, schema, found, &fault.path);
+                return validate_subschema(variant, schema, found, &violation.path);
             }
             let tags: Vec<_> = variants.iter().map(|(tag, _)| *tag).collect();
             let message = format!(
                 "expected an object with exactly one of the fields `{}`",
                 tags.join("`, `")
             );
-            vec![finding(fault.path, INVALID_VALUE, message)]
+            vec![finding(violation.path, INVALID_VALUE, message)]
         }
-        ("oneOf", Some(described), _) => {
-            let choices = described.get("oneOf").and_then(Value::as_array);
+        ("oneOf", Some(subschema), _) => {
+            let choices = subschema.get("oneOf").and_then(Value::as_array);
             let choices: Vec<_> = choices
                 .into_iter()
                 .flatten()
                 .flat_map(accepted_strings)
                 .collect();
             let message = format!("use one of `{}`", choices.join("`, `"));
-            vec![finding(fault.path, INVALID_VALUE, message)]
+            vec![finding(violation.path, INVALID_VALUE, message)]
         }
-        ("type", _, _) => vec![finding(fault.path, WRONG_TYPE, fault.message)],
-        (_, _, _) => vec![finding(fault.path, INVALID_VALUE, fault.message)],
+        ("type", _, _) => vec![finding(violation.path, WRONG_TYPE, violation.message)],
+        (_, _, _) => vec![finding(violation.path, INVALID_VALUE, violation.message)],
     }
 }
 
 /// Validates the value at `path` against one subschema.
-fn validate_subschema(part: &Value, whole: &Value, value: &Value, path: &str) -> Vec<Finding> {
-    let findings = validate_document(&with_definitions(part, whole), value).into_iter();
+fn validate_subschema(subschema: &Value, root: &Value, value: &Value, path: &str) -> Vec<Finding> {
+    let findings = validate_document(&with_definitions(subschema, root), value).into_iter();
     findings
         .map(|found| Finding {
             path: format!("{path}{}", found.path),
@@ -99,47 +99,48 @@ fn variants(schema: &Value) -> Vec<(&str, &Value)> {
     variants.collect::<Option<_>>().unwrap_or_default()
 }
 
-/// Returns the strings that an alternative accepts. Strings without their own description share one alternative.
+/// Returns the strings that one `oneOf` alternative accepts. A generated schema has one `const` alternative per
+/// documented string, and one `enum` alternative for the rest.
 fn accepted_strings(choice: &Value) -> impl Iterator<Item = &str> {
     let several = choice.get("enum").and_then(Value::as_array);
     let several = several.into_iter().flatten();
     several.chain(choice.get("const")).filter_map(Value::as_str)
 }
 
-fn with_definitions(part: &Value, whole: &Value) -> Value {
-    let mut alone = part.clone();
-    if let (Some(members), Some(definitions)) = (alone.as_object_mut(), whole.get("$defs")) {
-        members.insert("$defs".to_owned(), definitions.clone());
+fn with_definitions(subschema: &Value, root: &Value) -> Value {
+    let mut standalone = subschema.clone();
+    if let (Some(fields), Some(definitions)) = (standalone.as_object_mut(), root.get("$defs")) {
+        fields.insert("$defs".to_owned(), definitions.clone());
     }
-    alone
+    standalone
 }
 
 /// Returns one finding for each missing or unknown field, at that field's path.
 fn field_findings(
-    described: &Value,
-    fault: &SchemaViolation,
+    subschema: &Value,
+    violation: &SchemaViolation,
     found: &Map<String, Value>,
 ) -> Vec<Finding> {
-    if fault.keyword == "required" {
-        let required = described.get("required").and_then(Value::as_array);
+    if violation.keyword == "required" {
+        let required = subschema.get("required").and_then(Value::as_array);
         return required
             .into_iter()
             .flatten()
             .filter_map(Value::as_str)
             .filter(|name| !found.contains_key(*name))
             .map(|name| {
-                let path = join(&fault.path, name);
+                let path = join(&violation.path, name);
                 finding(path, MISSING_MEMBER, format!("`{name}` is required"))
             })
             .collect();
     }
-    let known = described.get("properties").and_then(Value::as_object);
+    let known = subschema.get("properties").and_then(Value::as_object);
     found
         .keys()
         .filter(|name| known.is_none_or(|known| !known.contains_key(*name)))
         .take(FINDINGS_MAX + 1)
         .map(|name| {
-            let path = join(&fault.path, name);
+            let path = join(&violation.path, name);
             let known = known.into_iter().flat_map(Map::keys);
             finding(
                 path,
@@ -155,8 +156,8 @@ fn find_subschema<'a>(root: &'a Value, pointer: &str) -> Option<&'a Value> {
     super::tokens(pointer)
         .try_fold(root, |schema, token| {
             let schema = resolve_references(root, schema)?;
-            let member = schema.get("properties").and_then(|all| all.get(&token));
-            member
+            let field = schema.get("properties").and_then(|all| all.get(&token));
+            field
                 .or_else(|| schema.get("items"))
                 .or_else(|| schema.get("additionalProperties"))
         })
@@ -186,11 +187,11 @@ fn resolve_references<'a>(root: &'a Value, schema: &'a Value) -> Option<&'a Valu
 fn check_formats(schema: &Value, input: &Value) -> Vec<Finding> {
     let properties = schema.get("properties").and_then(Value::as_object);
     let mut findings = Vec::new();
-    for (name, described) in properties.into_iter().flatten() {
+    for (name, subschema) in properties.into_iter().flatten() {
         let Some(text) = input.get(name).and_then(Value::as_str) else {
             continue;
         };
-        let fault = match described.get("format").and_then(Value::as_str) {
+        let violation = match subschema.get("format").and_then(Value::as_str) {
             Some("uuid") => text
                 .parse::<ExecutionId>()
                 .err()
@@ -201,7 +202,7 @@ fn check_formats(schema: &Value, input: &Value) -> Vec<Finding> {
                 .map(|error| error.to_string()),
             Some(_) | None => None,
         };
-        if let Some(message) = fault {
+        if let Some(message) = violation {
             findings.push(finding(join("", name), INVALID_VALUE, message));
         }
     }
@@ -245,7 +246,7 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
 }
 
 fn is_typo(one: &[char], other: &[char]) -> bool {
-    // All two-letter names are close to each other.
+    // Skip names shorter than three letters, which would match too many unrelated names.
     if one.len().min(other.len()) < 3 {
         return false;
     }

@@ -11,7 +11,8 @@ use serde_json::{Map, Value};
 /// label and its delimiters.
 const REPEATED_CHARS_MAX: usize = 160;
 
-/// Maximum number of characters inspected across all strings of one instance: half a second in the worst case.
+/// Maximum number of characters that pattern matching may inspect across all strings of one instance. This takes
+/// half a second in the worst case.
 const INSPECTED_CHARS_MAX: usize = 1 << 29;
 
 /// The range of backtracking limits, from large inputs to small ones.
@@ -22,12 +23,12 @@ const BACKTRACK_LIMITS: std::ops::RangeInclusive<usize> = 512..=131_072;
 pub(super) fn needs_backtracking(schema: &Value) -> Result<bool, String> {
     match schema {
         Value::Array(parts) => any(parts.iter().map(needs_backtracking)),
-        Value::Object(members) => {
-            let own = members.get("pattern").and_then(Value::as_str);
-            let names = members.get("patternProperties").and_then(Value::as_object);
+        Value::Object(fields) => {
+            let own = fields.get("pattern").and_then(Value::as_str);
+            let names = fields.get("patternProperties").and_then(Value::as_object);
             let names = names.into_iter().flat_map(Map::keys).map(String::as_str);
             let patterns = any(own.into_iter().chain(names).map(pattern_needs_backtracking))?;
-            Ok(any(members.values().map(needs_backtracking))? || patterns)
+            Ok(any(fields.values().map(needs_backtracking))? || patterns)
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Ok(false),
     }
@@ -42,11 +43,11 @@ fn pattern_needs_backtracking(pattern: &str) -> Result<bool, String> {
     let Ok(tree) = Expr::parse_tree(pattern) else {
         return Ok(false);
     };
-    let looks = analyze(&tree.expr).map_err(|why| {
+    let info = analyze(&tree.expr).map_err(|reason| {
         let pattern: String = pattern.chars().take(100).collect();
-        format!("the pattern `{pattern}` {why}")
+        format!("the pattern `{pattern}` {reason}")
     })?;
-    Ok(looks.has_lookaround)
+    Ok(info.has_lookaround)
 }
 
 /// The maximum length of one match of a subpattern, and whether it uses lookaround.
@@ -113,8 +114,8 @@ fn analyze(part: &Expr) -> Result<PatternInfo, &'static str> {
     }
 }
 
-/// Returns the backtracking limit for this instance. More text means a lower limit. There are only a few distinct
-/// limits, because each needs its own compiled schema.
+/// Returns the backtracking limit for this instance. The more text the instance contains, the lower the limit.
+/// Limits are rounded to a few distinct values, because each value needs its own compiled schema.
 pub(super) fn backtrack_limit_for(instance: &Value) -> usize {
     let steps = string_bytes(instance)
         .max(1)
@@ -129,9 +130,9 @@ fn string_bytes(instance: &Value) -> usize {
     match instance {
         Value::String(text) => text.len(),
         Value::Array(items) => items.iter().map(string_bytes).sum(),
-        Value::Object(members) => {
-            let members = members.iter();
-            members
+        Value::Object(fields) => {
+            let fields = fields.iter();
+            fields
                 .map(|(name, item)| name.len() + string_bytes(item))
                 .sum()
         }

@@ -1,5 +1,5 @@
-//! Finds misspelled fields in a new or edited value. An open schema accepts them, and the tool then ignores them:
-//! `dryrun` instead of `dryRun` turns a preview into a real change.
+//! Finds misspelled fields in a new or edited value. A schema that allows additional fields accepts them, and the
+//! tool then ignores them: `dryrun` instead of `dryRun` turns a preview into a real change.
 
 use contracts::wording::edit_distance;
 use serde_json::{Map, Value};
@@ -9,7 +9,7 @@ use super::join;
 /// Maximum number of name comparisons for one value.
 const COMPARISONS_MAX: usize = 10_000;
 
-/// Longer names are not compared.
+/// Maximum length of a name that is compared, in bytes.
 const NAME_BYTES_MAX: usize = 64;
 
 /// Maximum number of alternatives and referenced schemas inspected for one value.
@@ -20,8 +20,8 @@ const SCHEMAS_MAX: usize = 64;
 pub fn fields<'a>(schema: &'a Value, original: &Value, edited: &Value) -> Vec<(String, &'a str)> {
     let mut found = Vec::new();
     let mut comparisons = 0;
-    let mut open = vec![(String::new(), vec![schema], original, edited)];
-    while let Some((pointer, schemas, original, edited)) = open.pop() {
+    let mut pending = vec![(String::new(), vec![schema], original, edited)];
+    while let Some((pointer, schemas, original, edited)) = pending.pop() {
         if schemas.is_empty() || original == edited {
             continue;
         }
@@ -32,7 +32,7 @@ pub fn fields<'a>(schema: &'a Value, original: &Value, edited: &Value) -> Vec<(S
                 .iter()
                 .enumerate()
                 .map(|(at, new)| (at, (original.get(at).unwrap_or(&Value::Null), new)));
-            open.extend(
+            pending.extend(
                 items.map(|(at, (old, new))| {
                     (format!("{pointer}/{at}"), of_items.clone(), old, new)
                 }),
@@ -67,7 +67,7 @@ pub fn fields<'a>(schema: &'a Value, original: &Value, edited: &Value) -> Vec<(S
         let fields = new
             .iter()
             .map(|(name, new)| (name, original.get(name).unwrap_or(&Value::Null), new));
-        open.extend(
+        pending.extend(
             fields.map(|(name, old, new)| (join(&pointer, name), declarations(name), old, new)),
         );
     }

@@ -51,7 +51,7 @@ impl<'s> References<'s> {
     fn index_subschemas(
         &mut self,
         part: &'s Value,
-        whole: &'s Value,
+        resource: &'s Value,
         depth: usize,
     ) -> Result<(), String> {
         if depth > DEPTH_MAX {
@@ -62,18 +62,20 @@ impl<'s> References<'s> {
         match part {
             Value::Array(parts) => {
                 for part in parts {
-                    self.index_subschemas(part, whole, depth + 1)?;
+                    self.index_subschemas(part, resource, depth + 1)?;
                 }
             }
-            Value::Object(members) => {
-                let text = |name: &str| members.get(name).and_then(Value::as_str);
-                let mut whole = whole;
+            Value::Object(fields) => {
+                let text = |name: &str| fields.get(name).and_then(Value::as_str);
+                let mut resource = resource;
                 if let Some(id) = text("$id") {
                     match id.strip_prefix('#') {
                         // Draft 7 writes anchors in this form.
-                        Some(anchor) if !anchor.is_empty() => self.anchor(whole, anchor, part)?,
+                        Some(anchor) if !anchor.is_empty() => {
+                            self.anchor(resource, anchor, part)?
+                        }
                         Some(_) | None => {
-                            whole = part;
+                            resource = part;
                             let id = id.trim_end_matches('#');
                             let other = self.resources.insert(id, part);
                             check_unique(id, other, part)?;
@@ -81,12 +83,12 @@ impl<'s> References<'s> {
                     }
                 }
                 if let Some(anchor) = text("$anchor") {
-                    self.anchor(whole, anchor, part)?;
+                    self.anchor(resource, anchor, part)?;
                 }
-                self.enclosing.insert(from_ref(part), whole);
-                for (name, part) in members {
+                self.enclosing.insert(from_ref(part), resource);
+                for (name, part) in fields {
                     if !DATA_KEYWORDS.contains(&name.as_str()) {
-                        self.index_subschemas(part, whole, depth + 1)?;
+                        self.index_subschemas(part, resource, depth + 1)?;
                     }
                 }
             }
@@ -95,26 +97,31 @@ impl<'s> References<'s> {
         Ok(())
     }
 
-    fn anchor(&mut self, whole: &'s Value, name: &'s str, part: &'s Value) -> Result<(), String> {
-        let other = self.anchors.insert((from_ref(whole), name), part);
+    fn anchor(
+        &mut self,
+        resource: &'s Value,
+        name: &'s str,
+        part: &'s Value,
+    ) -> Result<(), String> {
+        let other = self.anchors.insert((from_ref(resource), name), part);
         check_unique(name, other, part)
     }
 
     /// Resolves a reference that appears in `from`.
     pub fn resolve(&self, from: &Value, reference: &str) -> Option<&'s Value> {
         let (id, fragment) = reference.split_once('#').unwrap_or((reference, ""));
-        let whole = if id.is_empty() {
+        let resource = if id.is_empty() {
             self.enclosing.get(&from_ref(from)).copied()?
         } else {
             self.resources.get(id).copied()?
         };
         let fragment = percent_decode_str(fragment).decode_utf8().ok()?;
         if fragment.is_empty() {
-            Some(whole)
+            Some(resource)
         } else if fragment.starts_with('/') {
-            whole.pointer(&fragment)
+            resource.pointer(&fragment)
         } else {
-            let anchor = (from_ref(whole), fragment.as_ref());
+            let anchor = (from_ref(resource), fragment.as_ref());
             self.anchors.get(&anchor).copied()
         }
     }
@@ -147,7 +154,7 @@ fn needs_encoding(reference: &str) -> bool {
 fn has_unencoded_references(schema: &Value) -> bool {
     match schema {
         Value::Array(parts) => parts.iter().any(has_unencoded_references),
-        Value::Object(members) => members.iter().any(|(name, part)| {
+        Value::Object(fields) => fields.iter().any(|(name, part)| {
             let reference = part.as_str().filter(|_| name == "$ref");
             reference.is_some_and(needs_encoding)
                 || !DATA_KEYWORDS.contains(&name.as_str()) && has_unencoded_references(part)
@@ -159,8 +166,8 @@ fn has_unencoded_references(schema: &Value) -> bool {
 fn encode_references(schema: &mut Value) {
     match schema {
         Value::Array(parts) => parts.iter_mut().for_each(encode_references),
-        Value::Object(members) => {
-            for (name, part) in members.iter_mut() {
+        Value::Object(fields) => {
+            for (name, part) in fields.iter_mut() {
                 if name == "$ref"
                     && let Value::String(reference) = part
                 {

@@ -13,8 +13,8 @@ use super::{Builtin, EntryPoint, InstalledSkill};
 /// The maximum duration of a `core.wait` or `core.signal` step: 30 days.
 pub const WAIT_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1000;
 
-/// Reads the duration of a `core.wait` from its inputs. A plan encodes `1000.0` and `1000` as the
-/// same bytes, so both mean the same duration.
+/// Reads the duration of a `core.wait` from its inputs. Accepts `1000.0` as well as `1000`, because both have the
+/// same canonical form in a plan.
 pub fn wait_ms(inputs: &Value) -> Option<u64> {
     let canonical = canonical::Version::SafeIntegers
         .to_bytes(inputs.get("ms")?)

@@ -25,23 +25,24 @@ use sha2::{Digest as _, Sha256};
 
 use super::completeness::CompletenessClaim;
 
-/// The second line of a note. It prevents other text signed with the same key from being accepted as a checkpoint.
+/// The second line of a signed checkpoint. It prevents other text signed with the same key from being accepted as a
+/// checkpoint.
 const KIND: &str = "control plane checkpoint v1";
 
 /// The algorithm identifier for Ed25519 in the note format.
 const ED25519: u8 = 1;
 
-/// Maximum length of a note. Real notes are shorter, even with all streams and several cosignatures.
+/// Maximum length of a signed checkpoint. Real ones are shorter, even with all streams and several cosignatures.
 const CHARS_MAX: usize = 64 * 1024;
 
 /// Maximum size of a stream, in events.
 const SIZE_MAX: u64 = 1 << 53;
 
-/// The first word of the line that describes the evidence of an execution. All other lines start with a stream
-/// name.
+/// The first word of the checkpoint line that contains the `CompletenessClaim`. The other lines after the header
+/// start with a stream name.
 const CLAIM_PREFIX: &str = "shown";
 
-/// Maximum length of a name in a note.
+/// Maximum length of a signer name.
 const NAME_CHARS_MAX: usize = 128;
 
 /// The size and root of every stream of a log at a point in time.
@@ -101,9 +102,9 @@ impl FromStr for Name {
     type Err = InvalidName;
 
     fn from_str(text: &str) -> Result<Self, InvalidName> {
-        let fits = (1..=NAME_CHARS_MAX).contains(&text.len())
+        let is_valid = (1..=NAME_CHARS_MAX).contains(&text.len())
             && text.chars().all(|c| c.is_ascii_graphic() && c != '+');
-        fits.then(|| Self(text.to_owned())).ok_or(InvalidName)
+        is_valid.then(|| Self(text.to_owned())).ok_or(InvalidName)
     }
 }
 
@@ -224,7 +225,7 @@ impl fmt::Display for Checkpoint {
             let root = STANDARD.encode(root.bytes());
             writeln!(f, "{} {size} {root}", stream.name())?;
         }
-        let Some(shown) = &self.claim else {
+        let Some(claim) = &self.claim else {
             return Ok(());
         };
         let CompletenessClaim {
@@ -232,7 +233,7 @@ impl fmt::Display for Checkpoint {
             execution,
             events,
             digest,
-        } = shown;
+        } = claim;
         let digest = STANDARD.encode(digest.bytes());
         writeln!(
             f,
