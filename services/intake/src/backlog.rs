@@ -67,7 +67,7 @@ impl Backlog {
         if !is_due(&self.cached()) {
             return;
         }
-        let Ok(refresh_guard_unused) = self.refresh_lock.try_lock() else {
+        let Ok(_guard) = self.refresh_lock.try_lock() else {
             return;
         };
         let result = timeout(QUERY_TIMEOUT, journal.backlog()).await;
