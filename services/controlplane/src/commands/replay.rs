@@ -46,8 +46,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
                 None => match global.context() {
                     Ok(context) => context.workspace,
                     Err(_) if args.from.is_some() => {
-                        let what = "specify the execution's workspace with `--workspace`";
-                        return Err(Failure::Usage(what.to_owned()));
+                        let message = "specify the execution's workspace with `--workspace`";
+                        return Err(Failure::Usage(message.to_owned()));
                     }
                     Err(failure) => return Err(failure),
                 },

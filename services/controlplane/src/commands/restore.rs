@@ -1,8 +1,8 @@
 //! `restore`: creates a control plane from a backup. The log is loaded and fully replayed before any service sees
 //! it.
 //!
-//! No log records what an execution did after the backup. Steps that ran since then are called again with their
-//! original idempotency keys.
+//! The restored log has no record of anything that happened after the backup. Steps that ran after the backup are
+//! therefore called again, with their original idempotency keys.
 
 use std::{
     fs,
@@ -110,7 +110,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Result<(), Failure> {
     let RestoreSummary {
         cancelled,
-        left_out,
+        left_out: skipped,
         replay,
     } = restored;
     let is_clean = replay.exit_code() == 0;
@@ -121,12 +121,12 @@ fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Resul
         let summary = &replay.summary;
         let executions = count(summary.executions, "execution");
         let events = count(summary.events, "event");
-        let under_way = match (summary.unfinished, cancelled) {
+        let unfinished = match (summary.unfinished, cancelled) {
             (0, _) => "none unfinished".to_owned(),
             (number, 0) => format!("{number} will resume"),
             (_, cancelled) => format!("{cancelled} cancelled"),
         };
-        let left_out = match left_out {
+        let skipped = match skipped {
             0 => String::new(),
             number => format!(
                 "skipped {} queued for intake: republish any that are still needed\n",
@@ -140,7 +140,7 @@ fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Resul
             ""
         };
         format!(
-            "{executions} restored, {under_way}\n{events} replayed with no differences\n{left_out}{repeats}{next}"
+            "{executions} restored, {unfinished}\n{events} replayed with no differences\n{skipped}{repeats}{next}"
         )
     });
     if is_clean {
@@ -166,7 +166,7 @@ async fn restore_to_directory(
             data.display()
         )));
     }
-    let was_there = data.exists();
+    let existed = data.exists();
     let unverified = data.join(UNVERIFIED);
     let restored = restore_unverified(backup, args, &unverified, screen).await;
     let restored = restored.and_then(|restored| {
@@ -176,7 +176,7 @@ async fn restore_to_directory(
         Ok(restored)
     });
     if restored.is_err() {
-        let _ = fs::remove_dir_all(if was_there { &unverified } else { data });
+        let _ = fs::remove_dir_all(if existed { &unverified } else { data });
     }
     restored
 }
@@ -184,11 +184,11 @@ async fn restore_to_directory(
 async fn restore_unverified(
     backup: &Backup,
     args: &Args,
-    place: &Path,
+    data_dir: &Path,
     screen: Screen,
 ) -> Result<RestoreSummary, Failure> {
     let up_args = up::Args {
-        data: place.to_owned(),
+        data: data_dir.to_owned(),
         nats_server: args.nats_server.clone(),
         streams: Some(backup.stream_count()?),
         listen: Some(up::ANY_ADDRESS),
@@ -206,14 +206,14 @@ async fn restore_unverified(
         console_url: None,
         trust: Vec::new(),
     };
-    let directory = Directory::open(place)?;
+    let directory = Directory::open(data_dir)?;
     let stop = Stop::on_signals()?;
     let mut children = Children::new(screen, stop.force_token());
     let restored = stop
         .run_until_stopped(Box::pin(async {
-            let ground = LocalSetup::resolve(&directory, &up_args, screen).await?;
-            let running = broker::start(&ground, &mut children).await?;
-            let known = BrokerSettings {
+            let setup = LocalSetup::resolve(&directory, &up_args, screen).await?;
+            let running = broker::start(&setup, &mut children).await?;
+            let broker_settings = BrokerSettings {
                 url: running.url,
                 tls: NatsTls::default(),
                 passwords: running.passwords,
@@ -223,7 +223,7 @@ async fn restore_unverified(
                 .restore(
                     &args.directory,
                     args.unfinished,
-                    &known,
+                    &broker_settings,
                     running.replicas,
                     screen,
                 )
@@ -234,8 +234,8 @@ async fn restore_unverified(
     restored
 }
 
-/// Moves the contents of a directory into its parent. `up` does not use the parent until the inner directory is
-/// removed.
+/// Moves the contents of `inner` into its parent, then removes `inner`. `up` rejects the parent while `inner`
+/// exists, so it never uses a partially moved directory.
 fn move_to_parent(inner: &Path, outer: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(inner)? {
         let entry = entry?;

@@ -109,8 +109,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 schedule_id: schedule,
                 reason,
             };
-            let asked = session.api.call(OperationName::ScheduleDisable, &input);
-            let output: DisableOutput = asked.await?;
+            let request = session.api.call(OperationName::ScheduleDisable, &input);
+            let output: DisableOutput = request.await?;
             screen.print_result(&output, || {
                 let (disabled, schedule) = (screen.waiting("disabled"), &output.schedule_id);
                 format!(
@@ -130,9 +130,9 @@ impl Create {
         let timing = Timing::new(&self.cron, zone).map_err(|error| usage(error.to_string()))?;
         let next: Vec<Timestamp> = timing.times(System.now()).take(PREVIEW_COUNT).collect();
         screen.print_result(&json!({ "next": next }), || {
-            let told = describe_schedule(screen, "would run", &timing, &next);
+            let description = describe_schedule(screen, "would run", &timing, &next);
             format!(
-                "{told}\n{}",
+                "{description}\n{}",
                 screen.faint("dry run: omit `--dry-run` to create the schedule")
             )
         });
@@ -146,12 +146,12 @@ impl Create {
         let output: CreateOutput = api.call(OperationName::ScheduleCreate, &body).await?;
         screen.print_result(&output, || {
             let schedule = &output.schedule;
-            let stands = if output.created {
+            let state = if output.created {
                 "created"
             } else {
                 "unchanged"
             };
-            let named = screen.labeled(stands, schedule.schedule_id.as_str());
+            let named = screen.labeled(state, schedule.schedule_id.as_str());
             match timing_of(schedule) {
                 Some(timing) => {
                     format!(
@@ -172,7 +172,7 @@ impl Create {
 
     fn body(&self) -> Result<Map<String, Value>, Failure> {
         let mut body = Map::new();
-        let given = [
+        let fields = [
             ("scheduleId", Some(json!(self.schedule))),
             ("cron", Some(json!(self.cron))),
             ("timeZone", Some(json!(self.time_zone))),
@@ -187,8 +187,8 @@ impl Create {
             ("catchUpMs", self.catch_up.map(|ms| json!(ms))),
             ("replace", self.replace.then(|| json!(true))),
         ];
-        let given = given.into_iter();
-        body.extend(given.filter_map(|(member, value)| Some((member.to_owned(), value?))));
+        let fields = fields.into_iter();
+        body.extend(fields.filter_map(|(field, value)| Some((field.to_owned(), value?))));
         self.planned.add_to_body(&mut body)?;
         Ok(body)
     }
@@ -210,8 +210,8 @@ async fn list(
         at_least: None,
     };
     loop {
-        let asked = session.api.call(OperationName::ScheduleList, &input);
-        let output: ListOutput = asked.await?;
+        let request = session.api.call(OperationName::ScheduleList, &input);
+        let output: ListOutput = request.await?;
         screen.print_result(&output, || render_schedules(screen, &output.items));
         let Some(next) = output.next_cursor else {
             if output.total > 0 {
@@ -230,11 +230,11 @@ fn timing_of(schedule: &ScheduleSummary) -> Option<Timing> {
 }
 
 /// Describes the schedule in words and lists its next run times in its time zone.
-fn describe_schedule(screen: Screen, does: &str, timing: &Timing, next: &[Timestamp]) -> String {
+fn describe_schedule(screen: Screen, label: &str, timing: &Timing, next: &[Timestamp]) -> String {
     let described = timing.describe().replacen("At every", "Every", 1);
     let described = described.trim_end_matches('.');
     let (first, rest) = described.split_at(described.chars().next().map_or(0, char::len_utf8));
-    let mut lines = vec![screen.labeled(does, &format!("{}{rest}", first.to_lowercase()))];
+    let mut lines = vec![screen.labeled(label, &format!("{}{rest}", first.to_lowercase()))];
     let mut topic = "next";
     for at in next {
         lines.push(screen.labeled(topic, &timing.format_local(*at)));

@@ -74,8 +74,8 @@ pub fn exec_service(command: Command) -> Result<ExitCode, Failure> {
         Command::Projector(words) => (Service::Projector, words),
         Command::Notifier(words) => (Service::Notifier, words),
     };
-    if let Some(answered) = usage::handle_arguments(service, words) {
-        return Ok(answered);
+    if let Some(exit_code) = usage::handle_arguments(service, words) {
+        return Ok(exit_code);
     }
     // `exec` returns only if the process could not be replaced.
     let error = std::process::Command::new(current_executable()?)

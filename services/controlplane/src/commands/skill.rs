@@ -189,16 +189,17 @@ async fn verify(global: &GlobalArgs, signed: &SignedManifestArgs) -> Result<(), 
         warnings,
     } = review::review(&input.manifest);
     let issues: Vec<_> = output.issues.iter().flatten().collect();
-    let is_told = |fault: &Finding| issues.iter().any(|it| it.message.ends_with(&fault.message));
-    faults.retain(|fault| !is_told(fault));
+    let is_reported =
+        |error: &Finding| issues.iter().any(|it| it.message.ends_with(&error.message));
+    faults.retain(|error| !is_reported(error));
     print_findings(screen, "fault", &faults);
     print_findings(screen, "warning", &warnings);
     screen.print_result(&output, || render_verification(screen, &input, &output));
     if output.verified {
         return Ok(());
     }
-    let refused = "verification failed: the skill would not be installed".to_owned();
-    Err(Failure::Unsuccessful(refused))
+    let message = "verification failed: the skill would not be installed".to_owned();
+    Err(Failure::Unsuccessful(message))
 }
 
 /// Prints review findings about a manifest to standard error.
@@ -210,16 +211,16 @@ fn print_findings(screen: Screen, topic: &str, findings: &[Finding]) {
 
 fn render_verification(screen: Screen, input: &VerifyInput, output: &VerifyOutput) -> String {
     let mut lines = vec![format!("{}@{}", input.skill_key, input.version)];
-    for (name, holds) in [
+    for (name, passed) in [
         ("signature", output.signature_verified),
         ("publisher", output.publisher_trusted),
         ("compatibility", output.compatibility_verified),
     ] {
-        let holds = match holds {
+        let passed = match passed {
             Some(true) => screen.success("passed"),
             Some(false) | None => screen.alert("failed"),
         };
-        lines.push(format!("{name:<14} {holds}"));
+        lines.push(format!("{name:<14} {passed}"));
     }
     if let Some(digest) = &output.manifest_digest {
         lines.push(format!("{:<14} {digest}", "digest"));

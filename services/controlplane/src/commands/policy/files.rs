@@ -57,11 +57,11 @@ pub fn write(global: &GlobalArgs, directory: &Path, bundle: &Bundle) -> Result<(
     let report =
         json!({ "directory": directory, "policies": bundle.policies.keys().collect::<Vec<_>>() });
     global.screen().print_result(&report, || {
-        let (typed, shown) = (global.command_prefix(), directory.to_string_lossy());
+        let (command_prefix, shown) = (global.command_prefix(), directory.to_string_lossy());
         let shown = shell_quote(&shown);
         format!(
             "wrote {} and {SETTINGS_FILE} to {}\nedit the files, then preview the effect and activate the \
-             bundle:\n  {typed} policy simulate {shown}\n  {typed} policy activate {shown}",
+             bundle:\n  {command_prefix} policy simulate {shown}\n  {command_prefix} policy activate {shown}",
             count(bundle.policies.len() as u64, "file"),
             directory.display(),
         )
@@ -94,7 +94,8 @@ fn is_cedar(path: &Path) -> bool {
         .is_some_and(|it| it.eq_ignore_ascii_case(POLICY_EXTENSION))
 }
 
-/// Returns true for dot-prefixed names, under which version control, editors and Kubernetes keep copies of files.
+/// Returns true for dot-prefixed names. Such directories are skipped, because version control, editors and
+/// Kubernetes keep copies of files in them.
 fn is_hidden(name: &OsStr) -> bool {
     name.as_encoded_bytes().starts_with(b".")
 }

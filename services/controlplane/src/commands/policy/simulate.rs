@@ -49,7 +49,7 @@ pub struct Args {
     show: usize,
 }
 
-/// The accumulated results.
+/// The simulation results, accumulated across all pages.
 #[derive(Default)]
 struct SimulationTotals {
     hash: Option<Digest>,
@@ -58,7 +58,7 @@ struct SimulationTotals {
     not_evaluated: BTreeMap<String, u64>,
     /// The number of executions for each change of verdict and risk tier. More permissive changes sort first.
     changed: BTreeMap<(Change, String, String), u64>,
-    /// The newest changes of each kind.
+    /// The most recent executions whose verdict became looser or stricter, shown as examples.
     examples: BTreeMap<Change, Vec<ChangedVerdict>>,
 }
 
@@ -82,19 +82,19 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     {
         screen.line(&screen.waiting(&format!("warning: {warning}")));
     }
-    let mut sum = SimulationTotals::default();
-    let ended = simulate_all_pages(&session, &mut input, &mut sum, args.show).await;
+    let mut totals = SimulationTotals::default();
+    let result = simulate_all_pages(&session, &mut input, &mut totals, args.show).await;
     show_progress(screen, 0);
-    if sum.evaluated > 0 || ended.is_ok() {
-        screen.line(&sum.render(screen, args.show));
+    if totals.evaluated > 0 || result.is_ok() {
+        screen.line(&totals.render(screen, args.show));
     }
-    if ended.is_err() && sum.evaluated > 0 {
+    if result.is_err() && totals.evaluated > 0 {
         screen.line(
             &screen.alert("the simulation stopped early, so older executions were not evaluated"),
         );
     }
-    ended?;
-    match sum.changed.values().sum() {
+    result?;
+    match totals.changed.values().sum() {
         0 => Ok(()),
         changed => Err(Failure::Unsuccessful(format!(
             "{} would have had a different result",
@@ -106,32 +106,32 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 async fn simulate_all_pages(
     session: &Session,
     input: &mut SimulateInput,
-    sum: &mut SimulationTotals,
+    totals: &mut SimulationTotals,
     shown_max: usize,
 ) -> Result<(), Failure> {
     loop {
-        let asked = session.api.call(OperationName::PolicySimulate, input);
-        let output: SimulateOutput = asked.await?;
+        let request = session.api.call(OperationName::PolicySimulate, input);
+        let output: SimulateOutput = request.await?;
         session.screen.print_json_page(&output);
         // Later pages must be at least as recent as this one.
         input.at_least.clone_from(&output.position);
         input.cursor.clone_from(&output.next_cursor);
-        sum.add(output, shown_max);
+        totals.add(output, shown_max);
         if input.cursor.is_none() || is_closed() {
             return Ok(());
         }
-        show_progress(session.screen, sum.evaluated);
+        show_progress(session.screen, totals.evaluated);
     }
 }
 
 /// Shows progress if standard error is a terminal. A count of 0 clears the line.
-fn show_progress(screen: Screen, judged: u64) {
+fn show_progress(screen: Screen, evaluated: u64) {
     if screen.is_json() || !io::stderr().is_terminal() {
         return;
     }
-    let text = match judged {
+    let text = match evaluated {
         0 => String::new(),
-        judged => format!("{} evaluated so far", count(judged, "execution")),
+        evaluated => format!("{} evaluated so far", count(evaluated, "execution")),
     };
     let _ = write!(io::stderr().lock(), "\r\u{1b}[K{text}");
 }
@@ -195,8 +195,8 @@ impl SimulationTotals {
         let rest = changed.saturating_sub(shown.count() as u64);
         if rest > 0 {
             lines.push(String::new());
-            let told = format!("{rest} more: use `--show` or `--json` to see them");
-            lines.push(screen.faint(&told));
+            let hint = format!("{rest} more: use `--show` or `--json` to see them");
+            lines.push(screen.faint(&hint));
         }
         lines.join("\n")
     }

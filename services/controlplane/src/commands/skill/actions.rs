@@ -41,8 +41,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         at_least: None,
     };
     loop {
-        let asked = session.api.call(OperationName::ActionList, &input);
-        let output: ListOutput = asked.await?;
+        let request = session.api.call(OperationName::ActionList, &input);
+        let output: ListOutput = request.await?;
         let screen = session.screen;
         screen.print_result(&output, || {
             if output.items.is_empty() {
@@ -63,26 +63,26 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 
 fn render_action(screen: Screen, item: &ActionSummary, with_schemas: bool) -> String {
     let mut lines = vec![screen.bold(&sanitize_text(&item.uses))];
-    let mut say = |topic: &str, text: &str| lines.push(screen.labeled(topic, text));
+    let mut add_line = |topic: &str, text: &str| lines.push(screen.labeled(topic, text));
     if let Some(description) = &item.description {
-        say("description", description);
+        add_line("description", description);
     }
     let (effect, risk) = (effect_label(item.effect), risk_label(item.risk));
-    say(
+    add_line(
         "effect",
         &format!("{effect}, risk {risk}, version {}", item.version),
     );
     if !item.labels.is_empty() {
         let labels: Vec<_> = item.labels.iter().map(String::as_str).collect();
-        say("labels", &labels.join(", "));
+        add_line("labels", &labels.join(", "));
     }
     if with_schemas {
-        say("input", &single_line_json(&item.input));
-        say("output", &single_line_json(&item.output));
+        add_line("input", &single_line_json(&item.input));
+        add_line("output", &single_line_json(&item.output));
     } else {
-        say("inputs", &describe_fields(&item.input));
+        add_line("inputs", &describe_fields(&item.input));
     }
-    say(
+    add_line(
         "worker",
         match item.is_served {
             Some(true) => "connected",

@@ -143,9 +143,9 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         )));
     }
     if !revision.preserved_edits.is_empty() {
-        let faults = revision.manifests.iter();
-        let faults = faults.flat_map(|manifest| review::full_review(manifest).errors);
-        notes.extend(faults.map(|fault| {
+        let errors = revision.manifests.iter();
+        let errors = errors.flat_map(|manifest| review::full_review(manifest).errors);
+        notes.extend(errors.map(|fault| {
             Note::general(format!(
                 "fix your edit at `{}`: {}",
                 fault.path, fault.message
@@ -153,7 +153,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }));
     }
     if common.install {
-        // The files describe what a bridge serves, so a rejected installation must leave them unchanged.
+        // Install before writing the files. A bridge serves what the files describe, so they must stay unchanged
+        // if the installation is rejected.
         installation::sign_and_install(global, &revision.manifests).await?;
     }
     notes.extend(installation::retire(global, &revision, &previous, common.install).await?);
@@ -183,10 +184,12 @@ async fn describe_mcp(common: &CommonArgs, source: Mcp) -> Result<ImportedApi, F
         };
         (name, Setting::Variable(secret))
     };
-    // Everything from the first word on belongs to the server, including a misspelled option.
+    // Clap treats an unknown option as the start of the server's command, so detect a misspelled option here.
     if let Some(option) = words.first().filter(|word| word.starts_with('-')) {
-        let what = "is neither a valid option nor a server";
-        return Err(Failure::Usage(format!("`{option}` {what}: see `--help`")));
+        let problem = "is neither a valid option nor a server";
+        return Err(Failure::Usage(format!(
+            "`{option}` {problem}: see `--help`"
+        )));
     }
     let server = match words.as_slice() {
         [url] if url.starts_with("https://") || url.starts_with("http://") => {
@@ -216,8 +219,9 @@ async fn describe_mcp(common: &CommonArgs, source: Mcp) -> Result<ImportedApi, F
     })
 }
 
-/// Makes the bridge start the server in the current directory if its command contains a relative path. The server
-/// has already run at this point, so any file that it creates exists.
+/// Makes the bridge start the server in the current directory if its command contains a relative path. Only paths
+/// that exist are detected. That includes files that the server creates, because discovery has already run the
+/// server.
 fn set_working_directory(tools: &mut Tools) -> Option<Note> {
     let Tools::Mcp(McpTools {
         server: McpServer::Process(process),
@@ -292,12 +296,12 @@ impl CommonArgs {
 }
 
 /// Skips the actions that cannot be installed, so that the rest can be. Each action is reviewed separately, because
-/// limits on a whole manifest are met by splitting it.
+/// a manifest that is too large as a whole is later split into several skills.
 fn skip_uninstallable(found: &mut DiscoveredActions, names: &SkillIdentity) -> Result<(), Failure> {
     let mut manifest = found.proposal(names).map_err(anyhow::Error::new)?.manifest;
     manifest.metadata = Optional::Absent;
-    if let Some(fault) = review::full_review(&manifest).errors.first() {
-        let message = format!("{}: {}", fault.path, fault.message);
+    if let Some(error) = review::full_review(&manifest).errors.first() {
+        let message = format!("{}: {}", error.path, error.message);
         return Err(Failure::Unsuccessful(message));
     }
     let problem = |(name, action): (&ActionName, _)| {

@@ -10,7 +10,7 @@ const NAMES_MAX: usize = 10;
 /// Returns a warning about removed actions. Call it before installing the manifest. Returns `None` if the current
 /// actions cannot be listed.
 pub async fn warning(api: &Api, manifest: &SkillManifest) -> Option<String> {
-    let (key, kept) = (&manifest.skill.key, manifest.skill_metadata().ok()?.actions);
+    let (key, new_actions) = (&manifest.skill.key, manifest.skill_metadata().ok()?.actions);
     let (mut removed, mut cursor) = (Vec::new(), None);
     loop {
         let page = catalogue::page(api, Some(key.parse().ok()?), cursor)
@@ -19,7 +19,7 @@ pub async fn warning(api: &Api, manifest: &SkillManifest) -> Option<String> {
         let items = page.items.into_iter();
         removed.extend(
             items
-                .filter(|it| !kept.contains_key(&it.action))
+                .filter(|it| !new_actions.contains_key(&it.action))
                 .map(|it| (it.version, it.action)),
         );
         cursor = page.next_cursor;

@@ -1,4 +1,5 @@
-//! The files of an import: a manifest for each part, the bridge file, and the unedited proposal.
+//! The files that an import writes: one manifest per skill (a large import is split into several skills), the
+//! bridge file, and the unedited proposal.
 
 use std::{
     fs, io,

@@ -57,8 +57,8 @@ pub async fn sign_and_install(
     Ok(())
 }
 
-/// Reports the parts and versions that the new bridge file does not serve. If `disables` is set, also disables
-/// them, so that their pending calls fail instead of waiting for a worker.
+/// Reports the skills and versions from earlier imports that the new bridge file does not serve. If `disables` is
+/// set, also disables them, so that their pending calls fail instead of waiting for a worker.
 pub async fn retire(
     global: &GlobalArgs,
     revision: &Revision,
@@ -89,19 +89,19 @@ pub async fn retire(
             Some(version) => (format!("{key}@{version}"), format!(" --only {version}")),
             None => (key.to_string(), String::new()),
         };
-        let why = format!("`{name}` {reason}");
+        let explanation = format!("`{name}` {reason}");
         notes.push(Note::general(
-            if disables && disable(global, &key, version, &why).await? {
-                format!("{why} and has been disabled: its pending calls will fail")
+            if disables && disable(global, &key, version, &explanation).await? {
+                format!("{explanation} and has been disabled: its pending calls will fail")
             } else {
-                format!("{why}: if it is installed, run `skill disable {key}{only}`")
+                format!("{explanation}: if it is installed, run `skill disable {key}{only}`")
             },
         ));
     }
     Ok(notes)
 }
 
-/// Returns `false` if the skill or version was never installed.
+/// Disables a skill or one of its versions. Returns `false` if it was never installed.
 async fn disable(
     global: &GlobalArgs,
     key: &SkillKey,
@@ -120,7 +120,7 @@ async fn disable(
         .await
     {
         Ok(_) => Ok(true),
-        Err(Failure::Rejected(refusal)) if refusal.status == 404 => Ok(false),
+        Err(Failure::Rejected(rejection)) if rejection.status == 404 => Ok(false),
         Err(failure) => Err(failure),
     }
 }
