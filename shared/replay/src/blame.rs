@@ -1,7 +1,7 @@
-//! Determines which of two events was modified when the later one does not contain the hash of the earlier one.
+//! Determines which of two consecutive events was modified when the hash chain between them is broken.
 //!
-//! Either the earlier event or the hash stored in the later one was modified. The event after both settles it: if
-//! it contains the hash of the later event, the later event is unmodified.
+//! Either the first event or the hash stored in the second was modified. The third event decides: if it contains
+//! the hash of the second event, the second is intact, so the first was modified.
 
 use contracts::{
     canonical::Digest,
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use crate::report::{Change, Difference, DifferenceKind, EventLocation};
 
-/// An event that was read.
+/// The details of an event that are needed to report a broken hash chain.
 #[derive(Debug, Clone, Copy)]
 pub struct EventSummary {
     /// The index of its message in read order.
@@ -33,17 +33,17 @@ pub struct EventSummary {
 pub struct ChainMismatch {
     before: EventSummary,
     after: EventSummary,
-    /// `hash` is the hash of the earlier event, and `named` is the hash that the later event contains.
+    /// `hash` is the actual hash of `before`, and `claimed` is the hash that `after` contains.
     hash: Digest,
     claimed: Option<Digest>,
 }
 
-/// The evidence from the event after both.
+/// Whether the event that follows a [`ChainMismatch`] contains the hash of the mismatch's `after` event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NextEvent {
-    /// The next event is chained to the later one, which is therefore unmodified.
+    /// The next event contains the hash of `after`, which is therefore unmodified.
     Chained,
-    /// The next event is not chained either. A modification of the later event explains both breaks.
+    /// The next event does not contain the hash of `after`. A modification of `after` explains both breaks.
     Unchained,
     /// No event follows.
     Absent,

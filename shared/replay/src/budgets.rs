@@ -1,7 +1,8 @@
-//! Compares the totals that verdicts were based on with the budget events that they cite.
+//! Checks the totals in verdicts against the budget events that those verdicts reference.
 //!
-//! A budget and the executions that use it are in different lanes, so each walk collects both sides, and they are
-//! compared at the end. This takes about 200 bytes per budget event and 400 per verdict that cites one.
+//! A budget and the executions that use it may be replayed by different tasks, so each task collects budget events
+//! and verdicts, and the comparison runs after all tasks finish. This takes about 200 bytes per budget event and
+//! 400 per verdict that references one.
 
 use std::collections::BTreeMap;
 
@@ -65,8 +66,8 @@ impl Citations {
         let workspace = || Digest::of(aggregate.workspace().as_str().as_bytes());
         let mut cite =
             |step: (ExecutionId, &StepId), facts: &StepFacts, counts: &dyn Fn(&String) -> bool| {
-                for (name, standing) in &facts.limits {
-                    self.verdicts.extend(standing.source.map(|source| Citation {
+                for (name, usage) in &facts.limits {
+                    self.verdicts.extend(usage.source.map(|source| Citation {
                         number,
                         location: place(),
                         at: recorded.time(),
@@ -74,7 +75,7 @@ impl Citations {
                         source: (workspace(), source),
                         step: (step.0, step.1.clone()),
                         share: facts.share(),
-                        total: standing.tally.clone(),
+                        total: usage.tally.clone(),
                         requires_reservation: counts(name),
                     }));
                 }
@@ -113,7 +114,8 @@ impl Citations {
         self.newest = self.newest.max(other.newest);
     }
 
-    /// Returns the verdicts whose totals do not match their budgets, each with its index.
+    /// Returns a difference for each verdict whose total does not match its budget, together with the verdict's
+    /// message index.
     pub fn differences(&self) -> impl Iterator<Item = (u64, Difference)> {
         self.verdicts.iter().filter_map(|verdict| {
             let (name, version) = (&verdict.name, verdict.source.1.version);
@@ -144,8 +146,8 @@ impl Citations {
         if verdict.requires_reservation && !is_reserved {
             return Some("is not a reservation for this step");
         }
-        let is_right = (is_reserved && verdict.total == total)
+        let totals_match = (is_reserved && verdict.total == total)
             || (!verdict.requires_reservation && verdict.total == total.plus(&verdict.share));
-        (!is_right).then_some("has a different total than the verdict used")
+        (!totals_match).then_some("has a different total than the verdict used")
     }
 }

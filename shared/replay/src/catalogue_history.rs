@@ -1,8 +1,8 @@
 //! Reconstructs the catalog at any sequence number.
 //!
 //! A decision is reported as using the wrong catalog only if both the service's and the broker's clock indicate it
-//! (see [`crate::moment`]). A service's clock can be wrong by any amount, and no clock shows how long a service was
-//! paused.
+//! (see [`crate::decision_time`]). Neither is sufficient alone: a service's clock can be wrong by any amount, and a
+//! service may have been paused between deciding and storing an event.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -11,18 +11,19 @@ use domain::catalogue::Catalogue;
 
 use crate::decision_time::DecisionTime;
 
-/// The number of events between saved folds. Any other fold is computed from the nearest earlier one.
+/// The number of events between catalog snapshots. Any other catalog state is computed from the nearest earlier
+/// snapshot.
 const CHECKPOINT_EVERY: usize = 64;
 
-/// The number of recent folds to cache. Concurrent executions tend to use the same ones.
+/// The number of recent catalog states to cache. Concurrent executions tend to use the same ones.
 const RECENT_MAX: usize = 16;
 
 /// The number of events to try on each side of a decision's time if the decision does not specify its catalog. Few
 /// events are stored while a decision is being made.
 const SEARCH_RADIUS: usize = 16;
 
-/// The tolerated difference between the timestamps of two services. Their clocks differ, and facts may be a second
-/// old.
+/// The tolerated difference between the timestamps of two services. It allows for clock skew, and for a service's
+/// view of the catalog being up to a second old.
 const SERVICE_SKEW_MS: u64 = 60_000;
 
 /// The tolerated difference between the broker's timestamps on two messages. A single server has one clock, but the
@@ -30,13 +31,13 @@ const SERVICE_SKEW_MS: u64 = 60_000;
 /// leader also assigns the timestamp shortly before the replicas store the message.
 const BROKER_SKEW_MS: u64 = 10_000;
 
-/// All catalog events, held in memory. Each service also holds their fold in memory.
+/// All catalog events, held in memory so that any past catalog state can be rebuilt.
 #[derive(Clone)]
 pub struct CatalogueHistory {
     events: Vec<CatalogueEvent>,
-    /// Entry `n` is the fold of the first `n * CHECKPOINT_EVERY` events.
+    /// Entry `n` is the catalog state after the first `n * CHECKPOINT_EVERY` events.
     checkpoints: Vec<Arc<Catalogue>>,
-    /// Recent folds, each with its event count.
+    /// Recently used catalog states, each with the number of events applied.
     recent: VecDeque<(usize, Arc<Catalogue>)>,
     end: u64,
     /// The sequence of the first event that this binary cannot decode.
@@ -100,7 +101,8 @@ impl CatalogueHistory {
         }
     }
 
-    /// Records that the catalog extends to `sequence`. Messages that were not pushed do not affect decisions.
+    /// Records that the catalog stream extends to `sequence`, even if its last messages do not affect decisions and
+    /// were not passed to [`Self::push`].
     pub fn set_end(&mut self, sequence: u64) {
         self.end = self.end.max(sequence);
     }
@@ -111,7 +113,7 @@ impl CatalogueHistory {
         self.unknown_from.get_or_insert(sequence);
     }
 
-    /// Returns the fold of all events up to `sequence`.
+    /// Returns the catalog state after all events up to `sequence`.
     pub fn at(&mut self, sequence: u64) -> Result<Arc<Catalogue>, CatalogueLookupError> {
         if sequence > self.end {
             let end = self.end;
@@ -130,17 +132,17 @@ impl CatalogueHistory {
         Ok(fold)
     }
 
-    /// Checks that the catalog specified by a decision could have been current at that time.
+    /// Checks that the catalog at `sequence` could have been current when the decision was made.
     pub fn check_plausible(
         &self,
         sequence: u64,
-        moment: DecisionTime,
+        decision_time: DecisionTime,
     ) -> Result<(), CatalogueLookupError> {
         let DecisionTime {
             decided_at,
             stored_at,
             facts_after,
-        } = moment;
+        } = decision_time;
         let count = self
             .events
             .partition_point(|event| event.sequence <= sequence);
@@ -163,19 +165,22 @@ impl CatalogueHistory {
         }
     }
 
-    /// Returns the fold of all events.
+    /// Returns the catalog state after all events.
     pub fn latest(&mut self) -> Arc<Catalogue> {
         self.fold_first(self.events.len())
     }
 
-    /// Returns the candidate event counts at that time, most likely first. The first is usually right, so the
-    /// others are computed lazily.
-    pub fn candidate_counts(&self, moment: DecisionTime) -> impl Iterator<Item = usize> + use<> {
+    /// Returns the catalog states that a decision may have used, as event counts for [`Self::fold_first`], most
+    /// likely first. The first is usually right, so the others are computed lazily.
+    pub fn candidate_counts(
+        &self,
+        decision_time: DecisionTime,
+    ) -> impl Iterator<Item = usize> + use<> {
         let decided = self
             .events
-            .partition_point(|event| event.latest <= moment.decided_at);
+            .partition_point(|event| event.latest <= decision_time.decided_at);
         // The broker's timestamp is more reliable than a service clock, which can be wrong by any amount.
-        let stored = moment.stored_at.map(|at| {
+        let stored = decision_time.stored_at.map(|at| {
             self.events
                 .partition_point(|event| event.latest_stored <= Some(at))
         });
@@ -193,7 +198,7 @@ impl CatalogueHistory {
         std::iter::once(likeliest).chain(std::iter::once(()).flat_map(others))
     }
 
-    /// Returns the fold of the first `count` events.
+    /// Returns the catalog state after the first `count` events.
     pub fn fold_first(&mut self, count: usize) -> Arc<Catalogue> {
         if let Some((_, fold)) = self.recent.iter().find(|(known, _)| *known == count) {
             return Arc::clone(fold);

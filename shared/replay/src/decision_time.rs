@@ -14,12 +14,12 @@ pub struct DecisionTime {
     /// The time the event was stored, by the broker's clock. It can be much later if the service was paused in
     /// between.
     pub stored_at: Option<Timestamp>,
-    /// The latest time, by the broker's clock, at which the service had certainly not yet loaded its facts. The
-    /// facts include everything stored by then.
+    /// A lower bound, by the broker's clock, on when the service loaded the data for its decision. That data
+    /// includes everything stored before this time.
     pub facts_after: Option<Timestamp>,
 }
 
-/// The storage times of one aggregate's events.
+/// The times at which the broker stored one aggregate's events.
 #[derive(Default)]
 pub struct Timeline {
     stored: BTreeMap<EventId, Timestamp>,
@@ -29,7 +29,7 @@ pub struct Timeline {
 struct LastDecision {
     decision: Decision,
     stored_at: Option<Timestamp>,
-    /// The storage time of the event that precedes the whole decision.
+    /// The time at which the broker stored the last event before this decision.
     decided_after: Option<Timestamp>,
 }
 
@@ -56,7 +56,7 @@ impl Timeline {
             Some(last) => last.stored_at,
             None => None,
         };
-        let moment = DecisionTime {
+        let decision_time = DecisionTime {
             decided_at: decision.at,
             stored_at,
             facts_after: self.facts_after(recorded, decision.by, decided_after),
@@ -69,14 +69,14 @@ impl Timeline {
             stored_at,
             decided_after,
         });
-        moment
+        decision_time
     }
 
     /// Computes [`DecisionTime::facts_after`].
     ///
-    /// Every service loads its facts after receiving the message that wakes it. Only the executor reloads them for
-    /// each state that it reaches; the planner and verifier may have loaded them before the event that they decide
-    /// on was stored. Timers are not in the log, so for them the only reference is the event before the decision.
+    /// Every service loads its data after receiving the message that triggers it. Only the executor reloads the
+    /// data after each new event; the planner and verifier may have loaded it before the preceding event was
+    /// stored. Timers are not in the log, so a decision triggered by a timer uses the time of the preceding event.
     fn facts_after(
         &self,
         recorded: &RecordedEvent,
@@ -84,10 +84,10 @@ impl Timeline {
         decided_after: Option<Timestamp>,
     ) -> Option<Timestamp> {
         let cause = recorded.attributes.causation;
-        let woken_after = cause.and_then(|cause| self.stored.get(&cause).copied());
-        match woken_after {
-            Some(_) if by == Some(Service::Executor) => woken_after.max(decided_after),
-            Some(_) => woken_after,
+        let triggered_at = cause.and_then(|cause| self.stored.get(&cause).copied());
+        match triggered_at {
+            Some(_) if by == Some(Service::Executor) => triggered_at.max(decided_after),
+            Some(_) => triggered_at,
             None => decided_after,
         }
     }

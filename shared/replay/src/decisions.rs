@@ -21,28 +21,28 @@ use crate::{
 pub fn derive(
     state: &Execution,
     recorded: &RecordedEvent,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
-    if let Some(derived) = requests::derive(state, recorded, || memory.catalogues.latest()) {
+    if let Some(derived) = requests::derive(state, recorded, || context.catalogues.latest()) {
         return derived;
     }
     match &recorded.event {
-        // The event does not record the catalog that it was decided on.
-        Event::DraftRequested(_) => derive_planned(state, recorded, None, memory),
+        // This event does not record a catalog sequence, so the catalogs around its time are tried.
+        Event::DraftRequested(_) => derive_planned(state, recorded, None, context),
         Event::PlanCompiled(event) => {
-            derive_planned(state, recorded, Some(event.catalogue), memory)
+            derive_planned(state, recorded, Some(event.catalogue), context)
         }
         Event::PlanRejected(event) if is_planner_cause(event.cause) => {
-            derive_planned(state, recorded, event.catalogue, memory)
+            derive_planned(state, recorded, event.catalogue, context)
         }
         // This rejection depends only on the verdict.
-        Event::PlanRejected(_) => derive_verdict(state, recorded, None, memory),
+        Event::PlanRejected(_) => derive_verdict(state, recorded, None, context),
         Event::PlanVerified(event) => {
-            derive_verdict(state, recorded, Some(event.catalogue), memory)
+            derive_verdict(state, recorded, Some(event.catalogue), context)
         }
-        Event::StepJudged(event) => derive_verdict(state, recorded, Some(event.catalogue), memory),
-        Event::StepCompleted(event) => executor::derive_completed(state, event, recorded, memory),
-        Event::StepFailed(event) => executor::derive_failed(state, event, recorded, memory),
+        Event::StepJudged(event) => derive_verdict(state, recorded, Some(event.catalogue), context),
+        Event::StepCompleted(event) => executor::derive_completed(state, event, recorded, context),
+        Event::StepFailed(event) => executor::derive_failed(state, event, recorded, context),
         Event::StepAccepted(event) => executor::derive_accepted(state, event, recorded),
         Event::ExecutionStarted(_)
         | Event::ExecutionHeld(_)
@@ -53,7 +53,7 @@ pub fn derive(
         | Event::StepCompensated(_)
         | Event::ExecutionStopping(_)
         | Event::ExecutionCompleted(_)
-        | Event::ExecutionFailed(_) => executor::derive_driven(state, recorded, memory),
+        | Event::ExecutionFailed(_) => executor::derive_driven(state, recorded, context),
         event => Derivation::NoEvent(
             DifferenceKind::Decision,
             format!("no decider writes `{}` under these rules", event.name()),
@@ -65,9 +65,9 @@ fn derive_planned(
     state: &Execution,
     recorded: &RecordedEvent,
     catalogue: Option<u64>,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
-    memory.derive_decision(catalogue, recorded, |_, catalogue| {
+    context.derive_decision(catalogue, recorded, |_, catalogue| {
         keep_first(planning::decide(state, catalogue, recorded.time()))
     })
 }
@@ -77,11 +77,11 @@ fn derive_verdict(
     state: &Execution,
     recorded: &RecordedEvent,
     catalogue: Option<u64>,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
-    memory.derive_decision(catalogue, recorded, |judge, catalogue| {
+    context.derive_decision(catalogue, recorded, |evaluator, catalogue| {
         let now = recorded.time();
-        keep_first(judge.replay_verdict(state, &recorded.event, catalogue, now))
+        keep_first(evaluator.replay_verdict(state, &recorded.event, catalogue, now))
     })
 }
 

@@ -1,4 +1,4 @@
-//! The event that this binary's deciders derive for comparison with a recorded one.
+//! The result of re-deriving a recorded event with this binary's deciders.
 
 use compiler::rules::Rules;
 use contracts::{event::Event, events::RULES_VERSION, record::RecordedEvent};
@@ -28,8 +28,8 @@ pub struct DecisionContext<'a> {
     pub evaluator: &'a PolicyEvaluator,
     pub catalogues: &'a mut CatalogueHistory,
     pub decision_time: DecisionTime,
-    /// The latest catalog position that the history has referenced. Later decisions must not be based on an older
-    /// one.
+    /// The highest catalog sequence that the execution's events have referenced so far. Later decisions must not
+    /// use an older catalog.
     pub min_catalogue: u64,
 }
 
@@ -116,25 +116,26 @@ impl Derivation {
         )
     }
 
-    /// Converts the result of intake's decider for an input that it must accept.
-    pub fn accepted_input(what: DifferenceKind, decision: Decision) -> Self {
+    /// Converts an intake decision on a recorded input. A rejection is reported as a difference, because the input
+    /// was originally accepted.
+    pub fn accepted_input(kind: DifferenceKind, decision: Decision) -> Self {
         match decision {
-            Ok(events) => Self::first(what, events),
+            Ok(events) => Self::first(kind, events),
             Err(rejection) => {
                 let code = rejection.code();
                 Self::NoEvent(
-                    what,
+                    kind,
                     format!("the input would be rejected with `{code}`: {rejection}"),
                 )
             }
         }
     }
 
-    pub fn first(what: DifferenceKind, events: Vec<Event>) -> Self {
+    pub fn first(kind: DifferenceKind, events: Vec<Event>) -> Self {
         match events.into_iter().next() {
-            Some(event) => Self::Input(what, event),
+            Some(event) => Self::Input(kind, event),
             None => Self::NoEvent(
-                what,
+                kind,
                 "the request duplicates one that was already applied".to_owned(),
             ),
         }
@@ -201,8 +202,8 @@ fn engine_version(event: &Event) -> Option<&str> {
     }
 }
 
-/// Keeps only the first event of a decision. Events are stored one at a time and the decider continues from the
-/// stored state, so the next event is always the first.
+/// Keeps only the first event of a decision. Events are stored one at a time and the decider resumes from the
+/// stored state, so only the first can match the next recorded event.
 pub fn keep_first(mut events: Vec<Event>) -> Vec<Event> {
     events.truncate(1);
     events

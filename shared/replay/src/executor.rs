@@ -1,8 +1,8 @@
-//! Re-derives the executor's events. A worker's result is an input. Every other event must be the first one that
-//! `drive` produces.
+//! Re-derives the executor's events. A worker's result is treated as an external input. Every other event must be
+//! the first one that `drive` produces.
 //!
-//! `drive` depends on inputs that not every event records: the process that decided, the deliveries that it had
-//! just received, and the steps that it was working on. Replay varies them only where they can matter: for the
+//! `drive` depends on inputs that not every event records: which executor process decided, which messages it had
+//! just received, and which steps it had in flight. Replay tries different values for these inputs only for an
 //! attempt that the event takes over or abandons.
 
 use std::collections::BTreeSet;
@@ -37,9 +37,9 @@ use crate::{
 pub fn derive_driven(
     state: &Execution,
     recorded: &RecordedEvent,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
-    memory.derive_decision(
+    context.derive_decision(
         recorded_catalogue(&recorded.event),
         recorded,
         |_, catalogue| candidate_events(state, recorded, catalogue),
@@ -71,17 +71,17 @@ fn candidate_events(
     catalogue: &Catalogue,
 ) -> Vec<Event> {
     let mut possible = Vec::new();
-    for outside in candidate_inputs(state, &recorded.event) {
+    for inputs in candidate_inputs(state, &recorded.event) {
         let context = Context {
             now: recorded.time(),
-            owner: outside.owner,
-            fresh_triggers: &outside.fresh,
-            in_flight: &|step, _| outside.lost != Some(step),
-            // A process that receives an attempt's timer finishes the attempt in the same way, and `outsides`
-            // covers that case.
+            owner: inputs.owner,
+            fresh_triggers: &inputs.fresh,
+            in_flight: &|step, _| inputs.lost != Some(step),
+            // An overdue attempt is finished in the same way as a lost one, which `candidate_inputs` already
+            // covers.
             overdue: &|_, _| false,
             catalogue,
-            token_hash: &|_, _| outside.token_hash,
+            token_hash: &|_, _| inputs.token_hash,
         };
         possible.extend(keep_first(running::drive(state, &context)));
     }
@@ -92,7 +92,7 @@ fn candidate_events(
 struct ExternalInputs<'a> {
     owner: Incarnation,
     fresh: BTreeSet<EventId>,
-    /// The step whose attempt the process started but is not working on.
+    /// The step whose attempt was started but is no longer in flight in this process.
     lost: Option<&'a StepId>,
     /// The token's hash. The token itself is random and is not recorded.
     token_hash: Digest,
@@ -104,7 +104,7 @@ struct ExternalInputs<'a> {
     reason = "only starts and failures depend on the deciding process"
 )]
 fn candidate_inputs<'a>(state: &Execution, event: &'a Event) -> Vec<ExternalInputs<'a>> {
-    let nobody = ExternalInputs {
+    let defaults = ExternalInputs {
         owner: Incarnation::of(Uuid::nil()),
         fresh: BTreeSet::new(),
         lost: None,
@@ -123,22 +123,22 @@ fn candidate_inputs<'a>(state: &Execution, event: &'a Event) -> Vec<ExternalInpu
         }],
         Event::StepFailed(event) => {
             let owners = attempt_owners(state).into_iter();
-            let left = owners.chain([nobody.owner]).map(|owner| ExternalInputs {
+            let abandoned = owners.chain([defaults.owner]).map(|owner| ExternalInputs {
                 owner,
                 fresh: triggering_events(state, &event.step_id),
                 lost: Some(&event.step_id),
-                token_hash: nobody.token_hash,
+                token_hash: defaults.token_hash,
             });
-            let left: Vec<_> = left.collect();
-            std::iter::once(nobody).chain(left).collect()
+            let abandoned: Vec<_> = abandoned.collect();
+            std::iter::once(defaults).chain(abandoned).collect()
         }
-        _ => vec![nobody],
+        _ => vec![defaults],
     }
 }
 
 fn current_run(state: &Execution) -> Option<(&ExecutionState, &Run)> {
-    let known = state.valid_state()?;
-    Some((known, known.run()?))
+    let execution = state.valid_state()?;
+    Some((execution, execution.run()?))
 }
 
 /// Returns the ID of the triggering event that led to a step's attempt.
@@ -171,9 +171,9 @@ fn step_with_skill<'a>(
     step: &StepId,
     catalogue: &'a Catalogue,
 ) -> Option<StepWithSkill<'a>> {
-    let (known, _) = current_run(state)?;
-    let step = known.effective(step)?;
-    let skill = catalogue.skill(&known.workspace, &step.planned.uses)?;
+    let (execution, _) = current_run(state)?;
+    let step = execution.effective(step)?;
+    let skill = catalogue.skill(&execution.workspace, &step.planned.uses)?;
     Some(StepWithSkill { step, skill })
 }
 
@@ -191,37 +191,38 @@ pub fn derive_completed(
     state: &Execution,
     event: &StepCompleted,
     recorded: &RecordedEvent,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
     // A pin identifies exact content, so every later catalog resolves it to the same skill.
-    let catalogue = memory.catalogues.latest();
+    let catalogue = context.catalogues.latest();
     let used = step_with_skill(state, &event.step_id, &catalogue);
     if used
         .as_ref()
         .is_some_and(StepWithSkill::finishes_automatically)
     {
-        return derive_driven(state, recorded, memory);
+        return derive_driven(state, recorded, context);
     }
     if let Some(used) = used.as_ref().filter(|used| used.is_builtin(Builtin::Echo)) {
         // `echo` runs inside the executor and returns its input.
         let echoed = used.step.inputs().unwrap_or(Value::Null);
         return match finish_attempt(state, event, &Outcome::completed(echoed), recorded) {
             Ok(event) => Derivation::Decision(event),
-            Err(refused) => rejected_outcome(refused),
+            Err(reason) => rejected_outcome(reason),
         };
     }
     if is_completed_externally(state, event) {
-        // Only an external report can complete the step now.
-        return derive_driven(state, recorded, memory);
+        // No worker result is expected in this state, so the event must follow from an externally reported
+        // outcome.
+        return derive_driven(state, recorded, context);
     }
-    let misfit = used.and_then(|used| output_mismatch(&used, &event.output));
-    let keeps = state
+    let mismatch = used.and_then(|used| output_mismatch(&used, &event.output));
+    let keeps_invalid = state
         .valid_state()
-        .is_some_and(|known| known.rules.keep_invalid_outputs());
-    let deviations = match misfit {
+        .is_some_and(|execution| execution.rules.keep_invalid_outputs());
+    let deviations = match mismatch {
         // Only the worker knows whether it asked to keep an invalid output.
-        Some(_) if keeps && !event.deviations.is_empty() => event.deviations.clone(),
-        Some(misfit) => return Derivation::NoEvent(DifferenceKind::Outcome, misfit),
+        Some(_) if keeps_invalid && !event.deviations.is_empty() => event.deviations.clone(),
+        Some(mismatch) => return Derivation::NoEvent(DifferenceKind::Outcome, mismatch),
         None => Vec::new(),
     };
     let outcome = Outcome::Completed(Success {
@@ -231,7 +232,7 @@ pub fn derive_completed(
     });
     match finish_attempt(state, event, &outcome, recorded) {
         Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
-        Err(refused) => rejected_outcome(refused),
+        Err(reason) => rejected_outcome(reason),
     }
 }
 
@@ -264,7 +265,7 @@ pub fn derive_accepted(
     let (step, attempt) = (&event.step_id, event.attempt);
     match attempt_outcome::finish_attempt(state, step, attempt, &outcome, recorded.time()) {
         Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
-        Err(refused) => rejected_outcome(refused),
+        Err(reason) => rejected_outcome(reason),
     }
 }
 
@@ -278,10 +279,10 @@ fn finish_attempt(
     attempt_outcome::finish_attempt(state, step, attempt, outcome, recorded.time())
 }
 
-fn rejected_outcome(refused: attempt_outcome::DiscardReason) -> Derivation {
+fn rejected_outcome(reason: attempt_outcome::DiscardReason) -> Derivation {
     Derivation::NoEvent(
         DifferenceKind::Outcome,
-        format!("the outcome is rejected: {refused}"),
+        format!("the outcome is rejected: {reason}"),
     )
 }
 
@@ -289,9 +290,9 @@ fn rejected_outcome(refused: attempt_outcome::DiscardReason) -> Derivation {
 /// an output.
 fn output_mismatch(used: &StepWithSkill<'_>, output: &Value) -> Option<String> {
     let action = used.skill.metadata.actions.get(&used.step.planned.action)?;
-    let said = match schema::validate_instance(&action.output, output) {
-        Ok(faults) if faults.is_empty() => return None,
-        Ok(faults) => faults
+    let details = match schema::validate_instance(&action.output, output) {
+        Ok(errors) if errors.is_empty() => return None,
+        Ok(errors) => errors
             .iter()
             .map(|fault| format!("{} {}", fault.path, fault.message))
             .collect::<Vec<_>>()
@@ -299,7 +300,7 @@ fn output_mismatch(used: &StepWithSkill<'_>, output: &Value) -> Option<String> {
         Err(error) => error.to_string(),
     };
     Some(format!(
-        "the output does not match the action's schema: {said}"
+        "the output does not match the action's schema: {details}"
     ))
 }
 
@@ -307,9 +308,9 @@ pub fn derive_failed(
     state: &Execution,
     event: &StepFailed,
     recorded: &RecordedEvent,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
-    let found = memory.find(None, recorded, |_, catalogue| {
+    let found = context.find(None, recorded, |_, catalogue| {
         candidate_events(state, recorded, catalogue)
     });
     let found = match found {
@@ -319,11 +320,11 @@ pub fn derive_failed(
     if let Some(event) = found.matching {
         return Derivation::Decision(event);
     }
-    let catalogue = memory.catalogues.latest();
+    let catalogue = context.catalogues.latest();
     let waits = step_with_skill(state, &event.step_id, &catalogue)
         .is_some_and(|used| used.finishes_automatically());
     if waits {
-        // Only the executor can end a wait.
+        // A wait-only step has no worker, so its failure must be an executor decision.
         return match found.most_likely {
             Some(event) => Derivation::Decision(event),
             None => Derivation::no_decision(),
@@ -346,6 +347,6 @@ pub fn derive_failed(
         recorded.time(),
     ) {
         Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
-        Err(refused) => rejected_outcome(refused),
+        Err(reason) => rejected_outcome(reason),
     }
 }

@@ -100,8 +100,8 @@ pub enum ExportError {
 pub struct ExportSummary {
     pub messages: u64,
     pub positions: Positions,
-    /// The SHA-256 of the whole export. Replay detects changes in the middle of a history, but not a truncated or
-    /// entirely omitted history. To detect those, an independent party must keep this hash.
+    /// The SHA-256 of the whole export. Replay detects changes in the middle of an aggregate's history, but not a
+    /// truncated or entirely omitted history. To detect those, an independent party must keep this hash.
     pub sha256: Digest,
 }
 
@@ -130,8 +130,8 @@ pub async fn run(
     lines.write(&header).await?;
     let mut messages = 0;
     for (stream, end) in ends {
-        let mut reading = StreamReader::open(journal, stream, end).await?;
-        while let Some(entries) = reading.next().await? {
+        let mut reader = StreamReader::open(journal, stream, end).await?;
+        while let Some(entries) = reader.next().await? {
             for entry in &entries {
                 lines.write(&Line::from(entry)).await?;
                 messages += 1;
@@ -160,8 +160,8 @@ pub async fn last_sequences(journal: &dyn Journal) -> Result<Vec<(StreamId, u64)
     Ok(ends)
 }
 
-/// A reader for a whole stream, up to `end`. The broker pushes messages ahead, which is much cheaper for it than
-/// serving individual requests.
+/// A reader for a whole stream, up to `end`. It uses a subscription, which is much cheaper for the broker than
+/// individual read requests.
 pub struct StreamReader<'a> {
     journal: &'a dyn Journal,
     tail: Box<dyn Tail>,
@@ -193,8 +193,8 @@ impl<'a> StreamReader<'a> {
         }
         let Ok(mut entries) = timeout(IDLE_TIMEOUT, self.tail.next_batch(BATCH)).await else {
             // A direct read may reveal why the stream stalled.
-            let asked = read(self.journal, self.stream, self.reached, self.end).await;
-            return Err(asked.err().unwrap_or_else(|| ExportError::Behind {
+            let result = read(self.journal, self.stream, self.reached, self.end).await;
+            return Err(result.err().unwrap_or_else(|| ExportError::Behind {
                 stream: self.stream.name(),
                 reached: self.reached,
                 end: self.end,
@@ -255,7 +255,7 @@ impl From<&Entry> for Line {
     }
 }
 
-/// Computes [`Line::compute_checksum`].
+/// Computes [`Line::check`].
 fn compute_checksum(entry: &Entry) -> Digest {
     let recorded = entry.recorded.as_ref();
     let hash = recorded.map_or_else(|_| entry.raw.hash(), |recorded| recorded.hash);

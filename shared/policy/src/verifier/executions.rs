@@ -29,21 +29,22 @@ use super::{
 };
 use crate::{ENGINE_VERSION, engine::Engine, evaluation, facts};
 
-/// The maximum number of verdicts in one decision. The executor reacts to the first one, and the rest are
-/// reevaluated after the resulting conflict, so a larger batch mostly wastes work.
+/// The maximum number of verdicts in one decision. The executor appends an event in response to the first verdict,
+/// which can cause a write conflict for the rest. Those are then evaluated again, so a larger batch mostly wastes
+/// work.
 const VERDICTS_PER_DECISION_MAX: usize = 3;
 
-/// The next events of an execution and of its budgets.
+/// The events to append to an execution and to its budgets.
 #[derive(Debug)]
 pub struct Decision {
     pub events: Vec<Event>,
-    /// The budget events, each with its budget ID. They are stored first. If one conflicts, the whole decision is
-    /// repeated.
+    /// The budget events, each with its budget ID. They are stored before `events`. If a write conflicts, the whole
+    /// decision is retried.
     pub budget_updates: Vec<(Digest, Event)>,
 }
 
-/// A recorded verdict that is being replayed. Inputs that came from outside the log and the catalog are taken from
-/// the record.
+/// The recorded verdict that is being replayed, if any. It supplies the inputs that replay cannot recompute, such
+/// as the time and budget totals.
 #[derive(Clone, Copy)]
 enum RecordedVerdict<'a> {
     /// No record exists, because the verdict is being issued for the first time.
@@ -91,10 +92,10 @@ impl PolicyEvaluator {
         budgets: &Budgets,
     ) -> Result<Decision, MissingBudgets> {
         let mut ledger = Ledger::new(budgets);
-        if let Some(known) = state.valid_state() {
-            let steps = known.steps().into_iter().flatten();
+        if let Some(execution) = state.valid_state() {
+            let steps = execution.steps().into_iter().flatten();
             let unused = steps.filter(|(_, step)| step.reservations.released().is_some());
-            for step in unused.filter_map(|(id, _)| known.effective(id)) {
+            for step in unused.filter_map(|(id, _)| execution.effective(id)) {
                 ledger.release(step, now);
             }
         }
@@ -107,8 +108,8 @@ impl PolicyEvaluator {
     }
 
     /// Replays a recorded verdict, using the time and budget totals that it was based on. For a verdict from an
-    /// earlier engine, it also uses the text findings that this engine recorded. [`crate::can_reproduce`] reports which
-    /// engines are supported.
+    /// earlier engine version, it also reuses the recorded text signals and amounts. [`crate::can_reproduce`]
+    /// reports which versions are supported.
     pub fn replay_verdict(
         &self,
         state: &Execution,
@@ -137,19 +138,19 @@ impl PolicyEvaluator {
         let Execution::Valid(known) = state else {
             return Vec::new();
         };
-        let judging = EvaluationContext {
+        let context = EvaluationContext {
             evaluator: self,
             execution: known,
             catalogue,
             now,
         };
         match verification::pending_task(state) {
-            VerifierTask::Plan(compiled) => judging.evaluate_plan(compiled, record.plan(), ledger),
-            VerifierTask::Steps(proposed) => judging.evaluate_steps(&proposed, record, ledger),
-            VerifierTask::Reject(judged) => vec![verification::plan_rejected(
+            VerifierTask::Plan(compiled) => context.evaluate_plan(compiled, record.plan(), ledger),
+            VerifierTask::Steps(proposed) => context.evaluate_steps(&proposed, record, ledger),
+            VerifierTask::Reject(evaluated) => vec![verification::plan_rejected(
                 known,
-                &judged.compiled,
-                &judged.verdict,
+                &evaluated.compiled,
+                &evaluated.verdict,
                 now,
             )],
             VerifierTask::Idle => Vec::new(),
@@ -180,14 +181,15 @@ impl EvaluationContext<'_> {
         } = *self;
         let engine_version = record.map(|event| event.engine_version.as_str());
         let basis = basis(&known.workspace, catalogue, engine_version);
-        // An earlier engine may have produced different findings for the same text.
-        let before = record.filter(|event| event.engine_version != ENGINE_VERSION);
-        let as_recorded = |facts| match before {
+        // An earlier engine version may have derived different facts from the same text, so reuse the facts that
+        // it recorded.
+        let legacy_record = record.filter(|event| event.engine_version != ENGINE_VERSION);
+        let as_recorded = |facts| match legacy_record {
             Some(event) => facts::with_recorded(facts, &event.facts),
             None => facts,
         };
         let intact = compiled.plan.hash().ok() == Some(compiled.deterministic_hash);
-        let answer = if intact {
+        let result = if intact {
             match facts::for_plan(
                 known.rules,
                 &known.intent,
@@ -208,7 +210,7 @@ impl EvaluationContext<'_> {
                                 forecast::accumulate(engine, &compiled.plan, &mut facts, now);
                         }
                     }
-                    let judgement = evaluation::evaluate_remaining(
+                    let evaluation = evaluation::evaluate_remaining(
                         engine.as_deref(),
                         &facts,
                         &compiled.plan,
@@ -216,10 +218,10 @@ impl EvaluationContext<'_> {
                     );
                     PlanEvaluation {
                         facts,
-                        verdict: judgement.verdict,
-                        requires_approval: judgement.requires_approval,
-                        risk_tier: judgement.risk_tier,
-                        steps: judgement.steps,
+                        verdict: evaluation.verdict,
+                        requires_approval: evaluation.requires_approval,
+                        risk_tier: evaluation.risk_tier,
+                        steps: evaluation.steps,
                     }
                 }
                 Err(unknown) => blocked_plan(known, compiled, &unknown.to_string()),
@@ -227,29 +229,29 @@ impl EvaluationContext<'_> {
         } else {
             blocked_plan(known, compiled, "the plan does not match its recorded hash")
         };
-        let answer = PlanEvaluation {
-            facts: as_recorded(answer.facts),
-            ..answer
+        let result = PlanEvaluation {
+            facts: as_recorded(result.facts),
+            ..result
         };
-        verification::plan_verified(known, compiled, answer, &basis, now)
+        verification::plan_verified(known, compiled, result, &basis, now)
     }
 
-    /// Returns the verdicts on the first proposals. The batch ends after a verdict that changes a budget, because
-    /// its reservation would be wasted if the preceding verdicts could not be stored. It also ends before a verdict
-    /// that needs another budget.
+    /// Evaluates a batch of proposed steps, in order. The batch ends after a verdict that changes a budget, because
+    /// its reservation would be wasted if the preceding verdicts could not be stored. It also ends before a step
+    /// that needs a budget that is not loaded.
     fn evaluate_steps(
         &self,
         proposed: &[ProposedStep<'_>],
         record: RecordedVerdict<'_>,
         ledger: &mut Ledger,
     ) -> Vec<Event> {
-        let most = if matches!(record, RecordedVerdict::Absent) {
+        let max_verdicts = if matches!(record, RecordedVerdict::Absent) {
             VERDICTS_PER_DECISION_MAX
         } else {
             1
         };
         let mut events = Vec::new();
-        for proposed in proposed.iter().take(most) {
+        for proposed in proposed.iter().take(max_verdicts) {
             let Some(event) = self.evaluate_step(proposed, record.step(proposed), ledger) else {
                 if !events.is_empty() {
                     ledger.defer_missing();
@@ -279,19 +281,19 @@ impl EvaluationContext<'_> {
         } = *self;
         let engine_version = record.map(|event| event.engine_version.as_str());
         let basis = basis(&known.workspace, catalogue, engine_version);
-        let judged = &proposed.run.evaluated;
-        let drawn = facts::for_step(
+        let evaluated = &proposed.run.evaluated;
+        let derived = facts::for_step(
             known.rules,
-            &judged.compiled.plan,
+            &evaluated.compiled.plan,
             proposed.step,
             proposed.inputs,
             &known.workspace,
             catalogue,
         );
-        let facts = match drawn {
+        let facts = match derived {
             Ok(facts) => facts,
             Err(unresolved) => {
-                // The facts from the first verdict still describe the step.
+                // The facts cannot be recomputed, so block the step and record the facts from the plan's verdict.
                 let facts = StepFacts {
                     requires_approval: proposed.requires_approval(known.rules),
                     ..proposed.planned.clone()
@@ -308,7 +310,7 @@ impl EvaluationContext<'_> {
             None => facts,
         };
         let engine = judge.active_engine(&known.workspace, catalogue);
-        let actor = &judged.verdict.facts.actor;
+        let actor = &evaluated.verdict.facts.actor;
         let step = known.effective(proposed.step)?;
         let mut facts = match (&engine, record) {
             (Some(engine), Some(event)) => {
@@ -326,18 +328,18 @@ impl EvaluationContext<'_> {
         facts.requires_approval = proposed.requires_approval(known.rules);
         let verdict = evaluation::evaluate_step(
             engine.as_deref(),
-            &judged.verdict.facts,
+            &evaluated.verdict.facts,
             proposed.step,
             &facts,
             proposed.provisional,
         );
-        let leave = proposed.authorizer(&verdict, known.rules);
+        let authorizer = proposed.authorizer(&verdict, known.rules);
         let mut counts = BTreeSet::new();
         if let Some(engine) = &engine {
-            ledger.settle((engine, actor), (step, &mut facts), leave, now);
+            ledger.settle((engine, actor), (step, &mut facts), authorizer, now);
             let limits = engine.covering_limits(&facts).filter(|(name, limit)| {
                 facts.limits.contains_key(*name)
-                    && leave.is_some_and(|it| ledger::counts_toward(limit, it))
+                    && authorizer.is_some_and(|it| ledger::counts_toward(limit, it))
             });
             counts.extend(limits.map(|(name, _)| name.clone()));
         }
@@ -378,14 +380,18 @@ fn basis<'a>(
 }
 
 /// Returns the result for a plan that cannot be evaluated: it is blocked with the given reason.
-fn blocked_plan(known: &ExecutionState, compiled: &PlanCompiled, reason: &str) -> PlanEvaluation {
-    let sightings = crate::signals::in_text(&known.intent.text);
+fn blocked_plan(
+    execution: &ExecutionState,
+    compiled: &PlanCompiled,
+    reason: &str,
+) -> PlanEvaluation {
+    let sightings = crate::signals::in_text(&execution.intent.text);
     PlanEvaluation {
         facts: Facts {
             version: FACTS_VERSION,
-            actor: known.intent.actor.clone(),
-            channel: known.intent.channel_key.clone(),
-            mode: known.intent.mode,
+            actor: execution.intent.actor.clone(),
+            channel: execution.intent.channel_key.clone(),
+            mode: execution.intent.mode,
             signals: crate::signals::distinct_signals(&sightings),
             sightings,
             flow: PlanFlow::default(),

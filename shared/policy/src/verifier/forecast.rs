@@ -33,18 +33,18 @@ impl Forecast {
         step: StepFacts,
         now: Timestamp,
     ) -> StepFacts {
-        let standings = engine.counters(actor, &step, now).map(|(slot, _)| {
-            let total = self.0.get(&slot.digest);
-            let known = step.limits.get(&slot.name).filter(|_| total.is_none());
-            let standing = known.cloned().unwrap_or_else(|| LimitStanding {
-                window: slot.window,
+        let usages = engine.counters(actor, &step, now).map(|(counter, _)| {
+            let total = self.0.get(&counter.digest);
+            let known = step.limits.get(&counter.name).filter(|_| total.is_none());
+            let usage = known.cloned().unwrap_or_else(|| LimitStanding {
+                window: counter.window,
                 tally: total.cloned().unwrap_or_default().plus(&step.share()),
                 source: None,
             });
-            (slot.name, standing)
+            (counter.name, usage)
         });
         StepFacts {
-            limits: standings.collect(),
+            limits: usages.collect(),
             time: engine.local_time_for(&step, now),
             ..step
         }
@@ -57,26 +57,26 @@ impl Forecast {
         actor: &Actor,
         step: &StepFacts,
         now: Timestamp,
-        leave: Authorizer,
+        authorizer: Authorizer,
     ) {
-        for (slot, limit) in engine.counters(actor, step, now) {
-            if let Some(standing) = step
+        for (counter, limit) in engine.counters(actor, step, now) {
+            if let Some(usage) = step
                 .limits
-                .get(&slot.name)
-                .filter(|_| counts_toward(limit, leave))
+                .get(&counter.name)
+                .filter(|_| counts_toward(limit, authorizer))
             {
-                // Recorded totals may arrive out of order.
-                let total = self.0.entry(slot.digest).or_default();
-                if total.count <= standing.tally.count {
-                    total.clone_from(&standing.tally);
+                // Recorded totals may arrive out of order, so keep the one with the highest count.
+                let total = self.0.entry(counter.digest).or_default();
+                if total.count <= usage.tally.count {
+                    total.clone_from(&usage.tally);
                 }
             }
         }
     }
 }
 
-/// Updates the budget totals in `facts`, so that each predictable step includes those before it. Returns the
-/// verdicts on these steps.
+/// Updates the budget totals in `facts`, so that the totals of each step from `predictable_steps` include the usage
+/// of the steps before it. Returns the verdicts on these steps.
 pub(super) fn accumulate(
     engine: &Engine,
     plan: &Plan,
@@ -101,7 +101,7 @@ pub(super) fn accumulate(
         let step = forecast.predict(engine, &facts.actor, step, now);
         facts.steps.insert(planned.id.clone(), step.clone());
         let verdict = evaluation::initial_verdict(Some(engine), facts, planned);
-        let leave = match verdicts
+        let authorizer = match verdicts
             .entry(planned.id.clone())
             .or_insert(verdict)
             .verdict
@@ -110,12 +110,13 @@ pub(super) fn accumulate(
             Verdict::Assist => Authorizer::Approvers,
             Verdict::Blocked => continue,
         };
-        forecast.assume_started(engine, &facts.actor, &step, now, leave);
+        forecast.assume_started(engine, &facts.actor, &step, now, authorizer);
     }
     verdicts
 }
 
-/// Returns the steps that no condition, timer or signal precedes, in a valid start order.
+/// Returns the steps that can start without waiting for a condition, timer or signal, in a valid start order. Steps
+/// that depend on other steps are included only if `includes_later` is set.
 fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
     let is_unconditional =
         |step: &&PlanStep| step.when.is_none() && step.undoes.is_none() && !is_wait_only(step);

@@ -1,7 +1,7 @@
 //! The budgets that one decision reads and changes.
 //!
-//! The verdict on a plan only reads them. The verdict that allows a step to start reserves its share, so a step
-//! that approvers reject is never counted.
+//! The verdict on a plan only reads budgets. A step's share (its count and amount) is reserved by the verdict that
+//! allows the step to start, so a step that approvers reject is never counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,8 +45,8 @@ impl BudgetCounter {
 }
 
 /// Returns whether a step that starts with this authorization counts toward the limit.
-pub(crate) fn counts_toward(limit: &Limit, leave: Authorizer) -> bool {
-    !limit.autonomous || leave == Authorizer::Policy
+pub(crate) fn counts_toward(limit: &Limit, authorizer: Authorizer) -> bool {
+    !limit.autonomous || authorizer == Authorizer::Policy
 }
 
 /// Adds the time and the totals that a recorded verdict was based on.
@@ -99,16 +99,16 @@ impl Ledger {
         }
     }
 
-    fn budget(&mut self, slot: &BudgetCounter) -> Option<&mut Budget> {
-        let budget = self.budgets.get_mut(&slot.digest);
+    fn budget(&mut self, counter: &BudgetCounter) -> Option<&mut Budget> {
+        let budget = self.budgets.get_mut(&counter.digest);
         if budget.is_none() {
-            self.missing.0.insert(slot.clone());
+            self.missing.0.insert(counter.clone());
         }
         budget
     }
 
-    /// Adds the time to a step's facts, and each budget total including the step's share. If the step is `running`
-    /// and has already reserved its share, the reservation's total is used.
+    /// Adds the current time and the budget totals to a step's facts. Each total includes the step's own share. If
+    /// `running` has already reserved that share, the total recorded with the reservation is used.
     pub fn add_totals(
         &mut self,
         (engine, actor): (&Engine, &Actor),
@@ -117,27 +117,28 @@ impl Ledger {
         now: Timestamp,
     ) -> StepFacts {
         let mut limits = BTreeMap::new();
-        for (slot, _) in engine.counters(actor, &step, now) {
-            if let Some(standing) = running.and_then(|it| reserved_by_verdict(it, &slot)) {
-                limits.insert(slot.name, standing.clone());
+        for (counter, _) in engine.counters(actor, &step, now) {
+            if let Some(usage) = running.and_then(|it| reserved_by_verdict(it, &counter)) {
+                limits.insert(counter.name, usage.clone());
                 continue;
             }
-            let Some(budget) = self.budget(&slot) else {
+            let Some(budget) = self.budget(&counter) else {
                 continue;
             };
-            // A reservation without a verdict comes from an interrupted decision.
+            // An interrupted decision may have reserved the share without storing a verdict. Reuse that
+            // reservation, so that the step is not counted twice.
             let earlier = running.and_then(|it| budget.find(&it.reservation(step.share())));
             let (version, tally) =
                 earlier.unwrap_or_else(|| (budget.version(), budget.total().plus(&step.share())));
-            let standing = LimitStanding {
-                window: slot.window,
+            let usage = LimitStanding {
+                window: counter.window,
                 tally,
                 source: Some(BudgetVersion {
-                    id: slot.digest,
+                    id: counter.digest,
                     version,
                 }),
             };
-            limits.insert(slot.name, standing);
+            limits.insert(counter.name, usage);
         }
         StepFacts {
             time: engine.local_time_for(&step, now),
@@ -146,39 +147,45 @@ impl Ledger {
         }
     }
 
-    /// Reserves the share of a step that is authorized to start, and cites each reservation in its facts. If the
-    /// step is not authorized, releases anything that an interrupted decision reserved.
+    /// Reserves the share of a step that is authorized to start, and records the resulting budget versions in its
+    /// facts. If the step is not authorized, releases anything that an interrupted decision reserved.
     pub fn settle(
         &mut self,
         (engine, actor): (&Engine, &Actor),
         (step, facts): (EffectiveStep<'_>, &mut StepFacts),
-        leave: Option<Authorizer>,
+        authorizer: Option<Authorizer>,
         now: Timestamp,
     ) {
         let reservation = step.reservation(facts.share());
-        let slots: Vec<_> = engine
+        let counters: Vec<_> = engine
             .counters(actor, facts, now)
-            .map(|(slot, limit)| (slot, leave.is_some_and(|leave| counts_toward(limit, leave))))
+            .map(|(counter, limit)| {
+                (
+                    counter,
+                    authorizer.is_some_and(|authorizer| counts_toward(limit, authorizer)),
+                )
+            })
             .collect();
-        for (slot, counts) in slots {
-            let budget = self.budgets.get_mut(&slot.digest);
-            let Some(budget) = budget.filter(|_| reserved_by_verdict(step, &slot).is_none()) else {
+        for (counter, counts) in counters {
+            let budget = self.budgets.get_mut(&counter.digest);
+            let Some(budget) = budget.filter(|_| reserved_by_verdict(step, &counter).is_none())
+            else {
                 continue;
             };
             let update = if counts {
-                budget.reserve(slot.label(), &reservation, now)
+                budget.reserve(counter.label(), &reservation, now)
             } else {
-                budget.release(slot.label(), &reservation, now)
+                budget.release(counter.label(), &reservation, now)
             };
             let source = facts
                 .limits
-                .get_mut(&slot.name)
+                .get_mut(&counter.name)
                 .and_then(|it| it.source.as_mut());
             if let Some(source) = source.filter(|_| counts && update.is_some()) {
                 source.version = budget.version();
             }
             self.updates
-                .extend(update.map(|event| (slot.digest, event)));
+                .extend(update.map(|event| (counter.digest, event)));
         }
     }
 
@@ -191,37 +198,37 @@ impl Ledger {
             number,
             ..step.reservation(verdict.facts.share())
         };
-        for slot in reserved_counters(verdict) {
+        for counter in reserved_counters(verdict) {
             let update = self
-                .budget(&slot)
-                .and_then(|it| it.release(slot.label(), &reservation, now));
+                .budget(&counter)
+                .and_then(|it| it.release(counter.label(), &reservation, now));
             self.updates
-                .extend(update.map(|event| (slot.digest, event)));
+                .extend(update.map(|event| (counter.digest, event)));
         }
     }
 }
 
-/// Returns the total recorded with the step's current reservation, if it has one in this slot. Verdicts from
-/// earlier releases cite no budget, and their reservations are part of the imported totals.
+/// Returns the total recorded with the step's current reservation in this counter, if any. Verdicts from earlier
+/// releases reference no budget version, and their reservations are included in the imported totals.
 fn reserved_by_verdict<'a>(
     step: EffectiveStep<'a>,
-    slot: &BudgetCounter,
+    counter: &BudgetCounter,
 ) -> Option<&'a LimitStanding> {
     let verdict = step.state?.reservations.current()?;
-    let standing = verdict.facts.limits.get(&slot.name)?;
+    let usage = verdict.facts.limits.get(&counter.name)?;
     let is_same =
-        standing.window == slot.window && standing.source.is_none_or(|it| it.id == slot.digest);
-    (is_same && verdict.counts.contains(&slot.name)).then_some(standing)
+        usage.window == counter.window && usage.source.is_none_or(|it| it.id == counter.digest);
+    (is_same && verdict.counts.contains(&counter.name)).then_some(usage)
 }
 
 fn reserved_counters(verdict: &StepJudged) -> impl Iterator<Item = BudgetCounter> {
     verdict.counts.iter().filter_map(|name| {
-        let standing = verdict.facts.limits.get(name)?;
+        let usage = verdict.facts.limits.get(name)?;
         Some(BudgetCounter {
-            digest: standing.source?.id,
+            digest: usage.source?.id,
             exact: None,
             name: name.clone(),
-            window: standing.window.clone(),
+            window: usage.window.clone(),
         })
     })
 }

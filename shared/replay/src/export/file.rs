@@ -82,7 +82,7 @@ pub struct ExportReader {
     pub header: Header,
     streams: StreamCount,
     reached: BTreeMap<StreamId, u64>,
-    /// One line of lookahead, used to determine which of two lines is out of place.
+    /// One line of lookahead, used to determine which of two lines is out of order.
     lookahead: Option<Result<NumberedMessage, FileError>>,
 }
 
@@ -146,8 +146,8 @@ impl ExportReader {
             return Ok(None);
         };
         let line: Line = serde_json::from_slice(&bytes).map_err(|error| {
-            let is_cut = is_last && error.is_eof();
-            let reason = if is_cut {
+            let is_truncated = is_last && error.is_eof();
+            let reason = if is_truncated {
                 LineError::Truncated
             } else {
                 error.into()
@@ -167,33 +167,34 @@ impl ExportReader {
         }))
     }
 
-    /// Returns the reason why a message is out of place, if it is. A gap before the message does not count.
+    /// Returns an error if the message is out of order or in the wrong stream. Missing sequence numbers before the
+    /// message are not an error here.
     fn order_error(&self, position: Position, subject: &str) -> Option<LineError> {
         let Position { stream, sequence } = position;
-        let due = self.streams.stream_of_subject(subject);
-        if let Some(due) = due.filter(|due| *due != stream) {
+        let expected = self.streams.stream_of_subject(subject);
+        if let Some(expected) = expected.filter(|expected| *due != stream) {
             return Some(LineError::Stream {
                 found: stream.name(),
-                due: due.name(),
+                due: expected.name(),
             });
         }
         if stream == StreamId::Catalogue && self.reached.keys().any(|other| *other != stream) {
             return Some(LineError::CatalogueFirst);
         }
-        let (due, end) = (
+        let (expected, end) = (
             self.reached.get(&stream).map_or(1, |reached| reached + 1),
             self.header.positions.get(stream),
         );
-        if sequence != due {
+        if sequence != expected {
             let next = self.peek_sequence(stream);
-            let goes_on = next.map_or(due == end, |next| next == due + 1);
-            if goes_on {
+            let continues_in_order = next.map_or(expected == end, |next| next == expected + 1);
+            if continues_in_order {
                 return Some(LineError::Sequence {
                     found: sequence,
-                    due,
+                    due: expected,
                 });
             }
-            if sequence < due || next.is_some_and(|next| next < sequence) {
+            if sequence < expected || next.is_some_and(|next| next < sequence) {
                 return Some(LineError::Order { found: sequence });
             }
         }
