@@ -15,8 +15,9 @@ use crate::{
 /// The time reserved for a reply to reach the executor before it times out.
 const REPLY_MARGIN: Duration = Duration::from_millis(300);
 
-/// How long a call waits for a bridge that serves its version of the skill, which is the same as the wait for a
-/// missing worker. During an upgrade, old and new bridges share a subject, and the broker selects one at random.
+/// How long the executor keeps resending a call until it reaches a bridge that serves the call's skill version.
+/// During an upgrade, old and new bridges share a subject, and the broker selects one at random. The value equals
+/// the wait for a missing worker.
 const VERSION_WAIT_MS: u64 = domain::execution::attempt_outcome::WORKER_WAIT_MS;
 
 /// The skills that a bridge serves, with all settings from its files resolved.
@@ -98,13 +99,13 @@ impl Bridge {
                     .serve_responses(workspace, &entry_point, handler, stopped)
                     .await
             });
-        let ended = try_join_all(served).await;
+        let result = try_join_all(served).await;
         for tool in tools {
             if let Tool::Mcp(server) = tool.as_ref() {
                 server.close().await;
             }
         }
-        ended.map(|_| ())
+        result.map(|_| ())
     }
 }
 
@@ -135,12 +136,12 @@ async fn handle_call(
     progress: Progress,
 ) -> Response {
     let Request { call, reads_only } = request;
-    let named = |(key, version): &&(SkillKey, SkillVersion)| {
+    let matches_call = |(key, version): &&(SkillKey, SkillVersion)| {
         key.as_str() == call.skill && version.as_str() == call.version
     };
     let Some(tool) = by_version
         .keys()
-        .find(named)
+        .find(matches_call)
         .and_then(|id| by_version.get(id))
     else {
         let message = format!(
@@ -165,7 +166,8 @@ async fn handle_call(
         Tool::Http(api) => (api.call(&call, within).await, api.is_read(&call.action)),
     };
     if let Reply::Error(failure) = &mut response.reply {
-        // A read never has an unknown outcome to resolve. The reviewed manifest overrides the importer's guess.
+        // A failed read has no effect, so its outcome is never unknown. `reads_only` comes from the reviewed
+        // manifest and overrides `is_read`, the importer's guess.
         failure.may_have_been_done &= !reads_only.unwrap_or(is_read);
     }
     response

@@ -79,7 +79,7 @@ fn server() -> Value {
 }
 
 fn security_schemes() -> Value {
-    let user = |what: &str| json!({ "type": "userPassword", "description": what });
+    let user = |description: &str| json!({ "type": "userPassword", "description": description });
     json!({
         "principal": user(
             "The user `<workspace>.<principal>`, in a separate account. It can publish under its own \
@@ -96,6 +96,6 @@ fn security_schemes() -> Value {
 
 fn tags() -> Vec<Value> {
     let tags = [events::TAG, requests::TAG, inbox::TAG, skills::TAG];
-    tags.map(|(name, what)| json!({ "name": name, "description": what }))
+    tags.map(|(name, description)| json!({ "name": name, "description": description }))
         .into()
 }

@@ -40,11 +40,11 @@ pub fn attributes() -> [(&'static str, Value, &'static str); 5] {
 pub fn structured_schema() -> Value {
     let mut properties: Map<String, Value> = attributes()
         .into_iter()
-        .map(|(name, mut schema, what)| {
-            if let Some(members) = schema.as_object_mut() {
-                let mut what = what.to_owned();
-                what.get_mut(..1).map(str::make_ascii_uppercase);
-                members.insert("description".to_owned(), what.into());
+        .map(|(name, mut schema, description)| {
+            if let Some(fields) = schema.as_object_mut() {
+                let mut description = description.to_owned();
+                description.get_mut(..1).map(str::make_ascii_uppercase);
+                fields.insert("description".to_owned(), description.into());
             }
             (name.to_owned(), schema)
         })

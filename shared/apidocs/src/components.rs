@@ -24,11 +24,11 @@ impl Components {
     /// Returns the schema inline and adds its definitions as components.
     pub fn inline(&mut self, schema: Schema) -> Value {
         let mut schema = schema.to_value();
-        if let Value::Object(members) = &mut schema {
-            for beside in ["$id", "$schema", "title"] {
-                members.remove(beside);
+        if let Value::Object(fields) = &mut schema {
+            for keyword in ["$id", "$schema", "title"] {
+                fields.remove(keyword);
             }
-            if let Some(Value::Object(definitions)) = members.remove("$defs") {
+            if let Some(Value::Object(definitions)) = fields.remove("$defs") {
                 for (name, mut definition) in definitions {
                     rewrite_references(&mut definition);
                     self.0.insert(name, definition);
@@ -59,7 +59,7 @@ impl Components {
         }
         let mut schema = self.0.get(&name).cloned().unwrap_or_default();
         if let Some(Value::Object(properties)) = schema.get_mut("properties") {
-            properties.retain(|member, _| !in_path.contains(&member.as_str()));
+            properties.retain(|field, _| !in_path.contains(&field.as_str()));
         }
         if let Some(Value::Array(required)) = schema.get_mut("required") {
             required.retain(|it| it.as_str().is_none_or(|it| !in_path.contains(&it)));
@@ -76,15 +76,15 @@ pub(super) fn reference(name: &str) -> Value {
 
 pub(super) fn rewrite_references(value: &mut Value) {
     match value {
-        Value::Object(members) => {
-            for (name, member) in members {
-                let definition = member
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                let definition = field
                     .as_str()
                     .filter(|_| name == "$ref")
                     .and_then(|text| text.strip_prefix(DEFINITIONS));
                 match definition {
-                    Some(definition) => *member = format!("{COMPONENTS}{definition}").into(),
-                    None => rewrite_references(member),
+                    Some(definition) => *field = format!("{COMPONENTS}{definition}").into(),
+                    None => rewrite_references(field),
                 }
             }
         }

@@ -100,11 +100,11 @@ fn command(resource: &Resource, input: &Value, output: &Value) -> Value {
     let properties = schema.get("properties").and_then(Value::as_object);
     let mut parameters = headers(resource.operation);
     let mut example = examples::input(resource.operation);
-    for (member, schema) in properties.into_iter().flatten() {
-        if resource.path_parameters().contains(&member.as_str()) {
+    for (field, schema) in properties.into_iter().flatten() {
+        if resource.path_parameters().contains(&field.as_str()) {
             parameters.push(json!({
-                "name": member, "in": "path", "required": true, "schema": schema,
-                "example": example.remove(member),
+                "name": field, "in": "path", "required": true, "schema": schema,
+                "example": example.remove(field),
             }));
         }
     }
@@ -135,25 +135,25 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
     let schema = name.entry().input().to_value();
     let required = schema.get("required").and_then(Value::as_array);
     let is_required =
-        |member: &str| required.is_some_and(|all| all.iter().any(|it| it.as_str() == Some(member)));
+        |field: &str| required.is_some_and(|all| all.iter().any(|it| it.as_str() == Some(field)));
     let properties = schema.get("properties").and_then(Value::as_object);
     let example = examples::input(name);
     let mut parameters = vec![traceparent(), tracestate(), if_none_match()];
-    for (member, schema) in properties.into_iter().flatten() {
+    for (field, schema) in properties.into_iter().flatten() {
         let mut schema = schema.clone();
         rewrite_references(&mut schema);
         remove_null(&mut schema);
-        let in_path = in_path.contains(&member.as_str());
+        let in_path = in_path.contains(&field.as_str());
         let mut parameter = json!({
-            "name": member,
+            "name": field,
             "in": if in_path { "path" } else { "query" },
-            "required": in_path || is_required(member),
+            "required": in_path || is_required(field),
             "schema": schema,
         });
         // Omit examples for objects, to discourage putting documents in a query string.
-        let shown = example.get(member).filter(|value| !value.is_object());
-        if let (Some(shown), Some(parameter)) = (shown, parameter.as_object_mut()) {
-            parameter.insert("example".to_owned(), shown.clone());
+        let example_value = example.get(field).filter(|value| !value.is_object());
+        if let (Some(example_value), Some(parameter)) = (example_value, parameter.as_object_mut()) {
+            parameter.insert("example".to_owned(), example_value.clone());
         }
         parameters.push(parameter);
     }
@@ -215,22 +215,25 @@ fn describe_operation(
         "x-grant": entry.grant.as_str(),
         "x-emits": entry.emits.iter().map(ToString::to_string).collect::<Vec<_>>(),
     });
-    if let (Some(members), Some(body)) = (described.as_object_mut(), body) {
-        members.insert("requestBody".to_owned(), body);
+    if let (Some(fields), Some(body)) = (described.as_object_mut(), body) {
+        fields.insert("requestBody".to_owned(), body);
     }
     described
 }
 
 fn responses(name: OperationName, output: &Value) -> Value {
-    let done = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
-    let mut answer = done("The request succeeded.");
-    if let (Kind::Query, Some(members)) = (name.entry().kind, answer.as_object_mut()) {
-        members.insert("headers".to_owned(), etag());
+    let success = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
+    let mut response = success("The request succeeded.");
+    if let (Kind::Query, Some(fields)) = (name.entry().kind, response.as_object_mut()) {
+        fields.insert("headers".to_owned(), etag());
     }
-    let mut responses = Map::from_iter([("200".to_owned(), answer)]);
+    let mut responses = Map::from_iter([("200".to_owned(), response)]);
     if name == OperationName::IntentSubmit {
-        responses.insert("200".to_owned(), done("The intent was already submitted."));
-        responses.insert("201".to_owned(), done("An execution was created."));
+        responses.insert(
+            "200".to_owned(),
+            success("The intent was already submitted."),
+        );
+        responses.insert("201".to_owned(), success("An execution was created."));
     }
     responses.extend(error_responses(name.entry().all_errors()));
     Value::Object(responses)

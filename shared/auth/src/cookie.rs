@@ -8,8 +8,8 @@ const BYTES_MAX: usize = 4096;
 
 /// A cookie definition, with one name for HTTPS and one for HTTP.
 pub struct CookieDefinition {
-    /// The name used over HTTPS. Browsers accept a cookie with this prefix only from the exact host, so other hosts
-    /// in the domain cannot sign a user in.
+    /// The name used over HTTPS. Browsers accept a cookie with the `__Host-` prefix only from the exact host, so
+    /// other hosts in the domain cannot sign a user in.
     https_name: &'static str,
     http_name: &'static str,
     same_site: SameSite,
@@ -33,8 +33,8 @@ pub const SIGN_IN: CookieDefinition = CookieDefinition {
     max_age: Some(Duration::minutes(10)),
 };
 
-/// Why the last sign-in failed. Unlike a query parameter, it cannot be set by a link, so it is safe to display on
-/// the sign-in page.
+/// The cookie that contains the reason why the last sign-in failed. Unlike a query parameter, it cannot be set by a
+/// link, so it is safe to display on the sign-in page.
 pub const SIGN_IN_FAILURE: CookieDefinition = CookieDefinition {
     https_name: "__Host-control-plane-sign-in-failure",
     http_name: "control-plane-sign-in-failure",

@@ -19,7 +19,7 @@ pub struct Credentials {
     pub query: Vec<(String, String)>,
 }
 
-/// No credentials are available, so no request was sent. The message contains no secrets.
+/// An error in obtaining credentials, which prevents the request from being sent. The message contains no secrets.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{message}")]
 pub struct CredentialsError {
@@ -53,13 +53,13 @@ impl Credentials {
         let mut result = url.clone();
         if !self.query.is_empty() {
             let pairs = url.query().unwrap_or_default().split('&');
-            let kept: Vec<&str> = pairs
+            let other_pairs: Vec<&str> = pairs
                 .filter(|pair| !pair.is_empty())
                 .zip(url.query_pairs())
                 .filter(|(_, (name, _))| self.query.iter().all(|(own, _)| own != name))
                 .map(|(pair, _)| pair)
                 .collect();
-            result.set_query(Some(&kept.join("&")));
+            result.set_query(Some(&other_pairs.join("&")));
             result.query_pairs_mut().extend_pairs(&self.query);
         }
         result
@@ -85,7 +85,8 @@ impl CredentialsError {
 
 impl From<BridgeFileError> for CredentialsError {
     fn from(error: BridgeFileError) -> Self {
-        // A file can be missing or incomplete during rotation.
+        // Treat the error as transient, because a secret file can be missing or incomplete while it is being
+        // rotated.
         Self {
             message: error.to_string(),
             is_transient: true,
@@ -192,7 +193,7 @@ impl CredentialSource {
         let invalid = || BridgeFileError::Header(name.to_owned());
         let name = name.parse::<HeaderName>().map_err(|_| invalid())?;
         if name == AUTHORIZATION {
-            // The token is secret even if it is written in the bridge file.
+            // Mask the `Authorization` value in responses, even if the bridge file contains it as plain text.
             self.secrets.register(value);
         }
         let mut value = HeaderValue::from_str(value).map_err(|_| invalid())?;

@@ -56,7 +56,7 @@ fn message_name(event: EventName) -> String {
 fn add_event(parts: &mut Parts, event: EventName) {
     let (name, key) = (message_name(event), event_key(event));
     let schema = event_schema(event);
-    let what = description(&schema).unwrap_or(&key).to_owned();
+    let text = description(&schema).unwrap_or(&key).to_owned();
     let payload = parts.schemas.add(&pascal_case(event.as_str()), schema);
     let own = json!({ "properties": { "ce-type": const_schema(&key) } });
     parts.add_message(
@@ -64,7 +64,7 @@ fn add_event(parts: &mut Parts, event: EventName) {
         json!({
             "name": key,
             "title": key,
-            "description": what,
+            "description": text,
             "contentType": CONTENT_TYPE,
             "headers": { "type": "object", "allOf": [reference(HEADERS), own] },
             "payload": payload,
@@ -80,7 +80,7 @@ fn add_event(parts: &mut Parts, event: EventName) {
     let kind = kind.as_str();
     let address =
         format!("{REPUBLISHED_ROOT}.{{workspace}}.{kind}.{{shard}}.{{{id}}}.{{version}}.{event}");
-    parts.add_channel(&name, Some(&address), &what, [name.as_str()]);
+    parts.add_channel(&name, Some(&address), &text, [name.as_str()]);
     parts.add_operation(
         &name,
         json!({
@@ -88,7 +88,7 @@ fn add_event(parts: &mut Parts, event: EventName) {
             "channel": parts::reference(&["channels", &name]),
             "messages": message_references(&name, &[&name]),
             "summary": key,
-            "description": what,
+            "description": text,
             "security": security("eventsReader"),
             "tags": tag_list(TAG),
         }),
@@ -176,10 +176,10 @@ fn event_headers() -> Value {
         ),
     ];
     let mut schema = headers(own.into_iter().chain(republished));
-    if let Some(members) = schema.as_object_mut() {
-        let what = "Values are percent-encoded, as CloudEvents specifies. Other headers that start with `ce-` are \
+    if let Some(fields) = schema.as_object_mut() {
+        let text = "Values are percent-encoded, as CloudEvents specifies. Other headers that start with `ce-` are \
          extensions from a newer writer, and those that start with `Nats-` are set by the broker.";
-        members.insert("description".to_owned(), what.into());
+        fields.insert("description".to_owned(), text.into());
     }
     schema
 }

@@ -85,12 +85,12 @@ pub(super) fn add(parts: &mut Parts) {
 fn binary_headers() -> Vec<Header> {
     let mut headers: Vec<Header> = attributes()
         .into_iter()
-        .map(|(name, schema, what)| {
+        .map(|(name, schema, description)| {
             let header = format!("ce-{name}");
             if name == "traceparent" {
-                optional_header(header, schema, what)
+                optional_header(header, schema, description)
             } else {
-                required_header(header, schema, what)
+                required_header(header, schema, description)
             }
         })
         .collect();

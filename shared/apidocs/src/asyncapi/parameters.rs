@@ -14,9 +14,9 @@ const ENCODED_TOKEN_PATTERN: &str = "^([A-Za-z0-9_-]|=[0-9A-F]{2})+$";
 
 pub(super) fn all() -> Map<String, Value> {
     let mut all = Map::new();
-    let mut add = |name: &str, schema: Value, example: &str, what: &str| {
+    let mut add = |name: &str, schema: Value, example: &str, description: &str| {
         let parameter = json!({
-            "description": what,
+            "description": description,
             "examples": [example],
             "x-schema": schema,
         });
@@ -67,17 +67,18 @@ pub(super) fn all() -> Map<String, Value> {
         "orders",
         "The name in the skill's entry point, `nats:<name>`.",
     );
-    let closed = |names: Vec<&str>, what: &str| json!({ "description": what, "enum": names });
+    let enumeration =
+        |names: Vec<&str>, description: &str| json!({ "description": description, "enum": names });
     all.insert(
         "aggregate".to_owned(),
-        closed(
+        enumeration(
             AggregateKind::ALL.map(AggregateKind::as_str).into(),
             "The kind of aggregate.",
         ),
     );
     all.insert(
         "event".to_owned(),
-        closed(
+        enumeration(
             EventName::ALL.map(EventName::as_str).into(),
             "The event name, which forms the last tokens of the subject.",
         ),

@@ -15,7 +15,7 @@ pub(super) fn tag_list((name, _): (&str, &str)) -> Value {
     json!([{ "name": name }])
 }
 
-/// The parts of the document, keyed by name.
+/// The schemas, channels, operations and messages of the document, keyed by name.
 #[derive(Default)]
 pub(super) struct Parts {
     pub(super) schemas: Components,
@@ -35,7 +35,7 @@ impl Parts {
         &mut self,
         name: &str,
         address: Option<&str>,
-        what: &str,
+        description: &str,
         messages: impl IntoIterator<Item = &'a str>,
     ) {
         let messages = messages.into_iter();
@@ -44,7 +44,7 @@ impl Parts {
             .collect();
         let mut channel = json!({
             "address": address,
-            "description": what,
+            "description": description,
             "servers": [reference(&["servers", "broker"])],
             "messages": messages,
         });
@@ -53,8 +53,8 @@ impl Parts {
             .filter_map(|token| token.strip_prefix('{')?.strip_suffix('}'))
             .map(|it| (it.to_owned(), reference(&["components", "parameters", it])))
             .collect();
-        if let (false, Some(members)) = (parameters.is_empty(), channel.as_object_mut()) {
-            members.insert("parameters".to_owned(), parameters.into());
+        if let (false, Some(fields)) = (parameters.is_empty(), channel.as_object_mut()) {
+            fields.insert("parameters".to_owned(), parameters.into());
         }
         self.channels.insert(name.to_owned(), channel);
     }
@@ -92,11 +92,11 @@ pub(super) struct Header {
 pub(super) fn required_header(
     name: impl Into<String>,
     schema: Value,
-    what: &'static str,
+    description: &'static str,
 ) -> Header {
     Header {
         is_required: true,
-        ..optional_header(name, schema, what)
+        ..optional_header(name, schema, description)
     }
 }
 
@@ -138,8 +138,8 @@ pub(super) fn headers(headers: impl IntoIterator<Item = Header>) -> Value {
             required.push(header.name.clone());
         }
         let mut schema = header.schema;
-        if let Some(members) = schema.as_object_mut() {
-            members.insert("description".to_owned(), header.description.into());
+        if let Some(fields) = schema.as_object_mut() {
+            fields.insert("description".to_owned(), header.description.into());
         }
         properties.insert(header.name, schema);
     }
@@ -166,13 +166,13 @@ pub(super) fn description(schema: &Schema) -> Option<&str> {
 /// Wraps each reference that has sibling fields in `allOf`, because `AsyncAPI` would otherwise ignore those fields.
 pub(super) fn wrap_references(value: &mut Value) {
     match value {
-        Value::Object(members) => {
-            if members.len() > 1
-                && let Some(reference) = members.remove("$ref")
+        Value::Object(fields) => {
+            if fields.len() > 1
+                && let Some(reference) = fields.remove("$ref")
             {
-                members.insert("allOf".to_owned(), json!([{ "$ref": reference }]));
+                fields.insert("allOf".to_owned(), json!([{ "$ref": reference }]));
             }
-            members.values_mut().for_each(wrap_references);
+            fields.values_mut().for_each(wrap_references);
         }
         Value::Array(items) => items.iter_mut().for_each(wrap_references),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}

@@ -1,4 +1,5 @@
-//! Operations. A principal sends a request to its own subject and receives the response in its inbox.
+//! The API operations. A principal sends a request to its own subject and receives the response on its NATS reply
+//! inbox.
 
 use std::collections::BTreeSet;
 
@@ -45,12 +46,12 @@ pub(super) fn add(parts: &mut Parts) {
     for operation in OperationName::ALL {
         add_operation(parts, operation);
     }
-    let answers = OperationName::ALL.map(response_name);
-    let answers = answers
+    let responses = OperationName::ALL.map(response_name);
+    let responses = responses
         .iter()
         .map(String::as_str)
         .chain([REJECTION_MESSAGE]);
-    parts.add_channel(RESPONSE_CHANNEL, None, INBOX_DESCRIPTION, answers);
+    parts.add_channel(RESPONSE_CHANNEL, None, INBOX_DESCRIPTION, responses);
 }
 
 /// Returns the name of an operation's channel, such as `operation.intent.submit`.
@@ -68,13 +69,13 @@ fn response_name(operation: OperationName) -> String {
 
 fn add_operation(parts: &mut Parts, operation: OperationName) {
     let entry = operation.entry();
-    let (name, request, answer) = (
+    let (name, request, response) = (
         channel_name(operation),
         request_name(operation),
         response_name(operation),
     );
     let input = entry.input();
-    let what = description(&input).unwrap_or(entry.key).to_owned();
+    let text = description(&input).unwrap_or(entry.key).to_owned();
     let input = parts
         .schemas
         .add(&component_name(operation, "Input"), input);
@@ -86,16 +87,16 @@ fn add_operation(parts: &mut Parts, operation: OperationName) {
         json!({
             "name": request,
             "title": entry.key,
-            "description": what,
+            "description": text,
             "contentType": JSON,
             "headers": headers(request_headers(operation)),
             "payload": input,
         }),
     );
     parts.add_message(
-        &answer,
+        &response,
         json!({
-            "name": answer,
+            "name": response,
             "title": format!("Response to {}", entry.key),
             "contentType": JSON,
             "headers": headers(response_headers(operation)),
@@ -106,7 +107,7 @@ fn add_operation(parts: &mut Parts, operation: OperationName) {
         "{API_ROOT}.{{workspace}}.{{principal}}.{}",
         operation.short_name()
     );
-    parts.add_channel(&name, Some(&address), &what, [request.as_str()]);
+    parts.add_channel(&name, Some(&address), &text, [request.as_str()]);
     parts.add_operation(
         &name,
         json!({
@@ -116,10 +117,10 @@ fn add_operation(parts: &mut Parts, operation: OperationName) {
             "reply": {
                 "address": { "location": REPLY_TO, "description": INBOX_DESCRIPTION },
                 "channel": parts::reference(&["channels", RESPONSE_CHANNEL]),
-                "messages": message_references(RESPONSE_CHANNEL, &[&answer, REJECTION_MESSAGE]),
+                "messages": message_references(RESPONSE_CHANNEL, &[&response, REJECTION_MESSAGE]),
             },
             "summary": entry.key,
-            "description": what,
+            "description": text,
             "security": security("principal"),
             "tags": tag_list(TAG),
             "x-kind": entry.kind.as_str(),
@@ -160,7 +161,7 @@ fn request_headers(operation: OperationName) -> Vec<Header> {
 
 fn response_headers(operation: OperationName) -> Vec<Header> {
     let is_submit = operation == OperationName::IntentSubmit;
-    let (statuses, what): (&[&str], _) = if is_submit {
+    let (statuses, text): (&[&str], _) = if is_submit {
         (
             &["200", "201"],
             "The HTTP status code: 201 if an execution was created, or 200 if the intent was already submitted.",
@@ -172,7 +173,7 @@ fn response_headers(operation: OperationName) -> Vec<Header> {
         required_header(
             "Cp-Status",
             json!({ "type": "string", "enum": statuses }),
-            what,
+            text,
         ),
         required_header(
             "content-type",

@@ -86,23 +86,23 @@ pub(super) fn add(parts: &mut Parts) {
             "payload": reference("SkillCall"),
         }),
     );
-    for answer in &REPLY_MESSAGES {
-        parts.schemas.define(answer.component, answer.payload());
+    for reply in &REPLY_MESSAGES {
+        parts.schemas.define(reply.component, reply.payload());
         parts.add_message(
-            answer.name,
+            reply.name,
             json!({
-                "name": answer.name,
-                "title": format!("`{}` reply", answer.required_field),
-                "description": answer.description,
+                "name": reply.name,
+                "title": format!("`{}` reply", reply.required_field),
+                "description": reply.description,
                 "contentType": JSON,
-                "payload": reference(answer.component),
+                "payload": reference(reply.component),
             }),
         );
     }
     let address = format!("{SKILL_ROOT}.{{workspace}}.{{name}}");
-    let answers = REPLY_MESSAGES.each_ref().map(|answer| answer.name);
+    let replies = REPLY_MESSAGES.each_ref().map(|reply| reply.name);
     parts.add_channel(NAME, Some(&address), DESCRIPTION, [NAME]);
-    parts.add_channel(REPLY_CHANNEL, None, INBOX_DESCRIPTION, answers);
+    parts.add_channel(REPLY_CHANNEL, None, INBOX_DESCRIPTION, replies);
     parts.add_operation(
         NAME,
         json!({
@@ -112,7 +112,7 @@ pub(super) fn add(parts: &mut Parts) {
             "reply": {
                 "address": { "location": REPLY_TO, "description": INBOX_DESCRIPTION },
                 "channel": parts::reference(&["channels", REPLY_CHANNEL]),
-                "messages": message_references(REPLY_CHANNEL, &answers),
+                "messages": message_references(REPLY_CHANNEL, &replies),
             },
             "summary": "Skill call",
             "description": DESCRIPTION,
@@ -165,9 +165,9 @@ impl ReplyMessage {
 }
 
 fn call_schema() -> Value {
-    let said = |mut schema: Value, what: &str| {
-        if let Some(members) = schema.as_object_mut() {
-            members.insert("description".to_owned(), what.into());
+    let with_description = |mut schema: Value, description: &str| {
+        if let Some(fields) = schema.as_object_mut() {
+            fields.insert("description".to_owned(), description.into());
         }
         schema
     };
@@ -177,12 +177,12 @@ fn call_schema() -> Value {
         "executionId": inline_schema::<ExecutionId>(),
         "runId": inline_schema::<RunId>(),
         "stepId": inline_schema::<StepId>(),
-        "skill": said(inline_schema::<SkillKey>(), "The skill key."),
-        "version": said(inline_schema::<SkillVersion>(), "The skill version."),
+        "skill": with_description(inline_schema::<SkillKey>(), "The skill key."),
+        "version": with_description(inline_schema::<SkillVersion>(), "The skill version."),
         "action": inline_schema::<ActionName>(),
-        "attempt": said(attempt, "The attempt number. It starts at 1 and continues across runs."),
-        "idempotencyKey": said(inline_schema::<Digest>(), "The idempotency key, which is the same for every attempt of one effect."),
-        "deadline": said(inline_schema::<Timestamp>(), "The time at which the executor stops waiting for a reply."),
+        "attempt": with_description(attempt, "The attempt number. It starts at 1 and continues across runs."),
+        "idempotencyKey": with_description(inline_schema::<Digest>(), "The idempotency key, which is the same for every attempt of one effect."),
+        "deadline": with_description(inline_schema::<Timestamp>(), "The time at which the executor stops waiting for a reply."),
         "inputs": { "description": "The inputs, which match the action's input schema." },
     });
     let required: Vec<&String> = properties

@@ -32,14 +32,17 @@ pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
 
 fn post() -> Value {
     let output = reference(&component_name(OPERATION, "Output"));
-    let one = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
-    let again = json!({
+    let single_response = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
+    let duplicate_or_batch = json!({
         "description": "The event was already accepted, or the request was a batch.",
         "content": { JSON: { "schema": { "anyOf": [output, reference("CloudEventBatchOutput")] } } },
     });
     let mut responses = Map::from_iter([
-        ("200".to_owned(), again),
-        ("201".to_owned(), one("An execution was created.")),
+        ("200".to_owned(), duplicate_or_batch),
+        (
+            "201".to_owned(),
+            single_response("An execution was created."),
+        ),
     ]);
     responses.extend(error_responses(errors()));
     let mut parameters = vec![traceparent(), tracestate()];
@@ -52,8 +55,8 @@ fn post() -> Value {
             "description": format!("Used in binary mode, percent-encoded: {what}"),
             "schema": schema,
         });
-        if let (Some(shown), Some(members)) = (event.get(name), parameter.as_object_mut()) {
-            members.insert("example".to_owned(), shown.clone());
+        if let (Some(example), Some(fields)) = (event.get(name), parameter.as_object_mut()) {
+            fields.insert("example".to_owned(), example.clone());
         }
         parameter
     }));

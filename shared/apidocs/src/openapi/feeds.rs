@@ -34,8 +34,8 @@ fn describe_feed(feed: &Feed, components: &mut Components) -> Value {
     });
     let mut responses = Map::from_iter([("200".to_owned(), stream)]);
     if feed.ends {
-        let over = "The execution has finished, and all of its events have been read.";
-        responses.insert("204".to_owned(), json!({ "description": over }));
+        let finished = "The execution has finished, and all of its events have been read.";
+        responses.insert("204".to_owned(), json!({ "description": finished }));
     }
     responses.extend(error_responses(
         FEED_ERRORS.iter().chain(feed.errors).copied(),

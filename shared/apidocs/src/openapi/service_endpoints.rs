@@ -73,35 +73,35 @@ static SERVICE_ENDPOINTS: [ServiceEndpoint; 6] = [
 ];
 
 pub(super) fn add(paths: &mut Map<String, Value>) {
-    for published in &SERVICE_ENDPOINTS {
-        add_get(paths, published.path, describe_endpoint(published));
+    for endpoint in &SERVICE_ENDPOINTS {
+        add_get(paths, endpoint.path, describe_endpoint(endpoint));
     }
 }
 
-fn describe_endpoint(published: &ServiceEndpoint) -> Value {
-    let answers = published.responses.iter();
-    let mut responses: Map<String, Value> = answers
-        .map(|(status, what)| {
-            let answer = json!({
-                "description": what,
+fn describe_endpoint(endpoint: &ServiceEndpoint) -> Value {
+    let documented = endpoint.responses.iter();
+    let mut responses: Map<String, Value> = documented
+        .map(|(status, description)| {
+            let response = json!({
+                "description": description,
                 "content": { "application/json": { "schema": { "type": "object" } } },
             });
-            (status.to_string(), answer)
+            (status.to_string(), response)
         })
         .collect();
     let mut described = json!({
-        "operationId": published.key,
+        "operationId": endpoint.key,
         "tags": [TAG],
-        "summary": published.key,
-        "description": published.description,
+        "summary": endpoint.key,
+        "description": endpoint.description,
     });
-    if let Some(members) = described.as_object_mut() {
-        if published.requires_credential {
+    if let Some(fields) = described.as_object_mut() {
+        if endpoint.requires_credential {
             responses.extend(error_responses(AUTHENTICATION_ERRORS.into_iter()));
         } else {
-            members.insert("security".to_owned(), json!([]));
+            fields.insert("security".to_owned(), json!([]));
         }
-        members.insert("responses".to_owned(), responses.into());
+        fields.insert("responses".to_owned(), responses.into());
     }
     described
 }

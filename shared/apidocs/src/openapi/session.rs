@@ -10,7 +10,7 @@ use super::{
 };
 
 pub(super) fn add(paths: &mut Map<String, Value>) {
-    let ways = json!({
+    let methods = json!({
         "type": "object",
         "properties": {
             "methods": { "type": "array", "items": { "type": "string" } },
@@ -42,9 +42,9 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
             Code::TokenUnverifiable,
         ],
     );
-    if let Some(members) = sign_in.as_object_mut() {
+    if let Some(fields) = sign_in.as_object_mut() {
         let body = json!({ "required": true, "content": { JSON: { "schema": token } } });
-        members.insert("requestBody".to_owned(), body);
+        fields.insert("requestBody".to_owned(), body);
     }
     paths.insert(
         SESSION.to_owned(),
@@ -54,7 +54,7 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
                 "Lists the sign-in methods that the console offers.",
                 json!({ "200": {
                     "description": "The method names (`token` and `oidc`) and the identity providers for `oidc`.",
-                    "content": { JSON: { "schema": ways } },
+                    "content": { JSON: { "schema": methods } },
                 } }),
                 &[],
             ),
@@ -73,16 +73,16 @@ fn cookie() -> Value {
     json!({ "Set-Cookie": { "description": "The session cookie.", "schema": { "type": "string" } } })
 }
 
-fn describe_operation(key: &str, what: &str, answers: Value, errors: &[Code]) -> Value {
+fn describe_operation(key: &str, description: &str, successes: Value, errors: &[Code]) -> Value {
     let mut responses = error_responses(errors.iter().copied());
-    if let Value::Object(answers) = answers {
-        responses.extend(answers);
+    if let Value::Object(successes) = successes {
+        responses.extend(successes);
     }
     json!({
         "operationId": key,
         "tags": [TAG],
         "summary": key,
-        "description": what,
+        "description": description,
         "security": [],
         "responses": responses,
     })
