@@ -1,5 +1,5 @@
-//! The findings of all log walks, each with its location. They are merged into one report, which does not depend on
-//! how the aggregates were partitioned.
+//! The results of checking the log, each with its location. Every `Walk` collects its own [`Findings`]. They are
+//! merged into one report, which does not depend on how the aggregates were divided among threads.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::{
 pub struct Findings {
     pub summary: Summary,
     pub citations: Citations,
-    /// The number of the current message.
+    /// The ordinal of the current message, in read order.
     number: u64,
     /// The differences in log order. Differences in the same message are in the order they were found.
     differences: BTreeMap<(u64, u64), Difference>,
@@ -27,7 +27,8 @@ pub struct Findings {
 }
 
 impl Findings {
-    /// Sets the message that subsequent findings belong to. The number must not decrease.
+    /// Sets the message that subsequent findings belong to. `number` is the message's ordinal in read order and
+    /// must not decrease.
     pub fn set_current(&mut self, number: u64) {
         self.number = number;
     }
@@ -38,21 +39,21 @@ impl Findings {
 
     pub fn add_difference(
         &mut self,
-        place: EventLocation,
-        what: DifferenceKind,
+        location: EventLocation,
+        kind: DifferenceKind,
         message: impl Into<String>,
         changes: Vec<Change>,
     ) {
         let difference = Difference {
-            place,
-            what,
+            place: location,
+            what: kind,
             message: message.into(),
             changes,
         };
         self.add_difference_at(self.number, difference);
     }
 
-    /// Adds a difference for an earlier message.
+    /// Adds a difference for the earlier message whose ordinal is `number`.
     pub fn add_difference_at(&mut self, number: u64, difference: Difference) {
         self.summary.differences += 1;
         let key = (number, self.summary.differences);
@@ -62,16 +63,19 @@ impl Findings {
         }
     }
 
-    pub fn add_not_rederived(&mut self, place: EventLocation, reason: impl Into<String>) {
+    pub fn add_not_rederived(&mut self, location: EventLocation, reason: impl Into<String>) {
         self.summary.not_rederived += 1;
         if self.not_rederived.len() < LISTED_MAX {
             let reason = reason.into();
-            let not_rederived = NotRederived { place, reason };
+            let not_rederived = NotRederived {
+                place: location,
+                reason,
+            };
             self.not_rederived.push((self.number, not_rederived));
         }
     }
 
-    /// Adds an unfinished execution. The caller must add them in aggregate order.
+    /// Adds an unfinished execution. The caller must add executions in aggregate ID order.
     pub fn add_unfinished(
         &mut self,
         aggregate: &AggregateId,
@@ -91,7 +95,7 @@ impl Findings {
         }
     }
 
-    /// Merges the findings of walks over different aggregates.
+    /// Merges the findings of several `Walk`s, each over different aggregates, into one report.
     pub fn report(
         walks: impl IntoIterator<Item = Self>,
         check: Check,
@@ -120,7 +124,8 @@ impl Findings {
     }
 }
 
-/// Sorts and truncates a list. Each walk keeps its earliest findings, so the earliest overall are among them.
+/// Sorts the merged findings by key and keeps the first `max`. Each `Walk` keeps its earliest findings, so the
+/// result contains the earliest overall.
 fn sort_and_truncate<K: Ord, T>(mut found: Vec<(K, T)>, max: usize) -> Vec<T> {
     found.sort_by(|(one, _), (other, _)| one.cmp(other));
     found.truncate(max);

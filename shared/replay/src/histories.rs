@@ -1,7 +1,8 @@
-//! The state of each aggregate in the log, as far as it has been read.
+//! The state of each aggregate after the events that have been read so far.
 //!
 //! Memory use is bounded by the number of concurrently running executions, at roughly ten kilobytes each. For a
-//! permanently finished execution, only the head is kept, which takes about a hundred bytes.
+//! permanently finished execution, only the [`Head`] (the version, hash and time of its last event) is kept, which
+//! takes about a hundred bytes.
 
 use std::collections::HashMap;
 
@@ -25,12 +26,12 @@ use crate::{
     decision_time::Timeline,
 };
 
-/// The state of an aggregate, as far as it has been read.
+/// The state of one aggregate after the events that have been read so far.
 pub struct History {
     pub head: Option<Head>,
-    /// The event at the head.
+    /// A summary of the aggregate's most recent event.
     pub last: Option<EventSummary>,
-    /// A mismatch between two events, kept until the next event shows which one was modified.
+    /// A hash chain mismatch between two events, kept until the next event shows which of the two was modified.
     pub pending_mismatch: Option<ChainMismatch>,
     pub timeline: Timeline,
     pub fold: Fold,
@@ -43,11 +44,11 @@ pub enum Fold {
     Hold(Holds),
     Schedule(Schedule),
     Budget(Budget),
-    /// Incidents and notifications, from which nothing is derived.
+    /// Incidents and notifications. Replay keeps no state for them, because it re-derives none of their events.
     Unfolded,
-    /// A permanently finished execution. Only the collection of its result may follow.
+    /// A permanently finished execution. The only event that may follow records that its result was collected.
     Finished,
-    /// A history from which nothing more can be derived.
+    /// An aggregate whose remaining events cannot be re-derived, with the reason.
     Broken(&'static str),
 }
 
@@ -93,30 +94,34 @@ impl Histories {
             (&history.fold, history.head, &history.pending_mismatch)
             && let Some(execution) = execution_id_bytes(aggregate)
         {
-            let ended = ExecutionKey {
+            let key = ExecutionKey {
                 workspace: self.intern_workspace(aggregate.workspace()),
                 execution,
             };
-            self.finished.insert(ended, head);
+            self.finished.insert(key, head);
             return;
         }
         self.active.insert(aggregate.clone(), history);
     }
 
-    /// Takes the chain breaks at the end of histories, which no later event can resolve.
+    /// Removes and returns the hash chain mismatches that are still pending at the end of the log, where no later
+    /// event can resolve them.
     pub fn take_pending_mismatches(
         &mut self,
     ) -> impl Iterator<Item = (&AggregateId, ChainMismatch)> {
-        let going = self.active.iter_mut();
-        going.filter_map(|(aggregate, history)| Some((aggregate, history.pending_mismatch.take()?)))
+        let active = self.active.iter_mut();
+        active
+            .filter_map(|(aggregate, history)| Some((aggregate, history.pending_mismatch.take()?)))
     }
 
-    /// Returns the unfinished executions in order.
+    /// Returns the unfinished executions, sorted by aggregate ID.
     pub fn unfinished(&self) -> Vec<(&AggregateId, &ExecutionState)> {
         let mut unfinished: Vec<_> = (self.active.iter())
             .filter_map(|(aggregate, history)| match &history.fold {
-                Fold::Execution(Execution::Valid(known)) if !known.is_finished() => {
-                    Some((aggregate, known.as_ref()))
+                Fold::Execution(Execution::Valid(execution_state))
+                    if !execution_state.is_finished() =>
+                {
+                    Some((aggregate, execution_state.as_ref()))
                 }
                 Fold::Execution(_)
                 | Fold::Skill(_)
@@ -183,7 +188,9 @@ impl Fold {
         match self {
             Self::Execution(state) => match state.evolve(recorded) {
                 Execution::Corrupt(corruption) => Err(corruption.reason),
-                Execution::Valid(known) if is_permanently_finished(&known) => Ok(Self::Finished),
+                Execution::Valid(execution_state) if is_permanently_finished(&execution_state) => {
+                    Ok(Self::Finished)
+                }
                 state @ (Execution::NeverReceived | Execution::Valid(_)) => {
                     Ok(Self::Execution(state))
                 }
@@ -197,7 +204,7 @@ impl Fold {
         }
     }
 
-    /// Sets the rules version for the next decision.
+    /// Sets the version of the decision rules with which an execution's next event is re-derived.
     pub fn set_rules(&mut self, rules: Rules) {
         if let Self::Execution(state) = self {
             state.set_rules(rules);
@@ -206,7 +213,9 @@ impl Fold {
 
     pub fn trace(&self) -> Option<&str> {
         match self {
-            Self::Execution(Execution::Valid(known)) => known.traceparent.as_deref(),
+            Self::Execution(Execution::Valid(execution_state)) => {
+                execution_state.traceparent.as_deref()
+            }
             Self::Execution(_)
             | Self::Skill(_)
             | Self::Policy(_)
@@ -220,9 +229,9 @@ impl Fold {
     }
 }
 
-/// Returns true if the execution has finished, cannot be retried, and cannot receive more reports.
-fn is_permanently_finished(known: &ExecutionState) -> bool {
-    match &known.stage {
+/// Returns true if the execution has finished, cannot be retried, and cannot receive a late step result.
+fn is_permanently_finished(execution_state: &ExecutionState) -> bool {
+    match &execution_state.stage {
         Stage::Rejected { .. } | Stage::Completed { .. } | Stage::Failed { run: None, .. } => true,
         Stage::Failed {
             stop,

@@ -20,7 +20,7 @@ use crate::{
 pub fn derive_skill(
     state: &Skill,
     recorded: &RecordedEvent,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
     let aggregate = &recorded.subject.aggregate;
     let workspace = aggregate.workspace();
@@ -60,38 +60,38 @@ pub fn derive_skill(
             }
         }
         Event::SkillInstalled(event) => {
-            derive_verifier_decision(state, recorded, event.catalogue, memory)
+            derive_verifier_decision(state, recorded, event.catalogue, context)
         }
         Event::SkillRejected(event) => {
-            derive_verifier_decision(state, recorded, event.catalogue, memory)
+            derive_verifier_decision(state, recorded, event.catalogue, context)
         }
         _ => Derivation::Unvalidated,
     }
 }
 
-/// Re-derives the verifier's decision. The signature, publisher and manifest are checked at the recorded time,
-/// against the trust that was active then.
+/// Re-derives the verifier's decision on a skill installation. The signature, publisher and manifest are checked at
+/// the recorded time, against the publishers and keys that were trusted at that time.
 fn derive_verifier_decision(
     state: &Skill,
     recorded: &RecordedEvent,
     catalogue: u64,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
     let workspace = recorded.subject.aggregate.workspace();
-    memory.derive_decision(Some(catalogue), recorded, |judge, catalogue| {
-        keep_first(judge.decide_installation(workspace, state, catalogue, recorded.time()))
+    context.derive_decision(Some(catalogue), recorded, |evaluator, catalogue| {
+        keep_first(evaluator.decide_installation(workspace, state, catalogue, recorded.time()))
     })
 }
 
 fn skill_mismatch() -> Derivation {
-    let why = "the payload and the subject refer to different skills";
-    Derivation::NoEvent(DifferenceKind::Request, why.to_owned())
+    let message = "the payload and the subject refer to different skills";
+    Derivation::NoEvent(DifferenceKind::Request, message.to_owned())
 }
 
-fn rejected_request(code: &str, why: &str) -> Derivation {
+fn rejected_request(code: &str, message: &str) -> Derivation {
     Derivation::NoEvent(
         DifferenceKind::Request,
-        format!("the request is rejected with `{code}`: {why}"),
+        format!("the request is rejected with `{code}`: {message}"),
     )
 }
 
@@ -101,24 +101,25 @@ fn rejected_request(code: &str, why: &str) -> Derivation {
 )]
 pub fn derive_hold(state: &Holds, recorded: &RecordedEvent) -> Derivation {
     let aggregate = &recorded.subject.aggregate;
-    let is_its = |scope| *aggregate == AggregateId::hold(aggregate.workspace().clone(), scope);
+    let matches_subject =
+        |scope| *aggregate == AggregateId::hold(aggregate.workspace().clone(), scope);
     match &recorded.event {
-        Event::HoldPlaced(event) if is_its(&event.scope) => {
+        Event::HoldPlaced(event) if matches_subject(&event.scope) => {
             let (scope, reason) = (&event.scope, event.reason.as_deref());
             let events = hold::place(state, scope, &event.by, reason, event.placed_at);
             Derivation::first(DifferenceKind::Request, events)
         }
-        Event::HoldLifted(event) if is_its(&event.scope) => {
+        Event::HoldLifted(event) if matches_subject(&event.scope) => {
             let (scope, reason) = (&event.scope, event.reason.as_deref());
-            let (pace, at) = (event.per_second, event.lifted_at);
-            match hold::lift(state, scope, &event.by, reason, pace, at) {
+            let (per_second, at) = (event.per_second, event.lifted_at);
+            match hold::lift(state, scope, &event.by, reason, per_second, at) {
                 Ok(events) => Derivation::first(DifferenceKind::Request, events),
                 Err(error) => rejected_request("HOLD_NOT_FOUND", &error.to_string()),
             }
         }
         Event::HoldPlaced(_) | Event::HoldLifted(_) => {
-            let why = "the payload and the subject refer to different holds";
-            Derivation::NoEvent(DifferenceKind::Request, why.to_owned())
+            let message = "the payload and the subject refer to different holds";
+            Derivation::NoEvent(DifferenceKind::Request, message.to_owned())
         }
         _ => Derivation::Unvalidated,
     }
@@ -130,23 +131,24 @@ pub fn derive_hold(state: &Holds, recorded: &RecordedEvent) -> Derivation {
 )]
 pub fn derive_schedule(state: &Schedule, recorded: &RecordedEvent) -> Derivation {
     let aggregate = &recorded.subject.aggregate;
-    let is_its = |id| *aggregate == AggregateId::schedule(aggregate.workspace().clone(), id);
-    let decided = match &recorded.event {
-        Event::ScheduleCreated(event) if is_its(&event.schedule_id) => {
+    let matches_subject =
+        |id| *aggregate == AggregateId::schedule(aggregate.workspace().clone(), id);
+    let decision = match &recorded.event {
+        Event::ScheduleCreated(event) if matches_subject(&event.schedule_id) => {
             // The event does not record whether the request allowed replacing a schedule, so assume that it did.
             schedule::create(state, event.as_ref().clone(), true)
         }
-        Event::ScheduleDisabled(event) if is_its(&event.schedule_id) => {
+        Event::ScheduleDisabled(event) if matches_subject(&event.schedule_id) => {
             let (id, reason) = (&event.schedule_id, event.reason.as_deref());
             schedule::disable(state, id, &event.by, reason, event.disabled_at)
         }
         Event::ScheduleCreated(_) | Event::ScheduleDisabled(_) => {
-            let why = "the payload and the subject refer to different schedules";
-            return Derivation::NoEvent(DifferenceKind::Request, why.to_owned());
+            let message = "the payload and the subject refer to different schedules";
+            return Derivation::NoEvent(DifferenceKind::Request, message.to_owned());
         }
         _ => return Derivation::Unvalidated,
     };
-    match decided {
+    match decision {
         Ok(events) => Derivation::first(DifferenceKind::Request, events),
         Err(error) => Derivation::NoEvent(DifferenceKind::Request, error.to_string()),
     }
@@ -159,7 +161,7 @@ pub fn derive_schedule(state: &Schedule, recorded: &RecordedEvent) -> Derivation
 pub fn derive_policy(
     state: &Policy,
     recorded: &RecordedEvent,
-    memory: &mut DecisionContext<'_>,
+    context: &mut DecisionContext<'_>,
 ) -> Derivation {
     match &recorded.event {
         Event::PolicyActivationRequested(event) => {
@@ -170,8 +172,8 @@ pub fn derive_policy(
             }
         }
         Event::PolicyActivated(_) | Event::PolicyRefused(_) => {
-            let (judge, now) = (memory.evaluator, recorded.time());
-            let answers = judge.replay_activation(state, &recorded.event, now);
+            let (evaluator, now) = (context.evaluator, recorded.time());
+            let answers = evaluator.replay_activation(state, &recorded.event, now);
             match answers.into_iter().next() {
                 Some(event) => Derivation::Decision(event),
                 None => Derivation::no_decision(),

@@ -1,4 +1,4 @@
-//! Checks that apply to every event: its headers must match those that its writer would seal it with, given the
+//! Checks that apply to every event: its headers must match those that the writing service would compute from the
 //! previous event. [`crate::blame`] checks the hash chain.
 
 use std::collections::BTreeSet;
@@ -24,8 +24,8 @@ pub struct HeaderError {
     pub changes: Vec<Change>,
 }
 
-/// Compares the headers with the expected ones. `trace` is the trace that planner, verifier and executor events
-/// must belong to.
+/// Compares the event's headers with the expected ones. `trace` is the execution's `traceparent`: planner, verifier
+/// and executor events must have the same trace ID.
 pub fn check_headers(
     head: Option<&Head>,
     recorded: &RecordedEvent,
@@ -42,11 +42,11 @@ pub fn check_headers(
     };
     let attributes = &recorded.attributes;
     let own_trace = attributes.traceparent.as_deref();
-    let strays = writer != Service::Intake
+    let is_in_other_trace = writer != Service::Intake
         && trace.is_some_and(|trace| trace_id(Some(trace)) != trace_id(own_trace));
     let cause = Cause {
         id: attributes.causation,
-        traceparent: if strays { trace } else { own_trace }.map(str::to_owned),
+        traceparent: if is_in_other_trace { trace } else { own_trace }.map(str::to_owned),
         tracestate: attributes.tracestate.clone(),
     };
     let time = requested_at(event).unwrap_or(attributes.time);
@@ -69,7 +69,8 @@ pub fn check_headers(
     }
 }
 
-/// Checks the event's ID, which is derived from its location. This detects a modified subject.
+/// Returns whether the event's ID matches the one derived from its aggregate, version and cause. A mismatch reveals
+/// a modified subject.
 pub fn has_expected_id(recorded: &RecordedEvent) -> bool {
     let attributes = &recorded.attributes;
     let before = recorded.version().checked_sub(1).filter(|it| *it > 0);
@@ -108,7 +109,8 @@ fn compare(expected: &Headers, found: &BorrowedHeaders<'_>) -> Vec<HeaderError> 
         .collect();
     names
         .into_iter()
-        // `blame` checks the chain, because only the events around a break show which one was modified.
+        // Skip `ce-prevhash`. The `blame` module checks it, because identifying the modified event requires the
+        // neighboring events.
         .filter(|name| *name != "ce-prevhash" && expected.get(name) != found.get(name))
         .map(|name| {
             let owned = |value: Option<&str>| value.map(str::to_owned);

@@ -1,4 +1,4 @@
-//! Runs several walks in parallel, each over the aggregates of a subset of shards.
+//! Parallel replay. A `Lane` is a thread that runs one [`Walk`] over the aggregates of a subset of shards.
 //!
 //! Aggregates are independent of each other, except for the catalog. The catalog is therefore read first, and every
 //! lane has all of it.
@@ -22,7 +22,7 @@ use crate::{
     walk::{Modification, Walk},
 };
 
-/// The number of batches queued per lane: the next batch, and one more during the handoff.
+/// The capacity of each `Lane`'s queue, in batches: the next batch to process, and one that is being sent.
 const BATCHES_MAX: usize = 2;
 
 /// A message with its number in read order.
@@ -32,7 +32,7 @@ type NumberedMessage = (u64, FlaggedMessage);
 type FlaggedMessage = (Entry, Option<Modification>);
 
 pub struct Lanes {
-    /// The walk over the catalog, or over everything if there are no lanes.
+    /// The [`Walk`] on the caller's thread. It processes the catalog, or everything if `parallel_max` is 0.
     primary: Walk,
     completeness: Completeness,
     checkpoint_verifier: Option<CheckpointVerifier>,
@@ -42,7 +42,7 @@ pub struct Lanes {
     parallel: Vec<Lane>,
 }
 
-/// Which streams are expected to have no gaps: none, only the catalog, or all.
+/// Which streams are expected to have no missing sequence numbers: none, only the catalog, or all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Completeness {
     Nothing,
@@ -57,7 +57,7 @@ struct Lane {
 }
 
 impl Lanes {
-    /// Creates the walks. If `lanes_max` is 0, everything runs on the caller's thread.
+    /// Sets up a replay on up to `lanes_max` threads. If `lanes_max` is 0, everything runs on the caller's thread.
     pub fn new(first: Walk, whole: Completeness, lanes_max: usize) -> Self {
         Self {
             primary: first,
@@ -75,7 +75,7 @@ impl Lanes {
         self.checkpoint_verifier = Some(CheckpointVerifier::new(checkpoint));
     }
 
-    /// Records that the catalog extends to `sequence`.
+    /// Records that `sequence` is the last sequence number of the catalog stream.
     pub fn set_catalogue_end(&mut self, sequence: u64) {
         self.primary.set_catalogue_end(sequence);
     }
@@ -92,14 +92,14 @@ impl Lanes {
 
     /// Processes messages that a check other than the hash chain may already have flagged as modified.
     pub async fn process_flagged(&mut self, entries: Vec<FlaggedMessage>) {
-        for (entry, changed) in entries {
+        for (entry, modification) in entries {
             self.processed += 1;
             self.check_gap(entry.position);
-            if let Some(signed) = &mut self.checkpoint_verifier {
-                signed.observe(&entry);
+            if let Some(verifier) = &mut self.checkpoint_verifier {
+                verifier.observe(&entry);
             }
             if entry.position.stream == StreamId::Catalogue || self.parallel_max == 0 {
-                self.primary.process(self.processed, &entry, changed);
+                self.primary.process(self.processed, &entry, modification);
                 continue;
             }
             if self.parallel.is_empty() {
@@ -109,13 +109,13 @@ impl Lanes {
             }
             let lane = lane_of(&entry.raw.subject, self.parallel.len());
             if let Some(lane) = self.parallel.get_mut(lane) {
-                lane.batch.push((self.processed, (entry, changed)));
+                lane.batch.push((self.processed, (entry, modification)));
             }
         }
         for lane in &mut self.parallel {
             if !lane.batch.is_empty() {
                 let batch = std::mem::take(&mut lane.batch);
-                // Sending fails only if the lane has panicked, which is reported when it is joined.
+                // Sending fails only if the receiving thread has panicked. [`Self::finish`] propagates that panic.
                 let _ = lane.sender.send(batch).await;
             }
         }
@@ -124,45 +124,45 @@ impl Lanes {
     /// Reports missing messages. Nothing is ever deleted from a stream, so its sequence numbers have no gaps.
     fn check_gap(&mut self, position: Position) {
         let Position { stream, sequence } = position;
-        let asked = match stream {
+        let required = match stream {
             StreamId::Catalogue => Completeness::Catalogue,
             StreamId::Log(_) => Completeness::Everything,
         };
-        if self.completeness < asked {
+        if self.completeness < required {
             return;
         }
-        let due = self.reached.insert(stream, sequence).unwrap_or(0) + 1;
-        if sequence > due {
-            let first = Position {
+        let expected = self.reached.insert(stream, sequence).unwrap_or(0) + 1;
+        if sequence > expected {
+            let primary = Position {
                 stream,
-                sequence: due,
+                sequence: expected,
             };
             let last = sequence - 1;
-            let why = format!(
-                "`{}` is missing sequence numbers {due} to {last}",
+            let message = format!(
+                "`{}` is missing sequence numbers {expected} to {last}",
                 stream.name()
             );
             let findings = &mut self.primary.findings;
             findings.set_current(self.processed);
             findings.add_difference(
-                EventLocation::without_event(first, ""),
+                EventLocation::without_event(primary, ""),
                 DifferenceKind::Missing,
-                why,
+                message,
                 Vec::new(),
             );
         }
     }
 
-    /// Returns the findings of all walks, starting with those about the log as a whole.
+    /// Waits for all threads and returns their findings, starting with those about the log as a whole.
     pub async fn finish(mut self) -> Vec<Findings> {
-        for (position, why) in self
+        for (position, message) in self
             .checkpoint_verifier
             .into_iter()
             .flat_map(CheckpointVerifier::finish)
         {
-            let place = EventLocation::without_event(position, "");
+            let location = EventLocation::without_event(position, "");
             let findings = &mut self.primary.findings;
-            findings.add_difference(place, DifferenceKind::Checkpoint, why, Vec::new());
+            findings.add_difference(location, DifferenceKind::Checkpoint, message, Vec::new());
         }
         let mut found = vec![self.primary.finish()];
         for Lane { sender, walk, .. } in self.parallel {
@@ -181,8 +181,8 @@ impl Lane {
         let (sender, mut receiver) = channel::<Vec<NumberedMessage>>(BATCHES_MAX);
         let walk = spawn_blocking(move || {
             while let Some(batch) = receiver.blocking_recv() {
-                for (number, (entry, changed)) in batch {
-                    walk.process(number, &entry, changed);
+                for (number, (entry, modification)) in batch {
+                    walk.process(number, &entry, modification);
                 }
             }
             walk.finish()
@@ -195,8 +195,8 @@ impl Lane {
     }
 }
 
-/// Selects a message's lane. All messages of an aggregate go to the same lane, even if their subjects cannot be
-/// parsed.
+/// Returns the index of the `Lane` that processes a message. It depends only on the subject's shard token, so all
+/// messages of an aggregate go to the same thread, even if their subjects cannot be parsed.
 fn lane_of(subject: &str, lanes: usize) -> usize {
     let shard = subject.split('.').nth(3).unwrap_or_default();
     let mut hasher = std::hash::DefaultHasher::new();

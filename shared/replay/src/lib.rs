@@ -2,7 +2,8 @@
 //!
 //! Each event is re-derived from the fold of the preceding events, at its recorded time and against the catalog
 //! that it specifies. External inputs, such as a submission, a vote or a worker's result, are passed to the same
-//! deciders again. The results must equal the stored events byte for byte, apart from [`explanation_text`].
+//! deciders again. The results must equal the stored events byte for byte, apart from the wording of explanations
+//! ([`explanation_text`]).
 //!
 //! [`Check::ChainOnly`] does not replay decisions. It checks that every event is present, contains the previous
 //! event's hash, and is a valid transition.
@@ -23,8 +24,8 @@
 //! * [`progress`], [`error`]: progress reports, and errors that prevent a replay
 //!
 //! Without a checkpoint, replay cannot detect a truncated log, or a history that was forged in full so that every
-//! event follows from the previous ones. It also cannot detect stale facts if either the service's or the broker's
-//! clock indicates that they were current, because a wrong clock must not raise a false alarm. In an export, the
+//! event follows from the previous ones. A decision is reported as based on stale facts only if both the service's
+//! and the broker's timestamps show that, because a wrong clock must not raise a false alarm. In an export, the
 //! hash chain does not cover the broker's timestamps.
 
 mod blame;
@@ -72,8 +73,8 @@ pub struct Options {
     pub check: Check,
     /// The policy evaluator. It may already have bundles loaded.
     pub evaluator: Arc<PolicyEvaluator>,
-    /// The number of threads that the aggregates are divided among. With 0, everything runs on the caller's thread,
-    /// which a simulation needs if its clock advances only while tasks are waiting.
+    /// The number of threads that the aggregates are divided among. With 0, everything runs on the caller's thread.
+    /// Use 0 in a simulation whose clock advances only while all tasks are idle.
     pub threads: usize,
     /// A signed checkpoint that the log must match.
     pub checkpoint: Option<Checkpoint>,
@@ -123,7 +124,7 @@ pub async fn run_with_options(
     options: &Options,
     progress: &mut (dyn FnMut(Progress) + Send),
 ) -> Result<Report, ReplayError> {
-    let whole = match (&source, selection) {
+    let completeness = match (&source, selection) {
         (Source::Proofs(_), _) => Completeness::Nothing,
         (Source::Journal(_), Selection::One { .. }) => Completeness::Catalogue,
         (Source::Journal(_), Selection::All) | (Source::File(_), _) => Completeness::Everything,
@@ -133,9 +134,9 @@ pub async fn run_with_options(
         // A single aggregate cannot be replayed in parallel.
         Selection::One { .. } => 0,
     };
-    let judge = Arc::clone(&options.evaluator);
-    let first = walk::Walk::new(selection, options.check, judge, options.unfinished_max);
-    let mut lanes = lanes::Lanes::new(first, whole, threads);
+    let evaluator = Arc::clone(&options.evaluator);
+    let primary = walk::Walk::new(selection, options.check, evaluator, options.unfinished_max);
+    let mut lanes = lanes::Lanes::new(primary, completeness, threads);
     if let Some(checkpoint) = &options.checkpoint {
         lanes.require_checkpoint(checkpoint);
     }

@@ -30,8 +30,8 @@ pub fn is_planner_cause(cause: RejectionCause) -> bool {
     }
 }
 
-/// Returns the recorded time of an external request, which its decider read from the clock. All other events are
-/// decided at the event's own time.
+/// Returns the time of the external request that caused the event, as recorded in its payload. Returns `None` for
+/// all other events, which are decided at the event's own time.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "planner, verifier and executor decide at the event's time"

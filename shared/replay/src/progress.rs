@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use contracts::wording::count;
 
-/// The progress of a replay, in events. A single execution's events are not counted, because their number is not
-/// known in advance.
+/// The progress of a replay, in events. When replaying a single execution, its events are not counted, because
+/// their number is not known in advance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
     pub done: u64,
@@ -13,7 +13,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Formats the progress after `elapsed`, with the rate and the estimated time remaining.
+    /// Formats the progress, with the rate and the estimated time remaining computed from `elapsed`.
     pub fn render(self, elapsed: Duration) -> String {
         let Self { done, total: of } = self;
         let events = count(of, "event");
@@ -23,10 +23,10 @@ impl Progress {
             return format!("{done} of {events}");
         }
         let seconds = u128::from(of.saturating_sub(done)).div_ceil(rate);
-        let left = match (seconds / 60, seconds % 60) {
+        let remaining = match (seconds / 60, seconds % 60) {
             (0, seconds) => format!("{seconds} s"),
             (minutes, seconds) => format!("{minutes} min {seconds} s"),
         };
-        format!("{done} of {events}, {rate}/s, {left} left")
+        format!("{done} of {events}, {rate}/s, {remaining} left")
     }
 }

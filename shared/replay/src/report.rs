@@ -11,8 +11,8 @@ use contracts::{
 use serde::Serialize;
 use serde_json::Value;
 
-/// The maximum number of listed differences, decisions that were not re-derived and, by default, unfinished
-/// executions. The counts include all of them.
+/// The maximum length of each list in a report: differences, decisions that were not re-derived and, by default,
+/// unfinished executions. The counts in [`Summary`] also include unlisted items.
 pub const LISTED_MAX: usize = 1000;
 
 /// The maximum length of a value in the human-readable report, in characters.
@@ -40,7 +40,8 @@ pub struct Summary {
     pub events: u64,
     /// Decisions of the planner, verifier and executor that match the log, ignoring their wording.
     pub decisions: u64,
-    /// External inputs: submissions, votes and worker results. Inputs that a decider validates were accepted again.
+    /// The number of external inputs, such as submissions, votes and worker results. An input that a decider
+    /// validates counts only if it is accepted again on replay.
     pub inputs: u64,
     pub not_rederived: u64,
     pub differences: u64,
@@ -100,7 +101,7 @@ pub struct EventLocation {
     pub workspace: String,
     /// The aggregate kind, such as `execution` or `skill`.
     pub aggregate: String,
-    /// The execution ID, the skill key, or `active`.
+    /// The aggregate's ID, such as an execution ID, a skill key, or `active` for a workspace's policy.
     pub id: String,
     pub version: u64,
     pub event: String,
@@ -127,7 +128,7 @@ pub enum DifferenceKind {
     Writer,
     /// Another header is incorrect.
     Header,
-    /// The payload differs from the encoding of its decoded content.
+    /// Re-encoding the decoded event does not reproduce the stored bytes.
     Encoding,
     /// The event is not allowed in the aggregate's state.
     Illegal,
@@ -241,7 +242,7 @@ impl fmt::Display for EventLocation {
             return write!(f, "{} at {}", self.stream, self.sequence);
         }
         if self.version == 0 {
-            // The subject is untrusted, because a third party may have written it.
+            // Sanitize the subject before printing it, because a third party may have written it.
             let id = sanitize_text(&self.id);
             return write!(f, "{} at {}: `{id}`", self.stream, self.sequence);
         }
@@ -264,12 +265,17 @@ impl fmt::Display for EventLocation {
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
-            place,
-            what,
+            place: location,
+            what: kind,
             message,
             changes,
         } = self;
-        write!(f, "{place}: {}: {}", what.as_str(), sanitize_text(message))?;
+        write!(
+            f,
+            "{location}: {}: {}",
+            kind.as_str(),
+            sanitize_text(message)
+        )?;
         for change in changes {
             write!(
                 f,
@@ -297,7 +303,7 @@ fn render_value(value: Option<&Value>) -> String {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let summary = &self.summary;
-        let not_done = if self.decisions_rederived {
+        let skipped_label = if self.decisions_rederived {
             "not re-derived"
         } else {
             "not folded"
@@ -308,11 +314,15 @@ impl fmt::Display for Report {
         if let Some(number) = omitted_count(summary.differences, self.differences.len()) {
             writeln!(f, "… and {}", count(number, "more difference"))?;
         }
-        for NotRederived { place, reason } in &self.not_rederived {
-            writeln!(f, "{place}: {not_done}: {reason}")?;
+        for NotRederived {
+            place: location,
+            reason,
+        } in &self.not_rederived
+        {
+            writeln!(f, "{location}: {skipped_label}: {reason}")?;
         }
         if let Some(number) = omitted_count(summary.not_rederived, self.not_rederived.len()) {
-            writeln!(f, "… and {number} more {not_done}")?;
+            writeln!(f, "… and {number} more {skipped_label}")?;
         }
         for execution in &self.unfinished {
             let Unfinished {
@@ -346,7 +356,7 @@ impl fmt::Display for Report {
         let differences = count(summary.differences, "difference");
         writeln!(
             f,
-            "{} {not_done}, {differences}, {} unfinished",
+            "{} {skipped_label}, {differences}, {} unfinished",
             summary.not_rederived, summary.unfinished
         )?;
         if !self.decisions_rederived {

@@ -27,7 +27,7 @@ use domain::{
 use crate::{derived::Derivation, report::DifferenceKind};
 
 /// Derives an event that results from external input. Returns `None` for all other events. `catalogue` may return
-/// any catalog that contains the plan's skills, because a pin identifies exact content.
+/// any catalog that contains the plan's skills, because the plan pins each skill by digest.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "the planner, verifier and executor decide all other events"
@@ -39,8 +39,9 @@ pub fn derive(
 ) -> Option<Derivation> {
     let derived = match &recorded.event {
         Event::IntentReceived(event) if !has_scheduled_id(event, recorded) => {
-            let why = "the execution ID does not match the one derived from its schedule and time";
-            Derivation::NoEvent(DifferenceKind::Request, why.to_owned())
+            let message =
+                "the execution ID does not match the one derived from its schedule and time";
+            Derivation::NoEvent(DifferenceKind::Request, message.to_owned())
         }
         Event::IntentReceived(event) => {
             Derivation::accepted_input(DifferenceKind::Request, decide_submission(state, event))
@@ -51,56 +52,62 @@ pub fn derive(
         Event::ExecutionRejected(event) => {
             Derivation::accepted_input(DifferenceKind::Vote, decide_rejection(state, event))
         }
-        Event::PlanDrafted(event) => derive_request(state, |known| {
+        Event::PlanDrafted(event) => derive_request(state, |execution| {
             let model = event.planner_model.as_deref();
-            intake::submit_draft(known, &event.draft, model, &event.by, event.drafted_at)
+            intake::submit_draft(execution, &event.draft, model, &event.by, event.drafted_at)
         }),
-        Event::PlanVerificationRequested(event) => derive_request(state, |known| {
-            intake::verify(known, event.plan_id, &event.by, event.requested_at)
+        Event::PlanVerificationRequested(event) => derive_request(state, |execution| {
+            intake::verify(execution, event.plan_id, &event.by, event.requested_at)
         }),
-        Event::ExecutionStartRequested(event) => derive_request(state, |known| {
+        Event::ExecutionStartRequested(event) => derive_request(state, |execution| {
             let mode = Some(event.mode);
-            intake::start(known, event.plan_id, mode, &event.by, event.requested_at)
+            intake::start(
+                execution,
+                event.plan_id,
+                mode,
+                &event.by,
+                event.requested_at,
+            )
         }),
-        Event::CancelRequested(event) => derive_request(state, |known| {
+        Event::CancelRequested(event) => derive_request(state, |execution| {
             let reason = event.reason.as_deref();
-            intake::cancel(known, &event.by, reason, event.requested_at)
+            intake::cancel(execution, &event.by, reason, event.requested_at)
         }),
-        Event::Paused(event) => derive_request(state, |known| {
+        Event::Paused(event) => derive_request(state, |execution| {
             let reason = event.reason.as_deref();
-            intake::pause(known, event.run_id, &event.by, reason, event.paused_at)
+            intake::pause(execution, event.run_id, &event.by, reason, event.paused_at)
         }),
-        Event::Resumed(event) => derive_request(state, |known| {
-            intake::resume(known, event.run_id, &event.by, event.resumed_at)
+        Event::Resumed(event) => derive_request(state, |execution| {
+            intake::resume(execution, event.run_id, &event.by, event.resumed_at)
         }),
-        Event::RetryRequested(event) => derive_request(state, |known| {
+        Event::RetryRequested(event) => derive_request(state, |execution| {
             let (run, reason) = (event.run_id, event.reason.as_deref());
-            let asked = Retry {
+            let retry = Retry {
                 run,
                 confirm: &event.confirmed,
                 by: &event.by,
                 reason,
             };
-            intake::retry_from(known, &asked, event.from.as_ref(), event.requested_at)
+            intake::retry_from(execution, &retry, event.from.as_ref(), event.requested_at)
         }),
-        Event::StepReopened(event) => derive_request(state, |known| {
+        Event::StepReopened(event) => derive_request(state, |execution| {
             let (run, at) = (event.run_id, event.reopened_at);
-            intake::reopen(known, run, &event.step_id, &event.by, at).map(|event| vec![event])
+            intake::reopen(execution, run, &event.step_id, &event.by, at).map(|event| vec![event])
         }),
         Event::StepCorrected(event) => derive_corrected(state, event, &catalogue()),
-        Event::ExecutionSignalled(event) => derive_request(state, |known| {
+        Event::ExecutionSignalled(event) => derive_request(state, |execution| {
             let (name, data, at) = (&event.name, event.data.as_ref(), event.signalled_at);
-            intake::signal(known, name, data, &event.by, at)
+            intake::signal(execution, name, data, &event.by, at)
         }),
-        Event::ExecutionCommented(event) => derive_request(state, |known| {
-            intake::comment(known, &event.text, &event.by, event.commented_at)
+        Event::ExecutionCommented(event) => derive_request(state, |execution| {
+            intake::comment(execution, &event.text, &event.by, event.commented_at)
         }),
-        Event::CallerReported(event) => derive_request(state, |known| {
-            intake::report_caller(known, event.state, &event.by, event.reported_at)
+        Event::CallerReported(event) => derive_request(state, |execution| {
+            intake::report_caller(execution, event.state, &event.by, event.reported_at)
         }),
         Event::StepReported(event) => derive_reported(state, event),
-        Event::StepResolved(event) => derive_request(state, |known| {
-            let answer = ResolutionRequest {
+        Event::StepResolved(event) => derive_request(state, |execution| {
+            let request = ResolutionRequest {
                 step: event.step_id.clone(),
                 run: Some(event.run_id),
                 resolution: event.resolution,
@@ -108,7 +115,7 @@ pub fn derive(
                 by: event.by.clone(),
                 reason: event.reason.clone(),
             };
-            intake::resolve(known, &answer, &catalogue(), event.resolved_at)
+            intake::resolve(execution, &request, &catalogue(), event.resolved_at)
         }),
         _ => return None,
     };
@@ -117,8 +124,8 @@ pub fn derive(
 
 fn derive_corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalogue) -> Derivation {
     let at = event.corrected_at;
-    derive_request(state, |known| {
-        if !known.is_finished() {
+    derive_request(state, |execution| {
+        if !execution.is_finished() {
             let ballot = Ballot {
                 step: event.step_id.clone(),
                 block: None,
@@ -126,24 +133,33 @@ fn derive_corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalo
                 plan_hash: None,
                 inputs_digest: None,
             };
-            return intake::correct(known, &ballot, &event.inputs, &event.reason, catalogue, at);
+            return intake::correct(
+                execution,
+                &ballot,
+                &event.inputs,
+                &event.reason,
+                catalogue,
+                at,
+            );
         }
-        // Only the subsequent retry request records which steps are confirmed.
-        let steps = known.steps().into_iter().flatten();
+        // This event does not record which steps the caller confirmed (only the following `RetryRequested` does),
+        // so treat all steps as confirmed.
+        let steps = execution.steps().into_iter().flatten();
         let confirm: Vec<StepId> = steps.map(|(id, _)| id.clone()).collect();
-        let asked = Retry {
+        let retry = Retry {
             run: event.run_id,
             confirm: &confirm,
             by: &event.by,
             reason: Some(&event.reason),
         };
         let inputs = [(event.step_id.clone(), event.inputs.clone())].into();
-        // The subsequent retry request may resume the rollback from this compensation.
+        // If the corrected step is a compensation, assume that the following `RetryRequested` resumes the rollback
+        // from it.
         let is_compensation =
-            !intake::retried_compensations(known, Some(&event.step_id)).is_empty();
+            !intake::retried_compensations(execution, Some(&event.step_id)).is_empty();
         let from = is_compensation.then(|| event.step_id.clone());
         let changes = RetryChanges { from, inputs };
-        intake::retry_with_changes(known, &asked, &changes, catalogue, at)
+        intake::retry_with_changes(execution, &retry, &changes, catalogue, at)
     })
 }
 
@@ -157,14 +173,18 @@ fn derive_request(
     )
 }
 
-/// Replays a reported result. The token itself is never recorded, so its hash is taken from the attempt.
+/// Replays a step result that was reported with a token. The event does not record the token, so the token hash
+/// stored for the attempt is used.
 fn derive_reported(state: &Execution, event: &StepReported) -> Derivation {
     let Some(by) = &event.by else {
-        // Only the fold can determine whether the event is legal.
+        // Without a reporting principal, the request cannot be replayed. The fold still checks that the event is a
+        // valid transition.
         return Derivation::Unvalidated;
     };
-    derive_request(state, |known| {
-        let step = known.steps().and_then(|steps| steps.get(&event.step_id));
+    derive_request(state, |execution| {
+        let step = execution
+            .steps()
+            .and_then(|steps| steps.get(&event.step_id));
         let token_hash = step.and_then(|step| step.tokens.get(&event.attempt));
         let report = Report {
             step: event.step_id.clone(),
@@ -180,11 +200,12 @@ fn derive_reported(state: &Execution, event: &StepReported) -> Derivation {
                 }),
             },
         };
-        intake::report(known, &report, event.reported_at)
+        intake::report(execution, &report, event.reported_at)
     })
 }
 
-/// Returns the state of a received execution. If there is none, the event is illegal, which the fold reports.
+/// Returns the execution's state. Fails if no intent was received, in which case the fold reports the event as an
+/// invalid transition.
 fn require_received(state: &Execution) -> Result<&ExecutionState, Rejection> {
     state.valid_state().ok_or(Rejection::Corrupt)
 }

@@ -16,14 +16,15 @@ use domain::evidence::{
 };
 use journal::stored::Entry;
 
-/// The signed state of the log, and the part of it that has been read so far.
+/// Rebuilds each stream's Merkle tree as the log is read, and compares it with the tree in a signed checkpoint.
 pub struct CheckpointVerifier {
     trees: BTreeMap<StreamId, (Tree, IncrementalTree)>,
     /// Present if the checkpoint was created for an execution's evidence.
     evidence: Option<EvidenceVerifier>,
 }
 
-/// The events that complete evidence must contain.
+/// Collects the events that an execution's evidence must contain, to check the checkpoint's claim that the evidence
+/// is complete.
 struct EvidenceVerifier {
     shown: CompletenessClaim,
     decided_on: CatalogueBound,
@@ -38,8 +39,8 @@ impl CheckpointVerifier {
             trees: trees
                 .map(|(stream, tree)| (*stream, (*tree, IncrementalTree::default())))
                 .collect(),
-            evidence: checkpoint.claim.clone().map(|shown| EvidenceVerifier {
-                shown,
+            evidence: checkpoint.claim.clone().map(|claim| EvidenceVerifier {
+                shown: claim,
                 decided_on: CatalogueBound::empty(),
                 catalogue: Vec::new(),
                 execution: Vec::new(),
@@ -49,7 +50,7 @@ impl CheckpointVerifier {
 
     /// Processes the next event of a stream. Events after the checkpoint are ignored.
     pub fn observe(&mut self, entry: &Entry) {
-        let Some((tree, growing)) = self.trees.get_mut(&entry.position.stream) else {
+        let Some((tree, rebuilt)) = self.trees.get_mut(&entry.position.stream) else {
             return;
         };
         if entry.position.sequence > tree.size {
@@ -57,7 +58,7 @@ impl CheckpointVerifier {
         }
         let recorded = entry.recorded.as_ref().ok();
         let hash = recorded.map_or_else(|| entry.raw.hash(), |recorded| recorded.hash);
-        growing.add(&hash);
+        rebuilt.add(&hash);
         if let Some(evidence) = &mut self.evidence {
             evidence.observe(entry, recorded, hash);
         }
@@ -65,23 +66,23 @@ impl CheckpointVerifier {
 
     /// Returns the differences from the checkpoint, with their positions.
     pub fn finish(self) -> impl Iterator<Item = (Position, String)> {
-        let otherwise = self.evidence.and_then(EvidenceVerifier::finish);
-        let streams = self.trees.into_iter().filter_map(|(stream, (tree, growing))| {
-            let (found, signed, name) = (growing.size(), tree.size, stream.name());
-            let why = if found < signed {
+        let evidence_difference = self.evidence.and_then(EvidenceVerifier::finish);
+        let streams = self.trees.into_iter().filter_map(|(stream, (tree, rebuilt))| {
+            let (found, signed, name) = (rebuilt.size(), tree.size, stream.name());
+            let message = if found < signed {
                 format!(
                     "`{name}` contains only {found} of the {signed} events in the checkpoint; if this is an \
                      export, it may predate the checkpoint"
                 )
-            } else if growing.root() == tree.root {
+            } else if rebuilt.root() == tree.root {
                 return None;
             } else {
                 format!("the first {signed} events of `{name}` do not match the checkpoint")
             };
             let sequence = found.min(signed);
-            Some((Position { stream, sequence }, why))
+            Some((Position { stream, sequence }, message))
         });
-        streams.chain(otherwise)
+        streams.chain(evidence_difference)
     }
 }
 
@@ -126,15 +127,15 @@ impl EvidenceVerifier {
         all.extend(self.execution);
         let found = all.len();
         (CompletenessClaim::new(workspace, execution, &all) != self.shown).then(|| {
-            let place = Position {
+            let position = Position {
                 stream: StreamId::Catalogue,
                 sequence: 0,
             };
-            let why = format!(
+            let message = format!(
                 "the evidence for {execution} does not match the log: it lists {events} events as complete, \
                  and the log contains {found}"
             );
-            (place, why)
+            (position, message)
         })
     }
 }

@@ -1,4 +1,5 @@
-//! The sources of a replay. Every source yields the catalog first, followed by everything that was decided on it.
+//! The sources of a replay. Every source yields the catalog events first, because the decisions in the other events
+//! depend on them.
 
 use std::{
     collections::BTreeSet,
@@ -38,7 +39,7 @@ pub struct Proofs {
     pub entries: Vec<Entry>,
     /// The positions of events whose proof is invalid.
     pub unproved: BTreeSet<Position>,
-    /// The end of the log.
+    /// The last sequence number of each stream.
     pub end: Positions,
 }
 
@@ -80,7 +81,7 @@ pub async fn read_journal(
     Ok(())
 }
 
-/// Reads a whole stream, up to the previously queried end.
+/// Reads a whole stream, up to sequence number `end`.
 async fn read_stream(
     journal: &Arc<dyn Journal>,
     stream: StreamId,
@@ -91,8 +92,8 @@ async fn read_stream(
     if lanes.lanes_max() == 0 {
         return scan(journal, stream, end, None, lanes, counter).await;
     }
-    let mut reading = StreamReader::open(journal.as_ref(), stream, end).await?;
-    while let Some(entries) = reading.next().await? {
+    let mut reader = StreamReader::open(journal.as_ref(), stream, end).await?;
+    while let Some(entries) = reader.next().await? {
         let read = entries.len() as u64;
         lanes.process(entries).await;
         counter.add(read);
@@ -100,7 +101,8 @@ async fn read_stream(
     Ok(())
 }
 
-/// Reads a stream, or one aggregate's part of it. It waits only for broker responses, never for new messages.
+/// Reads a stream up to sequence number `end`, keeping only the events of the aggregate `only`, if given. It waits
+/// only for broker responses, never for new messages.
 async fn scan(
     journal: &Arc<dyn Journal>,
     stream: StreamId,
@@ -124,8 +126,8 @@ async fn scan(
     Ok(())
 }
 
-/// Reads an aggregate up to its head. If the head is unreadable, reads the whole stream, because replay must report
-/// that.
+/// Reads an aggregate up to its latest event. If that event is unreadable, scans the whole stream instead of
+/// failing, so that replay reports the event.
 async fn read_aggregate(
     journal: &Arc<dyn Journal>,
     aggregate: &AggregateId,
@@ -147,7 +149,8 @@ async fn read_aggregate(
     loop {
         let mut entries = tail.next_batch(BATCH).await;
         let is_last = entries.iter().any(|it| it.position.sequence >= head);
-        // Later events may have been decided on a newer catalog than the one that was read.
+        // Ignore events appended since the replay started, because they may depend on a newer catalog than the one
+        // that was read.
         entries.retain(|entry| entry.position.sequence <= end.min(head));
         lanes.process(entries).await;
         if is_last {
@@ -211,9 +214,9 @@ pub async fn read_proofs(proofs: Proofs, lanes: &mut Lanes) {
         end,
     } = proofs;
     lanes.set_catalogue_end(end.get(StreamId::Catalogue));
-    let known = entries.into_iter().map(|entry| {
+    let flagged = entries.into_iter().map(|entry| {
         let is_unproved = unproved.contains(&entry.position);
         (entry, is_unproved.then_some(Modification::InvalidProof))
     });
-    lanes.process_flagged(known.collect()).await;
+    lanes.process_flagged(flagged.collect()).await;
 }

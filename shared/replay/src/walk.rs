@@ -1,4 +1,4 @@
-//! Walks the aggregates of the log and derives each event from the preceding state.
+//! A [`Walk`] is one sequential pass over aggregates of the log. It derives each event from the preceding state.
 //!
 //! The fold always applies the recorded event, not the derived one. A difference is therefore reported only where
 //! it occurs, and later events are evaluated against what was recorded.
@@ -79,7 +79,7 @@ impl Walk {
         }
     }
 
-    /// Creates a walk for other aggregates that shares this catalog.
+    /// Creates a [`Walk`] with the same settings and catalog history, for processing other aggregates.
     pub fn fork(&self) -> Self {
         Self {
             catalogues: self.catalogues.clone(),
@@ -92,26 +92,27 @@ impl Walk {
         }
     }
 
-    /// Records that the catalog extends to `sequence` and is complete up to there for the selected aggregates.
+    /// Records that the catalog stream ends at `sequence`, and that no catalog event needed by the selected
+    /// aggregates is missing.
     pub fn set_catalogue_end(&mut self, sequence: u64) {
         self.catalogues.set_end(sequence);
     }
 
     /// Processes the next message, which is the `number`th in the log. The whole catalog must be processed first.
-    pub fn process(&mut self, number: u64, entry: &Entry, changed: Option<Modification>) {
+    pub fn process(&mut self, number: u64, entry: &Entry, modification: Option<Modification>) {
         self.findings.set_current(number);
         match &entry.recorded {
-            Ok(recorded) => self.process_readable(entry, recorded, changed),
+            Ok(recorded) => self.process_readable(entry, recorded, modification),
             Err(error) => match entry.raw.subject.parse() {
-                Ok(subject) => self.process_unreadable(entry, &subject, error, changed),
-                Err(error) => self.process_unknown_subject(entry, &error, changed),
+                Ok(subject) => self.process_unreadable(entry, &subject, error, modification),
+                Err(error) => self.process_unknown_subject(entry, &error, modification),
             },
         }
     }
 
     /// Reports an event that is known to be modified, based on evidence other than the hash chain.
-    fn report_modified(&mut self, place: &EventLocation, changed: Option<Modification>) {
-        let (what, why) = match changed {
+    fn report_modified(&mut self, location: &EventLocation, modification: Option<Modification>) {
+        let (kind, message) = match modification {
             None => return,
             Some(Modification::SinceExport) => (
                 DifferenceKind::Chain,
@@ -123,14 +124,14 @@ impl Walk {
             ),
         };
         self.findings
-            .add_difference(place.clone(), what, why, Vec::new());
+            .add_difference(location.clone(), kind, message, Vec::new());
     }
 
     fn process_readable(
         &mut self,
         entry: &Entry,
         recorded: &RecordedEvent,
-        changed: Option<Modification>,
+        modification: Option<Modification>,
     ) {
         let position = entry.position;
         if position.stream == StreamId::Catalogue && self.check == Check::Everything {
@@ -142,19 +143,22 @@ impl Walk {
             return;
         }
         self.findings.summary.events += 1;
-        if changed.is_some() {
-            self.report_modified(&EventLocation::of(position, &recorded.subject), changed);
+        if modification.is_some() {
+            self.report_modified(
+                &EventLocation::of(position, &recorded.subject),
+                modification,
+            );
         }
         let mut history = self.take_history(aggregate);
-        let found = LocatedEvent {
+        let located = LocatedEvent {
             position,
             recorded,
             raw: &entry.raw,
-            is_reported: changed.is_some(),
+            is_reported: modification.is_some(),
         };
-        let moment = (self.check == Check::Everything)
+        let decision_time = (self.check == Check::Everything)
             .then(|| history.timeline.observe(recorded, entry.stored_at));
-        self.check_event(&mut history, &found, moment);
+        self.check_event(&mut history, &located, decision_time);
         self.histories.put(aggregate, history);
     }
 
@@ -163,7 +167,7 @@ impl Walk {
         entry: &Entry,
         subject: &Subject,
         error: &Unreadable,
-        changed: Option<Modification>,
+        modification: Option<Modification>,
     ) {
         if entry.position.stream == StreamId::Catalogue {
             self.catalogues.mark_undecodable(entry.position.sequence);
@@ -173,15 +177,16 @@ impl Walk {
         }
         self.findings.summary.events += 1;
         let mut history = self.take_history(&subject.aggregate);
-        let place = EventLocation::of(entry.position, subject);
-        self.report_modified(&place, changed);
+        let location = EventLocation::of(entry.position, subject);
+        self.report_modified(&location, modification);
         self.findings.add_difference(
-            place,
+            location,
             DifferenceKind::Unreadable,
             format_error_chain(error),
             Vec::new(),
         );
-        // The hash of an unreadable event is still known, so the chain continues.
+        // The hash of an unreadable event is still known, so the next event's link in the hash chain can be
+        // checked.
         let envelope = entry.raw.envelope().ok();
         history.head = envelope.and_then(|envelope| head_after_undecodable(&envelope));
         order::resolve_mismatch(
@@ -204,13 +209,13 @@ impl Walk {
 
     /// Reports unresolved chain mismatches and unfinished executions at the end of the log.
     pub fn finish(mut self) -> Findings {
-        for (aggregate, doubt) in self.histories.take_pending_mismatches() {
-            let (number, difference) = doubt.resolve(aggregate, NextEvent::Absent);
+        for (aggregate, mismatch) in self.histories.take_pending_mismatches() {
+            let (number, difference) = mismatch.resolve(aggregate, NextEvent::Absent);
             self.findings.add_difference_at(number, difference);
         }
-        for (aggregate, known) in self.histories.unfinished() {
-            let status = known.status().to_string();
-            let (version, max) = (known.head.version, self.unfinished_max);
+        for (aggregate, state) in self.histories.unfinished() {
+            let status = state.status().to_string();
+            let (version, max) = (state.head.version, self.unfinished_max);
             self.findings
                 .add_unfinished(aggregate, version, status, max);
         }
@@ -238,7 +243,7 @@ impl Walk {
         &mut self,
         entry: &Entry,
         error: &InvalidSubject,
-        changed: Option<Modification>,
+        modification: Option<Modification>,
     ) {
         if entry.position.stream == StreamId::Catalogue {
             self.catalogues.mark_undecodable(entry.position.sequence);
@@ -254,50 +259,59 @@ impl Walk {
             self.histories.put(aggregate, history);
         }
         self.findings.summary.events += 1;
-        let place = EventLocation::without_event(entry.position, &entry.raw.subject);
-        self.report_modified(&place, changed);
+        let location = EventLocation::without_event(entry.position, &entry.raw.subject);
+        self.report_modified(&location, modification);
         match error {
             InvalidSubject::UnknownEvent(_) | InvalidSubject::Aggregate(_) => {
                 self.findings.add_not_rederived(
-                    place,
+                    location,
                     "this binary does not recognize the event or aggregate type",
                 );
             }
             InvalidSubject::Shape(_) | InvalidSubject::Shard(_) => {
-                let why = error.to_string();
-                self.findings
-                    .add_difference(place, DifferenceKind::Unreadable, why, Vec::new());
+                let message = error.to_string();
+                self.findings.add_difference(
+                    location,
+                    DifferenceKind::Unreadable,
+                    message,
+                    Vec::new(),
+                );
             }
         }
     }
 
-    /// Checks an event. It is re-derived only if `moment` is provided.
+    /// Checks an event's version and applies the event to `history`. Also re-derives the event if `decision_time`
+    /// is provided.
     fn check_event(
         &mut self,
         history: &mut History,
-        found: &LocatedEvent<'_>,
-        moment: Option<DecisionTime>,
+        located: &LocatedEvent<'_>,
+        decision_time: Option<DecisionTime>,
     ) {
-        let recorded = found.recorded;
-        match order::check_version(&mut self.findings, self.check, history, found) {
+        let recorded = located.recorded;
+        match order::check_version(&mut self.findings, self.check, history, located) {
             Continuity::InOrder => {}
             Continuity::OutOfOrder => history.fold = Fold::Broken(BROKEN),
-            // The event belongs elsewhere, so this history is unchanged.
+            // The event does not belong at this point of this aggregate, so leave `history` unchanged.
             Continuity::Misplaced => return,
         }
         let number = self.findings.number();
         history.head = Some(recorded.head());
         history.last = Some(EventSummary::new(
             number,
-            found.position,
+            located.position,
             recorded,
-            found.is_reported,
+            located.is_reported,
         ));
         match &history.fold {
-            Fold::Broken(why) => return self.findings.add_not_rederived(found.location(), *why),
+            Fold::Broken(message) => {
+                return self
+                    .findings
+                    .add_not_rederived(located.location(), *message);
+            }
             Fold::Finished if !recorded.event.is_collection() => {
-                let why = "no event may follow the final event";
-                self.add_difference(found, DifferenceKind::Illegal, why);
+                let message = "no event may follow the final event";
+                self.add_difference(located, DifferenceKind::Illegal, message);
                 history.fold = Fold::Broken(BROKEN);
                 return;
             }
@@ -310,17 +324,17 @@ impl Walk {
             | Fold::Unfolded
             | Fold::Finished => {}
         }
-        if moment.is_some() && self.selection == Selection::All {
+        if decision_time.is_some() && self.selection == Selection::All {
             self.findings
                 .citations
-                .observe(number, || found.location(), recorded);
+                .observe(number, || located.location(), recorded);
         }
         let rules = rules_of(&recorded.event);
-        match (moment, &rules) {
-            (Some(_), Err(reason)) => self.findings.add_not_rederived(found.location(), reason),
-            (Some(moment), Ok(rules)) => {
+        match (decision_time, &rules) {
+            (Some(_), Err(reason)) => self.findings.add_not_rederived(located.location(), reason),
+            (Some(decision_time), Ok(rules)) => {
                 history.fold.set_rules(*rules);
-                let is_rederived = self.derive(&history.fold, found, moment);
+                let is_rederived = self.derive(&history.fold, located, decision_time);
                 if let Some(last) = &mut history.last {
                     last.is_rederived = is_rederived;
                 }
@@ -330,12 +344,13 @@ impl Walk {
         let fold = std::mem::replace(&mut history.fold, Fold::Finished);
         history.fold = match fold.evolve(recorded) {
             Ok(fold) => fold,
-            Err(why) => {
-                // An event decided under other rules may also require a different fold.
+            Err(message) => {
+                // Report an invalid transition only if this binary supports the event's rules version. Another
+                // version may allow other transitions.
                 if rules.is_ok() {
-                    self.add_difference(found, DifferenceKind::Illegal, why);
-                } else if moment.is_none() {
-                    self.findings.add_not_rederived(found.location(), why);
+                    self.add_difference(located, DifferenceKind::Illegal, message);
+                } else if decision_time.is_none() {
+                    self.findings.add_not_rederived(located.location(), message);
                 }
                 Fold::Broken(BROKEN)
             }
@@ -347,20 +362,21 @@ impl Walk {
 
     fn add_difference(
         &mut self,
-        found: &LocatedEvent<'_>,
-        what: DifferenceKind,
+        located: &LocatedEvent<'_>,
+        kind: DifferenceKind,
         message: impl Into<String>,
     ) {
         self.findings
-            .add_difference(found.location(), what, message, Vec::new());
+            .add_difference(located.location(), kind, message, Vec::new());
     }
 
     /// Re-derives an event. Returns true for a decision that matches the log.
-    fn derive(&mut self, fold: &Fold, found: &LocatedEvent<'_>, moment: DecisionTime) -> bool {
-        let recorded = found.recorded;
+    fn derive(&mut self, fold: &Fold, located: &LocatedEvent<'_>, moment: DecisionTime) -> bool {
+        let recorded = located.recorded;
         let least = match fold {
             Fold::Execution(state) => state.catalogue(),
-            // A catalog event always follows the part of the catalog that it was decided on.
+            // No lower bound is needed: a catalog event is always stored after the catalog events that its
+            // decision used.
             Fold::Skill(_)
             | Fold::Policy(_)
             | Fold::Hold(_)
@@ -370,16 +386,16 @@ impl Walk {
             | Fold::Finished
             | Fold::Broken(_) => 0,
         };
-        let memory = &mut DecisionContext {
+        let context = &mut DecisionContext {
             evaluator: &self.evaluator,
             catalogues: &mut self.catalogues,
             decision_time: moment,
             min_catalogue: least,
         };
         let derived = match fold {
-            Fold::Execution(state) => decisions::derive(state, recorded, memory),
-            Fold::Skill(state) => installations::derive_skill(state, recorded, memory),
-            Fold::Policy(state) => installations::derive_policy(state, recorded, memory),
+            Fold::Execution(state) => decisions::derive(state, recorded, context),
+            Fold::Skill(state) => installations::derive_skill(state, recorded, context),
+            Fold::Policy(state) => installations::derive_policy(state, recorded, context),
             Fold::Hold(state) => installations::derive_hold(state, recorded),
             Fold::Schedule(state) => installations::derive_schedule(state, recorded),
             Fold::Budget(state) => decisions::derive_budget(state, recorded),
@@ -387,38 +403,43 @@ impl Walk {
         };
         match derived {
             Derivation::Decision(event) => {
-                let is_same = self.is_same(event, DifferenceKind::Decision, found);
+                let is_same = self.is_same(event, DifferenceKind::Decision, located);
                 self.findings.summary.decisions += u64::from(is_same);
                 return is_same;
             }
-            Derivation::Input(what, event) => {
-                if self.is_same(event, what, found) {
+            Derivation::Input(kind, event) => {
+                if self.is_same(event, kind, located) {
                     self.findings.summary.inputs += 1;
                 }
             }
             Derivation::Unvalidated => {
                 self.findings.summary.inputs += 1;
-                self.is_same(recorded.event.clone(), DifferenceKind::Encoding, found);
+                self.is_same(recorded.event.clone(), DifferenceKind::Encoding, located);
             }
-            Derivation::NoEvent(what, why) => self.add_difference(found, what, why),
+            Derivation::NoEvent(kind, message) => self.add_difference(located, kind, message),
             Derivation::NotRederived(reason) => {
-                self.findings.add_not_rederived(found.location(), reason)
+                self.findings.add_not_rederived(located.location(), reason)
             }
         }
         false
     }
 
     /// Compares the encoded events byte by byte. If they differ, reports the values that differ.
-    fn is_same(&mut self, derived: Event, what: DifferenceKind, found: &LocatedEvent<'_>) -> bool {
-        let recorded = &found.recorded.event;
+    fn is_same(
+        &mut self,
+        derived: Event,
+        kind: DifferenceKind,
+        located: &LocatedEvent<'_>,
+    ) -> bool {
+        let recorded = &located.recorded.event;
         let derived = &explanation_text::with_recorded_wording(derived, recorded);
         let same_bytes = derived
             .encode()
-            .is_ok_and(|bytes| bytes.as_slice() == found.raw.payload.as_ref());
+            .is_ok_and(|bytes| bytes.as_slice() == located.raw.payload.as_ref());
         let name = derived.name();
         if name != recorded.name() {
-            let why = format!("expected `{name}`");
-            self.add_difference(found, what, why);
+            let message = format!("expected `{name}`");
+            self.add_difference(located, kind, message);
             return false;
         }
         if same_bytes {
@@ -426,23 +447,24 @@ impl Walk {
         }
         let json = |event: &Event| event.to_json().unwrap_or_default();
         let changes = diff::changes(&json(derived), &json(recorded));
-        let (what, why) = if changes.is_empty() {
+        let (kind, message) = if changes.is_empty() {
             (
                 DifferenceKind::Encoding,
                 "the event is not encoded as expected",
             )
-        } else if what == DifferenceKind::Decision {
-            (what, "the re-derived decision differs")
+        } else if kind == DifferenceKind::Decision {
+            (kind, "the re-derived decision differs")
         } else {
-            (what, "the input would be recorded differently")
+            (kind, "the input would be recorded differently")
         };
         self.findings
-            .add_difference(found.location(), what, why, changes);
+            .add_difference(located.location(), kind, message, changes);
         false
     }
 }
 
-/// Returns the head of a history after an event that cannot be decoded.
+/// Returns the aggregate's [`Head`] after an event whose payload cannot be decoded, using only the event's subject,
+/// headers and hash.
 fn head_after_undecodable(envelope: &Envelope) -> Option<Head> {
     let attributes = Attributes::from_headers(&envelope.headers).ok()?;
     Some(Head {

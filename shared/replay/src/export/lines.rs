@@ -22,7 +22,7 @@ pub struct LineReader {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Encoding {
     Utf8,
-    /// `mark` is the byte-order mark. `is_low_first` is true for little-endian.
+    /// `mark` is the byte-order mark. `is_low_first` is true for little-endian byte order.
     Utf16 {
         mark: [u8; 2],
         is_low_first: bool,
@@ -78,14 +78,14 @@ impl LineReader {
     pub async fn next(&mut self) -> Result<Option<TextLine>, ReadLineError> {
         loop {
             let mut bytes = Vec::new();
-            let is_whole = match self.encoding {
+            let is_terminated = match self.encoding {
                 Encoding::Utf8 => self.read_line(&mut bytes).await?,
                 Encoding::Utf16 { mark, is_low_first } => {
                     bytes.extend(mark);
-                    let is_whole = self.read_utf16_line(&mut bytes, is_low_first).await?;
+                    let is_terminated = self.read_utf16_line(&mut bytes, is_low_first).await?;
                     let text = text::decode_text(&bytes)?;
                     bytes = text.into_owned().into_bytes();
-                    is_whole
+                    is_terminated
                 }
             };
             if bytes.is_empty() {
@@ -100,7 +100,7 @@ impl LineReader {
             if !is_blank {
                 return Ok(Some(TextLine {
                     bytes,
-                    is_last: !is_whole,
+                    is_last: !is_terminated,
                 }));
             }
         }
@@ -108,8 +108,8 @@ impl LineReader {
 
     /// Reads up to a line terminator and returns whether one was found.
     async fn read_line(&mut self, bytes: &mut Vec<u8>) -> Result<bool, ReadLineError> {
-        let left = LINE_BYTES_MAX.saturating_sub(bytes.len() as u64);
-        let mut bounded = (&mut self.reader).take(left);
+        let remaining = LINE_BYTES_MAX.saturating_sub(bytes.len() as u64);
+        let mut bounded = (&mut self.reader).take(remaining);
         bounded.read_until(b'\n', bytes).await?;
         if bytes.len() as u64 >= LINE_BYTES_MAX {
             return Err(ReadLineError::TooLong);
@@ -128,19 +128,19 @@ impl LineReader {
             if !self.read_line(bytes).await? {
                 return Ok(false);
             }
-            let is_first = bytes.len() % 2 == 1;
-            if is_first {
+            let is_first_byte = bytes.len() % 2 == 1;
+            if is_first_byte {
                 let Ok(second) = self.reader.read_u8().await else {
                     return Ok(false);
                 };
                 bytes.push(second);
             }
-            let ends = if is_low_first {
+            let ends_with_newline = if is_low_first {
                 bytes.ends_with(&[b'\n', 0])
             } else {
                 bytes.ends_with(&[0, b'\n'])
             };
-            if ends && is_first == is_low_first {
+            if ends_with_newline && is_first_byte == is_low_first {
                 return Ok(true);
             }
         }
