@@ -41,7 +41,7 @@ const HEADER_COMMENT: &str = "\
 ";
 
 /// The broker's settings for detecting dead clients. A client that was active in the last interval is not pinged,
-/// and one that misses this many pings is disconnected. Detection takes 9 to 12 s, after which calls go to another
+/// and one that misses `ping_max` pings is disconnected. Detection takes 9 to 12 s, after which calls go to another
 /// worker. With the broker's defaults it takes up to eight minutes.
 const PING_SETTINGS: &str = "ping_interval: \"3s\"\nping_max: 2\n";
 
@@ -72,7 +72,8 @@ pub struct ServerConfig {
     pub tls: Option<ServerTls>,
     /// Users for services, workers and operators.
     pub users: Vec<User>,
-    /// The callers. Each gets an account of the same name, which imports the subjects that it may publish to.
+    /// Users for API callers. Each gets an account of the same name, which imports the subjects that the caller may
+    /// publish to.
     pub callers: Vec<User>,
 }
 
@@ -103,16 +104,16 @@ impl ServerConfig {
         if let Some(tls) = &self.tls {
             render_tls(&mut text, tls);
         }
-        let question = quoted(SERVERS_QUERY);
+        let query = quoted(SERVERS_QUERY);
         let _ = write!(
             text,
             "system_account: \"{SYSTEM}\"\naccounts {{\n  \"{SYSTEM}\" {{\n    exports: [\n      \
-             {{ service: {question}, response_type: stream, accounts: [{ACCOUNT}] }}\n    ]\n  }}\n"
+             {{ service: {query}, response_type: stream, accounts: [{ACCOUNT}] }}\n    ]\n  }}\n"
         );
         let _ = writeln!(
             text,
             "  {ACCOUNT} {{\n    jetstream: enabled\n    imports: [\n      \
-             {{ service: {{ account: \"{SYSTEM}\", subject: {question} }} }}\n    ]"
+             {{ service: {{ account: \"{SYSTEM}\", subject: {query} }} }}\n    ]"
         );
         render_list(&mut text, "exports", &self.callers, |text, caller| {
             let account = quoted(&caller.name);
@@ -169,7 +170,7 @@ fn render_list<T>(
 fn render_user(text: &mut String, user: &User) {
     let Permissions {
         publish,
-        deny_publish: never_publish,
+        deny_publish: denied_subjects,
         subscribe,
         allow_responses,
     } = &user.permissions;
@@ -180,7 +181,7 @@ fn render_user(text: &mut String, user: &User) {
         quoted(&user.password)
     );
     let verbs = [
-        ("publish", publish, never_publish.as_slice()),
+        ("publish", publish, denied_subjects.as_slice()),
         ("subscribe", subscribe, &[]),
     ];
     for (verb, allowed, denied) in verbs {

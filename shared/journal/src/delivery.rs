@@ -17,17 +17,17 @@ use crate::{
     timer::Timer,
 };
 
-/// The time after which an unacknowledged message is redelivered to another process, unless the first reports
-/// progress. Long enough to tolerate a process pause, and short enough that a killed process is replaced within 20
-/// s.
+/// The time after which an unacknowledged message is redelivered to another process, unless the current process
+/// reports progress. Long enough to tolerate a process pause, and short enough that a killed process is replaced
+/// within 20 s.
 pub const ACK_WAIT: Duration = Duration::from_secs(15);
 
 /// The number of messages per stream that this process buffers for [`Deliveries::next`]. Large enough to hide
 /// broker round trips, and small enough that no message waits as long as [`ACK_WAIT`].
 pub const PREFETCH: usize = 64;
 
-/// The maximum number of unacknowledged messages per consumer and stream, across all processes. Delayed messages
-/// also count, so the limit is well above the number that the engines hold.
+/// The maximum number of unacknowledged messages per consumer and stream, across all processes. Messages that await
+/// delayed redelivery also count, so the limit is well above the number that the services handle at once.
 pub const UNACKNOWLEDGED_MAX: usize = 10_000;
 
 /// Why a service consumes messages. The purpose is part of the consumer name, which broker permissions refer to, so
@@ -90,12 +90,13 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                 &[
                     EventName::PlanVerificationRequested,
                     EventName::IncidentResolved,
-                    // Releases the budgets of steps that never ran.
+                    // On failure, the verifier releases the budget reserved for steps that never ran.
                     EventName::ExecutionFailed,
                 ],
             ),
             (Purpose::Steps, &[EventName::StepProposed]),
-            // Separate from executions, so that an engine at capacity still receives a stricter policy.
+            // These events have their own consumers, so that a verifier at capacity with executions can still
+            // activate a stricter policy.
             (
                 Purpose::Control,
                 &[
@@ -114,8 +115,8 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                 ],
             ),
             (Purpose::Steps, &[EventName::StepJudged]),
-            // Separate, so that an engine at capacity still receives the events that its executions wait for, such
-            // as votes and cancellations.
+            // These events have their own consumers, so that an executor at capacity still receives the votes,
+            // cancellations and other events that its executions are waiting for.
             (
                 Purpose::Control,
                 &[
@@ -148,7 +149,7 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                 &[EventName::NoticesSet, EventName::NoticeTestRequested],
             ),
         ],
-        // All other input to intake is external.
+        // Intake consumes no other events. The rest of its input comes from external clients.
         Service::Intake => &[(Purpose::OnDemand, &[EventName::ScheduleCreated])],
         // The projector follows the log without a durable consumer.
         Service::Projector => &[],
@@ -167,8 +168,8 @@ pub fn execution_consumers() -> impl Iterator<Item = (Service, Purpose, EventNam
 /// Returns all durable consumers on the log, including those on the catalog.
 pub(crate) fn log_consumers() -> impl Iterator<Item = (Service, Purpose, EventName)> {
     Service::ALL.into_iter().flat_map(|service| {
-        let wakes = triggering_events(service).iter();
-        wakes.flat_map(move |&(purpose, events)| {
+        let triggers = triggering_events(service).iter();
+        triggers.flat_map(move |&(purpose, events)| {
             events.iter().map(move |event| (service, purpose, *event))
         })
     })
@@ -192,8 +193,8 @@ pub struct ConsumerSpec {
 impl ConsumerSpec {
     /// Returns the consumer for all events that trigger a service for the given purpose.
     pub fn of(service: Service, purpose: Purpose) -> Self {
-        let wakes = triggering_events(service).iter();
-        let events = wakes.filter(|(of, _)| *of == purpose);
+        let triggers = triggering_events(service).iter();
+        let events = triggers.filter(|(of, _)| *of == purpose);
         Self::events(
             service,
             purpose,

@@ -26,11 +26,11 @@ pub const PAGE_EVENTS_MAX: usize = 64;
 /// The payload size at which a page is full. The last event may exceed it.
 pub const PAGE_BYTES: usize = 512 * 1024;
 
-/// A contiguous part of an aggregate's history, in order.
+/// A range of consecutive events from an aggregate's history, in order.
 #[derive(Debug)]
 pub struct Page {
     pub events: Vec<(Position, RecordedEvent)>,
-    /// Whether the leader had no events after these.
+    /// Whether this page ends with the latest event on the stream leader.
     pub is_last: bool,
 }
 
@@ -61,7 +61,7 @@ pub enum HistoryError {
     VersionGap { expected: u64, found: u64 },
     /// An event does not contain the hash of its predecessor.
     BrokenChain { version: u64 },
-    /// Two different events have the same version: on the leader and a replica, in the archive and the live window,
+    /// Two different events have the same version: on the leader and a replica, in the archive and the live stream,
     /// or within one stream.
     Forked { version: u64 },
 }

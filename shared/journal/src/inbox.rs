@@ -25,8 +25,8 @@ const REJECTIONS_PER_SENDER_MAX: u64 = 256;
 const STORED_HEADERS_MAX: usize = 64;
 const STORED_HEADER_CHARS_MAX: usize = 256;
 
-/// Returns the subject that a principal publishes intents to. The broker allows it no other inbox subject, so the
-/// subject authenticates the sender.
+/// Returns the subject that a principal publishes intents to. The broker does not let the principal publish to any
+/// other inbox subject, so the subject authenticates the sender.
 pub fn inbox_subject(workspace: &WorkspaceId, principal: &PrincipalId) -> String {
     format!(
         "{INBOX_ROOT}.{workspace}.{}",
@@ -76,7 +76,7 @@ pub struct InboxRejection {
 impl InboxRejection {
     pub fn new(sequence: u64, raw: &Raw, problem: Problem, refused_at: Timestamp) -> Self {
         let clipped = |text: &String| text.chars().take(STORED_HEADER_CHARS_MAX).collect();
-        let kept = raw.payload.get(..STORED_BYTES_MAX).unwrap_or(&raw.payload);
+        let prefix = raw.payload.get(..STORED_BYTES_MAX).unwrap_or(&raw.payload);
         let headers = raw.headers.iter().take(STORED_HEADERS_MAX);
         Self {
             sequence,
@@ -86,7 +86,7 @@ impl InboxRejection {
             headers: headers
                 .map(|(name, value)| (clipped(name), clipped(value)))
                 .collect(),
-            payload: STANDARD.encode(kept),
+            payload: STANDARD.encode(prefix),
             payload_bytes: raw.payload.len(),
             payload_digest: Digest::of(&raw.payload),
         }

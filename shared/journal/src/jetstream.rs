@@ -1,20 +1,20 @@
 //! The NATS JetStream implementation of the log.
 //!
 //! * `options`, `connect`: broker connection settings and startup errors
-//! * `link`: the connection, with request support in `call`, `headers`, `delivered`, `replies` and `pulse`
+//! * `link`: the connection, supported by `call`, `headers`, `metadata`, `replies` and `suspend`
 //! * `settings`, `versions`: the log's streams and the broker's capabilities
 //! * `journal`: one process's handle to the log
-//! * `append`: stores events individually (`publish`), in a group commit (`group`) or in a `pipeline`; `begun`
-//!   tracks the age of an append, and `gathering` groups appends for other connections
+//! * `append`: stores events individually (`publish`), in a group commit (`group`) or in a `pipeline`;
+//!   `append_start` tracks the age of an append, and `group_client` groups appends for other connections
 //! * `load`, `direct`, `archived`, `objects`: read live and archived histories, and large payloads
-//! * `follow`, `consume`, `pushed`: stream readers and durable consumers
-//! * `archiver`: seals and purges windows of the log; `servers`: server disk usage and versions
+//! * `follow`, `consume`, `push_consumer`: stream readers and durable consumers
+//! * `archiver`: archives and purges old events; `servers`: server disk usage and versions
 //! * `inbox`: messages published for intake; `snapshot`: stream backups in files
-//! * `serve`, `caller`, `outside`, `listeners`: requests between services, callers and workers
-//! * `scheduled_timers`: scheduled timers; `spent`: budget totals
-//! * `time`, `turns`: the broker's clock, and turn-taking between processes
+//! * `serve`, `caller`, `external`, `worker_connections`: requests between services, callers and workers
+//! * `scheduled_timers`: scheduled timers; `legacy_budgets`: budget totals stored by older versions
+//! * `time`: the broker's clock; `turns`: requests that another writer pause its appends
 //! * `presence`: the status of each service according to the broker
-//! * `health`, `missing`: whether the log is usable; `visit`: read-only inspection of a broker
+//! * `health`, `missing_consumers`: whether the log is usable; `inspect`: read-only inspection of a broker
 
 mod append;
 mod append_start;
@@ -192,8 +192,8 @@ impl Aggregates for JetStreamJournal {
         ids: &[Digest],
     ) -> Result<LegacyBudgetTotals, Unavailable> {
         self.read_totals(workspace, ids).await.map_err(|error| {
-            let refused = !error.is_transient();
-            Unavailable::new("read budget totals", error).permanent(refused)
+            let is_permanent = !error.is_transient();
+            Unavailable::new("read budget totals", error).permanent(is_permanent)
         })
     }
 
@@ -241,9 +241,9 @@ impl Streams for JetStreamJournal {
 #[async_trait]
 impl Timers for JetStreamJournal {
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
-        let doing = || format!("schedule timer `{}`", timer.key);
+        let operation = || format!("schedule timer `{}`", timer.key);
         let now = self.time.now(&self.link).await;
-        let now = now.map_err(|error| Unavailable::new(doing(), error))?;
+        let now = now.map_err(|error| Unavailable::new(operation(), error))?;
         let schedule = format!("@at {}", now.plus_ms(timer.after_ms));
         let target = timer.due_subject();
         let mut headers = vec![
@@ -261,8 +261,8 @@ impl Timers for JetStreamJournal {
         match armed.await {
             Ok(()) => Ok(()),
             Err(error) => {
-                let refused = !error.is_transient();
-                Err(Unavailable::new(doing(), error).permanent(refused))
+                let is_permanent = !error.is_transient();
+                Err(Unavailable::new(operation(), error).permanent(is_permanent))
             }
         }
     }
@@ -308,8 +308,8 @@ impl Messaging for JetStreamJournal {
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
         let turns = turns::listen(&self.link).await?;
-        // The broker processes a connection's messages in order. Once it responds to this request, the
-        // subscription is active and no later turn can be missed.
+        // Wait for a round trip, so that no later `Turn` message can be missed. The broker processes a
+        // connection's messages in order, so its response proves that the subscription is active.
         self.live_range(StreamId::Catalogue).await?;
         Ok(turns)
     }

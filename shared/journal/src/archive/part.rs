@@ -1,4 +1,5 @@
-//! Splits the events of a window into parts.
+//! Encodes the archive's *parts*: messages that each contain the events of one aggregate from one window (a fixed
+//! range of stream sequences).
 
 use std::{borrow::Cow, collections::HashMap};
 
@@ -14,9 +15,9 @@ use serde::{Deserialize, Serialize};
 use super::PARTS_ROOT;
 use crate::stored::{Raw, StoredMessage};
 
-/// The current part format: a sequence of events compressed together with LZ4. This halves the data that a broker
-/// reads when restarting after a kill. Stream-level compression would instead make the broker decompress everything
-/// during that restart.
+/// The current archive part format: a list of events compressed together with LZ4. Compression halves the data that
+/// a broker reads when it restarts after a crash. Stream-level compression would instead make the broker decompress
+/// everything during that restart.
 const FORMAT: u32 = 2;
 
 /// The older, uncompressed format. The archive may still contain such parts.
@@ -31,7 +32,8 @@ const EVENTS_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// The size of a part excluding its events.
 const PART_FRAME_BYTES: usize = 32;
 
-/// The token used in place of a workspace ID for strays. It is not a valid workspace ID.
+/// The subject token that replaces the workspace ID for messages that belong to no aggregate. It is not a valid
+/// workspace ID.
 const STRAYS: &str = "_stray";
 
 #[derive(Serialize, Deserialize)]
@@ -55,26 +57,26 @@ struct EncodedEvent<'a> {
 }
 
 impl<'a> From<&'a StoredMessage> for EncodedEvent<'a> {
-    fn from(kept: &'a StoredMessage) -> Self {
+    fn from(message: &'a StoredMessage) -> Self {
         Self {
-            sequence: kept.sequence,
-            stored_at: kept.stored_at.map(Timestamp::as_millis),
-            subject: Cow::Borrowed(&kept.raw.subject),
-            headers: Cow::Borrowed(&kept.raw.headers),
-            payload: kept.raw.payload.clone(),
+            sequence: message.sequence,
+            stored_at: message.stored_at.map(Timestamp::as_millis),
+            subject: Cow::Borrowed(&message.raw.subject),
+            headers: Cow::Borrowed(&message.raw.headers),
+            payload: message.raw.payload.clone(),
         }
     }
 }
 
 impl From<EncodedEvent<'_>> for StoredMessage {
-    fn from(written: EncodedEvent<'_>) -> Self {
+    fn from(encoded: EncodedEvent<'_>) -> Self {
         Self {
-            sequence: written.sequence,
-            stored_at: written.stored_at.map(Timestamp::from_millis),
+            sequence: encoded.sequence,
+            stored_at: encoded.stored_at.map(Timestamp::from_millis),
             raw: Raw {
-                subject: written.subject.into_owned(),
-                headers: written.headers.into_owned(),
-                payload: written.payload,
+                subject: encoded.subject.into_owned(),
+                headers: encoded.headers.into_owned(),
+                payload: encoded.payload,
             },
         }
     }
@@ -126,7 +128,8 @@ pub(crate) fn has_same_events(one: &[u8], other: &[u8]) -> bool {
         || matches!((decode_events(one), decode_events(other)), (Ok(one), Ok(other)) if one == other)
 }
 
-/// A part to be written.
+/// An encoded archive message, ready to be published. `first` and `last` are the log sequences of its first and
+/// last event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Part {
     pub subject: String,
@@ -143,7 +146,7 @@ pub(crate) struct ChainHead {
 }
 
 impl ChainHead {
-    /// Returns the link for an event, or `None` if its subject has no version.
+    /// Returns the version and hash of an event, or `None` if its subject has no version.
     pub fn of(raw: &Raw) -> Option<Self> {
         let (_, version) = parse_event_subject(&raw.subject)?;
         Some(Self {
@@ -152,22 +155,22 @@ impl ChainHead {
         })
     }
 
-    fn is_followed_by(link: Option<&Self>, raw: &Raw, version: u64) -> bool {
+    fn is_followed_by(head: Option<&Self>, raw: &Raw, version: u64) -> bool {
         let prev = raw.header("ce-prevhash");
-        match link {
+        match head {
             None => version == 1 && prev.is_none(),
-            Some(link) => {
-                version == link.version + 1 && prev == Some(link.hash.to_string().as_str())
+            Some(head) => {
+                version == head.version + 1 && prev == Some(head.hash.to_string().as_str())
             }
         }
     }
 }
 
-/// The events of one aggregate in a window, or the strays of the window.
+/// The events of one aggregate in an archive window, or the window's messages that belong to no aggregate.
 #[derive(Debug)]
 pub(crate) struct Group {
     stream: StreamId,
-    /// The common prefix of the aggregate's subjects, or `None` for strays.
+    /// The common prefix of the aggregate's subjects, or `None` if the messages belong to no aggregate.
     prefix: Option<String>,
     events: Vec<StoredMessage>,
 }
@@ -209,8 +212,8 @@ impl Group {
         Some(format!("{}.*", archived_prefix(prefix)))
     }
 
-    /// Splits the events into parts, given the last event archived before the window. Also returns the
-    /// subjects of the events that do not continue the history.
+    /// Splits the events into archive parts. `head` is the aggregate's last event in earlier windows. Also returns
+    /// the subjects of any events that break the version order or the hash chain.
     pub fn parts(&self, mut head: Option<ChainHead>) -> (Vec<Part>, Vec<String>) {
         let Some(prefix) = &self.prefix else {
             let name = |first: &StoredMessage| {
@@ -220,21 +223,21 @@ impl Group {
             let events: Vec<_> = self.events.iter().collect();
             return (split(&events, name), Vec::new());
         };
-        let (mut history, mut aside) = (Vec::new(), Vec::new());
+        let (mut history, mut detached) = (Vec::new(), Vec::new());
         for event in &self.events {
             let version = version_of(event);
             if ChainHead::is_followed_by(head.as_ref(), &event.raw, version) {
                 head = ChainHead::of(&event.raw);
                 history.push(event);
             } else {
-                aside.push(event);
+                detached.push(event);
             }
         }
         let prefix = archived_prefix(prefix);
-        let subjects = aside.iter().map(|event| event.raw.subject.clone());
+        let subjects = detached.iter().map(|event| event.raw.subject.clone());
         let subjects = subjects.collect();
         let mut parts = split(&history, |first| format!("{prefix}.{}", version_of(first)));
-        parts.extend(split(&aside, |first| {
+        parts.extend(split(&detached, |first| {
             format!("{prefix}.{}.{}", version_of(first), first.sequence)
         }));
         (parts, subjects)
@@ -250,24 +253,24 @@ fn encoded_size_max(event: &StoredMessage) -> usize {
 
 /// Splits the events into parts, filling each up to the size limit.
 fn split(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String) -> Vec<Part> {
-    let most: usize = events.iter().copied().map(encoded_size_max).sum();
-    if most + PART_FRAME_BYTES <= PART_BYTES_MAX {
+    let size_max: usize = events.iter().copied().map(encoded_size_max).sum();
+    if size_max + PART_FRAME_BYTES <= PART_BYTES_MAX {
         // Fast path: all events fit in one part.
         return build_part(events, name).into_iter().collect();
     }
     let mut parts = Vec::new();
-    let (mut filling, mut bytes): (Vec<&StoredMessage>, usize) = (Vec::new(), PART_FRAME_BYTES);
+    let (mut batch, mut bytes): (Vec<&StoredMessage>, usize) = (Vec::new(), PART_FRAME_BYTES);
     for &event in events {
-        let more = encode(&EncodedEvent::from(event)).len();
-        if bytes + more > PART_BYTES_MAX {
-            parts.extend(build_part(&filling, &name));
-            filling.clear();
+        let size = encode(&EncodedEvent::from(event)).len();
+        if bytes + size > PART_BYTES_MAX {
+            parts.extend(build_part(&batch, &name));
+            batch.clear();
             bytes = PART_FRAME_BYTES;
         }
-        filling.push(event);
-        bytes += more;
+        batch.push(event);
+        bytes += size;
     }
-    parts.extend(build_part(&filling, &name));
+    parts.extend(build_part(&batch, &name));
     parts
 }
 
@@ -275,7 +278,7 @@ fn build_part(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String
     let (first, last) = (events.first()?, events.last()?);
     let events: Vec<_> = events.iter().copied().map(EncodedEvent::from).collect();
     let events = encode(&events);
-    let written = EncodedPart {
+    let encoded = EncodedPart {
         format: FORMAT,
         length: events.len(),
         events: lz4_flex::block::compress(&events).into(),
@@ -284,7 +287,7 @@ fn build_part(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String
         subject: name(first),
         first: first.sequence,
         last: last.sequence,
-        bytes: encode(&written).into(),
+        bytes: encode(&encoded).into(),
     })
 }
 
@@ -309,8 +312,8 @@ pub(crate) fn parse_event_subject(subject: &str) -> Option<(&str, u64)> {
     let (prefix, text) = (subject.get(..end)?, subject.get(end + 1..version_end)?);
     let version: u64 = text.parse().ok()?;
     // Accept only the canonical representation of a version.
-    let is_its_spelling = version > 0 && version.to_string() == text;
-    is_its_spelling.then_some((prefix, version))
+    let is_canonical = version > 0 && version.to_string() == text;
+    is_canonical.then_some((prefix, version))
 }
 
 fn archived_prefix(prefix: &str) -> String {
@@ -318,13 +321,14 @@ fn archived_prefix(prefix: &str) -> String {
     format!("{PARTS_ROOT}{rest}")
 }
 
-/// The existing parts of an aggregate, identified by the version of their first event.
+/// The archive parts that exist for an aggregate, each identified by the version of its first event.
 #[derive(Debug, Default)]
 pub(crate) struct PartIndex {
     prefix: String,
     /// The parts that form the contiguous history, in order.
     history: Vec<u64>,
-    /// Parts that do not continue the history, with the sequences of their first events.
+    /// The parts whose events break the version order or the hash chain, as the version and sequence of each part's
+    /// first event.
     detached: Vec<(u64, u64)>,
 }
 
@@ -362,15 +366,15 @@ impl PartIndex {
         self.history.is_empty() && self.detached.is_empty()
     }
 
-    /// Returns `true` if any part does not continue the history.
+    /// Returns `true` if any archived event breaks the version order or the hash chain.
     pub fn is_broken(&self) -> bool {
         !self.detached.is_empty()
     }
 
     pub fn all_subjects(&self) -> Vec<String> {
-        let aside = self.detached.iter();
-        let aside = aside.map(|(version, at)| format!("{}.{version}.{at}", self.prefix));
-        self.history().chain(aside).collect()
+        let detached = self.detached.iter();
+        let detached = detached.map(|(version, at)| format!("{}.{version}.{at}", self.prefix));
+        self.history().chain(detached).collect()
     }
 
     pub fn history(&self) -> impl Iterator<Item = String> {
@@ -378,7 +382,7 @@ impl PartIndex {
         versions.map(|version| format!("{}.{version}", self.prefix))
     }
 
-    /// Returns the parts of the history, starting with the one that contains `version`.
+    /// Returns the subjects of the archive parts, starting with the part that contains `version`.
     pub fn history_since(&self, version: u64) -> Vec<String> {
         let later = self.history.iter().filter(|first| **first > version);
         let skipped = (self.history.len() - later.count()).saturating_sub(1);

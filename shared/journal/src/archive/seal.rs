@@ -1,4 +1,5 @@
-//! Seals, which list the parts of a window.
+//! Encodes *seals*. A seal marks a window (a fixed range of stream sequences) as archived, and lists the archive
+//! messages that contain its events.
 
 use bytes::Bytes;
 use contracts::{canonical::Digest, position::StreamId};
@@ -9,8 +10,8 @@ use super::{SEALS_ROOT, Window};
 /// The format version, which allows future changes.
 const FORMAT: u32 = 1;
 
-/// The position of a part and the range of sequences that it covers. The range may also include events of other
-/// aggregates.
+/// The location of one archive part and the range of log sequences that it covers. The range may also include
+/// events of other aggregates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Span {
     pub first: u64,
@@ -96,16 +97,16 @@ impl Seal {
         if format > FORMAT {
             return Err(InvalidSeal::Newer(format));
         }
-        let written: EncodedSeal = rmp_serde::from_slice(bytes)?;
-        let is_it = written.stream == stream.name()
-            && written.first == window.first
-            && written.last == window.last;
-        if !is_it {
+        let encoded: EncodedSeal = rmp_serde::from_slice(bytes)?;
+        let is_match = encoded.stream == stream.name()
+            && encoded.first == window.first
+            && encoded.last == window.last;
+        if !is_match {
             return Err(InvalidSeal::RangeMismatch);
         }
-        let parts = written.parts.into_iter();
+        let parts = encoded.parts.into_iter();
         Ok(Self {
-            events: written.events,
+            events: encoded.events,
             parts: parts
                 .map(|(at, first, last)| Span {
                     first,
@@ -113,7 +114,7 @@ impl Seal {
                     archive_sequence: at,
                 })
                 .collect(),
-            digest: written.digest,
+            digest: encoded.digest,
         })
     }
 }

@@ -54,31 +54,33 @@ impl JetStreamJournal {
         envelopes: &[Envelope],
         until: Option<Instant>,
     ) -> Result<usize, AppendAllError> {
-        let asked = AppendStart::now(&self.link);
-        let mut alone = match self.append_batch(envelopes, asked, until).await {
+        let batch_start = AppendStart::now(&self.link);
+        let mut ungrouped = match self.append_batch(envelopes, batch_start, until).await {
             BatchOutcome::Stored => return Ok(envelopes.len()),
-            BatchOutcome::Unknown(joined) => Some((asked, joined)),
+            BatchOutcome::Unknown(joined) => Some((batch_start, joined)),
             BatchOutcome::NotTried => None,
         };
-        let may_be_stored = alone.is_some();
+        let may_be_stored = ungrouped.is_some();
         let mut stored = 0;
         for envelope in envelopes {
             if stored > 0 && is_past_deadline(until) {
-                // The deadline has passed, so do not append this event. It may already have been stored with the
-                // first one. The caller must be told, or it would attribute the event to another process.
+                // The deadline has passed, so do not append this event. The earlier batch attempt may already have
+                // stored it, though. If so, count it as stored, or the caller would attribute the event to another
+                // process.
                 if may_be_stored && self.is_stored_as_sent(envelope).await {
                     stored += 1;
                     continue;
                 }
                 break;
             }
-            let (begun, joined) = alone.take().unzip();
-            // All events were decided from the state known at the start.
-            let begun = begun.unwrap_or_else(|| AppendStart {
+            let (start, joined) = ungrouped.take().unzip();
+            // Keep the original connection epoch, because all events were decided from the state known in that
+            // epoch.
+            let start = start.unwrap_or_else(|| AppendStart {
                 at: Instant::now(),
-                ..asked
+                ..batch_start
             });
-            match self.append_one(envelope, begun, joined).await {
+            match self.append_one(envelope, start, joined).await {
                 Ok(_) => stored += 1,
                 Err(source) => return Err(AppendAllError { stored, source }),
             }
@@ -90,19 +92,21 @@ impl JetStreamJournal {
     async fn append_batch(
         &self,
         envelopes: &[Envelope],
-        begun: AppendStart,
+        start: AppendStart,
         until: Option<Instant>,
     ) -> BatchOutcome {
         let [first, _, ..] = envelopes else {
             return BatchOutcome::NotTried;
         };
         let subject = &first.subject;
-        let follow = (subject.version..).zip(envelopes).all(|(version, next)| {
+        let are_consecutive = (subject.version..).zip(envelopes).all(|(version, next)| {
             next.subject.version == version && next.subject.aggregate == subject.aggregate
         });
         let is_inline = |it| matches!(claim_check_digest(it), Ok(None));
-        let fit = follow && envelopes.len() <= BATCH_EVENTS_MAX && envelopes.iter().all(is_inline);
-        if !fit || !self.supports_batches() || is_past_deadline(until) {
+        let can_batch = are_consecutive
+            && envelopes.len() <= BATCH_EVENTS_MAX
+            && envelopes.iter().all(is_inline);
+        if !can_batch || !self.supports_batches() || is_past_deadline(until) {
             return BatchOutcome::NotTried;
         }
         let events = || {
@@ -116,15 +120,15 @@ impl JetStreamJournal {
             && let Some(events) = events()
         {
             let stream = self.count.stream_of(&subject.aggregate);
-            let joining = timeout(self.append_deadline, groups.join(stream, events, begun));
+            let joining = timeout(self.append_deadline, groups.join(stream, events, start));
             // After a timeout the outcome is unknown, so each event is checked individually.
             joined = joining.await.unwrap_or(joined);
         }
         if let GroupOutcome::Stored(_) = joined {
             return BatchOutcome::Stored;
         }
-        // Waiting for the group may have taken a long time.
-        let is_late = is_past_deadline(until) || begun.is_stale(&self.link);
+        // Check the deadline again, because waiting for the group commit may have taken a long time.
+        let is_late = is_past_deadline(until) || start.is_stale(&self.link);
         if self.pipelines
             && !is_late
             && let Some(events) = events()
@@ -152,33 +156,39 @@ impl JetStreamJournal {
     async fn append_one(
         &self,
         envelope: &Envelope,
-        begun: AppendStart,
+        start: AppendStart,
         joined: Option<GroupOutcome>,
     ) -> Result<Position, AppendError> {
         let subject = envelope.subject.text();
         if claim_check_digest(envelope)?.is_some() {
-            let kept = self.put(envelope.payload.clone()).await;
-            kept.map_err(|source| AppendError::Payload {
+            let upload = self.put(envelope.payload.clone()).await;
+            upload.map_err(|source| AppendError::Payload {
                 subject: subject.clone(),
                 source,
             })?;
         }
         let stream = self.count.stream_of(&envelope.subject.aggregate);
         let mut last = CallError::Timeout;
-        let trying = async {
+        let attempt = async {
             let joined = match joined {
                 Some(joined) => joined,
-                None => self.append_in_group(envelope, stream, begun).await,
+                None => self.append_in_group(envelope, stream, start).await,
             };
             match joined {
                 GroupOutcome::Stored(sequence) => Ok(Position { stream, sequence }),
-                GroupOutcome::Ungrouped(turn) => {
-                    self.append_with_retries(envelope, &subject, stream, (begun, turn), &mut last)
-                        .await
+                GroupOutcome::Ungrouped(commit_guard) => {
+                    self.append_with_retries(
+                        envelope,
+                        &subject,
+                        stream,
+                        (start, commit_guard),
+                        &mut last,
+                    )
+                    .await
                 }
             }
         };
-        match timeout(self.append_deadline, trying).await {
+        match timeout(self.append_deadline, attempt).await {
             Ok(result) => result,
             Err(_) => Err(AppendError::Unavailable {
                 subject,
@@ -192,16 +202,16 @@ impl JetStreamJournal {
         &self,
         envelope: &Envelope,
         stream: StreamId,
-        begun: AppendStart,
+        start: AppendStart,
     ) -> GroupOutcome {
-        let alone = GroupOutcome::Ungrouped(None);
+        let ungrouped = GroupOutcome::Ungrouped(None);
         let Some(groups) = &self.groups else {
-            return alone;
+            return ungrouped;
         };
         match prepare_event(envelope) {
-            Some(event) => groups.join(stream, vec![event], begun).await,
+            Some(event) => groups.join(stream, vec![event], start).await,
             // The event cannot be sent. The individual append will report the error.
-            None => alone,
+            None => ungrouped,
         }
     }
 
@@ -212,25 +222,25 @@ impl JetStreamJournal {
         envelope: &Envelope,
         subject: &str,
         stream: StreamId,
-        (mut begun, mut turn): (AppendStart, Option<CommitGuard>),
+        (mut start, mut commit_guard): (AppendStart, Option<CommitGuard>),
         last: &mut CallError,
     ) -> Result<Position, AppendError> {
         let guard = concurrency_filter(envelope);
         let headers = conditional_headers(envelope, &guard);
         let at = |sequence| Position { stream, sequence };
-        let mut pause = Backoff::default();
+        let mut backoff = Backoff::default();
         loop {
-            if begun.is_expired() {
+            if start.is_expired() {
                 return Err(AppendError::Unavailable {
                     subject: subject.to_owned(),
                     source: Unavailable::new("append an event", last.clone()),
                 });
             }
             let epoch = self.link.epoch();
-            if begun.epoch != epoch {
-                drop(turn.take());
+            if start.epoch != epoch {
+                drop(commit_guard.take());
                 match self.has_predecessor(envelope, stream).await {
-                    Ok(true) => begun.epoch = epoch,
+                    Ok(true) => start.epoch = epoch,
                     Ok(false) => {
                         return Err(AppendError::Conflict {
                             subject: subject.to_owned(),
@@ -238,13 +248,13 @@ impl JetStreamJournal {
                     }
                     Err(error) => {
                         *last = error;
-                        pause.wait().await;
+                        backoff.wait().await;
                         continue;
                     }
                 }
             }
             let published = publish(&self.link, subject, &headers, envelope.stored_payload()).await;
-            drop(turn.take());
+            drop(commit_guard.take());
             match published {
                 Ok(sequence) => return Ok(at(sequence)),
                 Err(error)
@@ -271,7 +281,7 @@ impl JetStreamJournal {
                     });
                 }
             }
-            pause.wait().await;
+            backoff.wait().await;
         }
     }
 

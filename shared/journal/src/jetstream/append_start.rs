@@ -6,7 +6,7 @@ use super::link::Link;
 
 /// The age after which an append is not retried, even if the process was suspended, because the state that it was
 /// decided from is stale. Longer than [`super::options::APPEND_DEADLINE`] to leave time for storing a payload
-/// first. This age plus the maximum age of a fold is less than five minutes.
+/// first. This age plus the maximum age of a loaded aggregate state is less than five minutes.
 const APPEND_AGE_MAX: Duration = Duration::from_secs(40);
 
 /// When an append was requested, and the connection epoch in which the log was last confirmed.

@@ -31,7 +31,7 @@ use crate::{
     stored::{Entry, Raw, StoredMessage},
 };
 
-/// The number of parts per request, totaling at most 4 MiB.
+/// The number of archive parts to read per request, totaling at most 4 MiB.
 const PARTS_PER_REQUEST: usize = 8;
 
 /// The result of requesting a page from the archive.
@@ -59,7 +59,7 @@ impl JetStreamJournal {
             .map_err(|error| Unavailable::new(format!("check whether `{aggregate}` exists"), error))
     }
 
-    /// Lists the parts of an aggregate, according to the archive's leader.
+    /// Lists the archive parts that contain an aggregate's events, according to the archive's leader.
     async fn list_parts(&self, aggregate: &AggregateId) -> Result<PartIndex, CallError> {
         let filter = PartIndex::filter(aggregate);
         let subjects = self.list_subjects(ARCHIVE, &filter).await?;
@@ -108,12 +108,17 @@ impl JetStreamJournal {
         let mut archived = BTreeMap::new();
         for subjects in names.all_subjects().chunks(PARTS_PER_REQUEST) {
             let parts = self.read_parts(subjects).await?;
-            archived.extend(parts.into_iter().map(|kept| (kept.sequence, kept.raw)));
+            archived.extend(
+                parts
+                    .into_iter()
+                    .map(|stored| (stored.sequence, stored.raw)),
+            );
         }
         Ok(archived)
     }
 
-    /// Reads the events in these parts. The subjects were listed by the leader, so each part must exist.
+    /// Reads the events in the archive parts at `subjects`. The leader listed these subjects, so a missing part is
+    /// an error.
     async fn read_parts(&self, subjects: &[String]) -> Result<Vec<StoredMessage>, CallError> {
         let mut found = BTreeMap::new();
         if let Batch::Messages { messages, .. } = self.newest(ARCHIVE, subjects).await? {
@@ -128,7 +133,8 @@ impl JetStreamJournal {
             let payload = if let Some(payload) = found.remove(subject) {
                 payload
             } else {
-                // The replica is lagging, or omitted this part because the response was full.
+                // Fall back to the leader. The replica is lagging, or omitted this part because the response was
+                // full.
                 let message = with_retries(READ_TIMEOUT, || self.last_message(ARCHIVE, subject));
                 let gone = || CallError::UnexpectedResponse(format!("`{subject}` is missing"));
                 message.await?.ok_or_else(gone)?.1.payload
@@ -168,26 +174,27 @@ impl JetStreamJournal {
             return Ok(ArchivedPage::NotArchived);
         }
         if names.is_broken() {
-            // Only a full load can identify the first point of corruption.
+            // Load the whole history to get the error, because only a full load identifies the first corrupt
+            // version.
             self.load_events(aggregate, crate::history::ReadConsistency::Confirmed)
                 .await?;
         }
-        let due = after.map_or(1, |head| head.version + 1);
+        let next_version = after.map_or(1, |head| head.version + 1);
         let (mut entries, mut bytes) = (Vec::new(), 0);
         let mut before = None;
-        'parts: for subject in names.history_since(due) {
-            for kept in self.read_parts(&[subject]).await.map_err(unavailable)? {
-                let version = version_of(&kept.raw.subject);
-                let sequence = kept.sequence;
-                if version.is_some_and(|version| version < due) {
-                    before = Some((sequence, kept.raw));
+        'parts: for subject in names.history_since(next_version) {
+            for stored in self.read_parts(&[subject]).await.map_err(unavailable)? {
+                let version = version_of(&stored.raw.subject);
+                let sequence = stored.sequence;
+                if version.is_some_and(|version| version < next_version) {
+                    before = Some((sequence, stored.raw));
                     continue;
                 }
                 if entries.len() == PAGE_EVENTS_MAX || bytes >= PAGE_BYTES {
                     break 'parts;
                 }
                 let entry = self
-                    .decode_entry(Position { stream, sequence }, kept.raw)
+                    .decode_entry(Position { stream, sequence }, stored.raw)
                     .await?;
                 bytes += entry.raw.payload.len();
                 entries.push(entry);
@@ -207,7 +214,7 @@ impl JetStreamJournal {
             else {
                 return Ok(ArchivedPage::NotArchived);
             };
-            // There is no later event whose chained hash would reveal a fork.
+            // Compare the hashes directly, because there is no later event whose chained hash would reveal a fork.
             check_head(after, last).map_err(corrupt)?;
             return Ok(ArchivedPage::AtEnd);
         }
@@ -249,8 +256,8 @@ impl JetStreamJournal {
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
         let found = self.read_live(stream, after, max_events).await?;
-        let begins = found.first().map(|found| found.sequence);
-        let is_purged = begins.is_some_and(|first| first > after + 1);
+        let first_sequence = found.first().map(|found| found.sequence);
+        let is_purged = first_sequence.is_some_and(|first| first > after + 1);
         if is_purged && is_archived(stream) {
             return self.read_archived(stream, after, max_events).await;
         }
@@ -264,8 +271,8 @@ impl JetStreamJournal {
         after: u64,
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
-        let mut reading = self.archived_window(stream, after).await?;
-        reading.next(self, max_events).await
+        let mut reader = self.archived_window(stream, after).await?;
+        reader.next(self, max_events).await
     }
 
     /// Opens the archived window that follows a purged sequence.
@@ -279,11 +286,12 @@ impl JetStreamJournal {
             Ok(Some(seal)) => seal,
             Ok(None) => {
                 let (first, last) = (window.first, window.last);
-                let why = format!("sequences {first} to {last} were purged without being sealed");
+                let reason =
+                    format!("sequences {first} to {last} were purged without being sealed");
                 return Err(archive_read_error(
                     stream,
                     after,
-                    CallError::UnexpectedResponse(why),
+                    CallError::UnexpectedResponse(reason),
                 ));
             }
             Err(error) => return Err(archive_read_error(stream, after, error)),
@@ -300,15 +308,15 @@ impl JetStreamJournal {
         })
     }
 
-    /// Reads the seal from any replica, falling back to the leader if the replica does not have it.
+    /// Reads the window's [`Seal`] from any replica, falling back to the leader if the replica does not have it.
     async fn read_seal(&self, stream: StreamId, window: Window) -> Result<Option<Seal>, CallError> {
         let subject = Seal::subject(stream, window);
-        let near = self.newest(ARCHIVE, std::slice::from_ref(&subject)).await?;
-        let near = match near {
+        let replica_result = self.newest(ARCHIVE, std::slice::from_ref(&subject)).await?;
+        let replica_result = match replica_result {
             Batch::Messages { messages, .. } => messages.into_iter().next(),
             Batch::TooMany => None,
         };
-        match near {
+        match replica_result {
             Some(found) => decode_seal(&found.raw.payload, stream, window).map(Some),
             None => self.read_leader_seal(stream, window).await,
         }
@@ -326,7 +334,7 @@ impl JetStreamJournal {
             .transpose()
     }
 
-    /// Reads a part from the leader, by its sequence in the archive.
+    /// Reads one archive part from the leader, by its sequence in the archive stream.
     async fn read_leader_part(&self, at: u64) -> Result<Raw, CallError> {
         let request = json!({ "seq": at });
         let found = with_retries(READ_TIMEOUT, || self.leader_message(ARCHIVE, &request)).await?;
@@ -336,8 +344,8 @@ impl JetStreamJournal {
     }
 }
 
-/// A reader for an archived window, starting at a given sequence. Parts overlap, so events that are read early are
-/// buffered until they are next in order.
+/// A reader for an archived window, starting at a given sequence. The sequence ranges of archive parts overlap, so
+/// events that are read early are buffered until they are next in order.
 pub(super) struct ArchivedWindow {
     stream: StreamId,
     last: u64,
@@ -363,14 +371,15 @@ impl ArchivedWindow {
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
         let (stream, after) = (self.stream, self.cursor);
-        let kept = self.next_messages(journal, max_events.max(1)).await;
-        let kept = kept.map_err(|error| archive_read_error(stream, after, error))?;
-        let Some(last) = kept.last() else {
-            let why = CallError::UnexpectedResponse(format!("the window ends at sequence {after}"));
-            return Err(archive_read_error(stream, after, why));
+        let stored = self.next_messages(journal, max_events.max(1)).await;
+        let stored = stored.map_err(|error| archive_read_error(stream, after, error))?;
+        let Some(last) = stored.last() else {
+            let reason =
+                CallError::UnexpectedResponse(format!("the window ends at sequence {after}"));
+            return Err(archive_read_error(stream, after, reason));
         };
         self.cursor = last.sequence;
-        journal.decode_batch(stream, kept).await
+        journal.decode_batch(stream, stored).await
     }
 
     async fn next_messages(
@@ -378,24 +387,24 @@ impl ArchivedWindow {
         journal: &JetStreamJournal,
         max_events: usize,
     ) -> Result<Vec<StoredMessage>, CallError> {
-        let (mut kept, mut bytes) = (Vec::new(), 0);
+        let (mut stored, mut bytes) = (Vec::new(), 0);
         loop {
-            // All events before the start of the next part are already buffered.
-            let there_up_to = self.spans.front().map_or(u64::MAX, |span| span.first);
-            while kept.len() < max_events
+            // Only events before the first sequence of the next unread part can be returned in order.
+            let buffered_until = self.spans.front().map_or(u64::MAX, |span| span.first);
+            while stored.len() < max_events
                 && bytes < READ_BYTES_MAX
                 && let Some(next) = self.buffered.first_entry()
-                && *next.key() < there_up_to
+                && *next.key() < buffered_until
             {
                 let next = next.remove();
                 bytes += next.raw.bytes();
-                kept.push(next);
+                stored.push(next);
             }
-            if kept.len() >= max_events || bytes >= READ_BYTES_MAX {
-                return Ok(kept);
+            if stored.len() >= max_events || bytes >= READ_BYTES_MAX {
+                return Ok(stored);
             }
             let Some(span) = self.spans.front().copied() else {
-                return Ok(kept);
+                return Ok(stored);
             };
             let events = decode_part(&self.parts.fetch(journal, span).await?)?;
             self.spans.pop_front();
@@ -407,12 +416,12 @@ impl ArchivedWindow {
 }
 
 fn archive_read_error(stream: StreamId, after: u64, error: CallError) -> Unavailable {
-    let refused = !error.is_transient();
-    let doing = format!(
+    let is_permanent = !error.is_transient();
+    let operation = format!(
         "read the archive of `{}` after sequence {after}",
         stream.name()
     );
-    Unavailable::new(doing, error).permanent(refused)
+    Unavailable::new(operation, error).permanent(is_permanent)
 }
 
 /// Fetches the stored parts of a window. Parts are usually adjacent, so one request returns several. Any replica
@@ -447,11 +456,11 @@ impl PartFetcher {
             "batch": self.wanted.len().clamp(1, BATCH_MAX),
             "max_bytes": READ_BYTES_MAX / 2,
         });
-        let answer = with_retries(READ_TIMEOUT, || {
+        let response = with_retries(READ_TIMEOUT, || {
             journal.direct_get(ARCHIVE, request.clone())
         })
         .await?;
-        if let Batch::Messages { messages, .. } = answer {
+        if let Batch::Messages { messages, .. } = response {
             let wanted = messages
                 .into_iter()
                 .filter(|it| self.wanted.remove(&it.sequence));
