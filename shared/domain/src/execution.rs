@@ -6,9 +6,10 @@
 //! * [`running`], [`steps`], [`attempt_outcome`]: the executor's decisions
 //! * `rollback`: rollback of a failed or cancelled run
 //! * [`waits`]: the timers that a state waits for
-//! * `state`, `step`: the states of an execution and its steps; `reading`: queries on a state
+//! * `state`, `step`: the states of an execution and its steps; `queries`: queries on a state
 //! * `fold`: the events that are legal in each state
-//! * `effective`: a step's current inputs, amount, identity and authors; `influence`: who changed them
+//! * `effective`: a step's current inputs, amount, idempotency key and authors
+//! * `influence`: who changed a step's inputs or output after submission
 //! * `held`: steps blocked by holds
 //! * `reservation`: a step's budget reservations
 //! * `context`: the executor's inputs other than the state

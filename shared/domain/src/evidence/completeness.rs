@@ -1,8 +1,8 @@
 //! Defines which events make up the evidence of an execution. The exporter and the auditor who checks completeness
 //! use the same rule.
 //!
-//! No proof can show that nothing was omitted. However, a checkpoint signed for a set of evidence asserts that the
-//! set is complete, and anyone with the full log can verify that assertion.
+//! A Merkle proof cannot show that no event was omitted. Instead, the checkpoint signed for the evidence asserts
+//! that the set of events is complete, and anyone with the full log can verify that assertion.
 
 use contracts::{
     canonical::Digest,
@@ -64,15 +64,16 @@ impl EvidencePart {
         let owner = aggregate.workspace();
         match aggregate.kind() {
             AggregateKind::Execution | AggregateKind::Incident => {
-                let is_its = owner == workspace && aggregate.execution_id() == Some(execution);
-                is_its.then_some(Self::Execution)
+                let is_same_execution =
+                    owner == workspace && aggregate.execution_id() == Some(execution);
+                is_same_execution.then_some(Self::Execution)
             }
             // No decision depends on notification rules.
             AggregateKind::Policy if aggregate.is_notices() => None,
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Hold => {
                 (owner == workspace || owner.is_global()).then_some(Self::Catalogue)
             }
-            // These events reference other executions.
+            // Exclude budget and schedule events, because they reference other executions.
             AggregateKind::Budget | AggregateKind::Schedule => None,
         }
     }
@@ -86,10 +87,10 @@ impl CatalogueBound {
         }
     }
 
-    /// Extends the bound to cover the decision behind another event of the execution.
+    /// Extends the bound to include the catalog events that `event`, an event of the execution, may depend on.
     pub fn add(&mut self, event: &RecordedEvent) {
-        let named = event.event.catalogue_position().unwrap_or(0);
-        self.sequence = self.sequence.max(named);
+        let position = event.event.catalogue_position().unwrap_or(0);
+        self.sequence = self.sequence.max(position);
         self.until = self.until.max(event.time().plus_ms(CLOCK_SKEW_MS_MAX));
     }
 

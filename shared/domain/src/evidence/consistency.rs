@@ -15,7 +15,7 @@ pub type Proofs = BTreeMap<String, Vec<Digest>>;
 /// The reason why a later checkpoint is not consistent with an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Inconsistency {
-    /// Both checkpoints are signed, but they cannot both be correct.
+    /// Both checkpoints are validly signed but contradict each other, which proves that the log was altered.
     Contradicts(Contradiction),
     /// The stream may be a valid extension, but there is no valid proof of it.
     Unproved(StreamId),

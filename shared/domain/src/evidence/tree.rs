@@ -7,7 +7,8 @@ use std::ops::Range;
 
 use contracts::canonical::Digest;
 
-/// A complete subtree with `2^height` leaves, the `number`th of that size from the left.
+/// A complete subtree with `2^height` leaves. `number` is its zero-based position, from the left, among the
+/// subtrees of that height.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Node {
     pub height: u32,
@@ -29,9 +30,9 @@ pub fn parent(left: &Digest, right: &Digest) -> Digest {
 
 /// Combines the hashes of adjacent complete subtrees, in the order of [`nodes`].
 pub fn combine_subtrees(nodes: &[Digest]) -> Digest {
-    let over = nodes.iter().rev().copied();
-    let over = over.reduce(|right, left| parent(&left, &right));
-    over.unwrap_or_else(|| Digest::of(&[]))
+    let combined = nodes.iter().rev().copied();
+    let combined = combined.reduce(|right, left| parent(&left, &right));
+    combined.unwrap_or_else(|| Digest::of(&[]))
 }
 
 /// Computes the hash of a complete subtree from the hashes of all its nodes at one height.
@@ -55,8 +56,8 @@ pub fn nodes(range: Range<u64>) -> Vec<Node> {
     let Range { mut start, end } = range;
     let mut nodes = Vec::new();
     while start < end {
-        let fits = (end - start).ilog2();
-        let height = fits.min(start.trailing_zeros());
+        let max_height = (end - start).ilog2();
+        let height = max_height.min(start.trailing_zeros());
         nodes.push(Node {
             height,
             number: start >> height,
@@ -69,46 +70,46 @@ pub fn nodes(range: Range<u64>) -> Vec<Node> {
 /// Returns the ranges of an inclusion proof: the siblings along the path from a leaf to the root of a tree with
 /// `size` leaves.
 pub fn inclusion_ranges(index: u64, size: u64) -> Vec<Range<u64>> {
-    let mut beside = Vec::new();
+    let mut ranges = Vec::new();
     let (mut start, mut end) = (0, size);
     while end - start > 1 && (start..end).contains(&index) {
         let middle = start + split(end - start);
         if index < middle {
-            beside.push(middle..end);
+            ranges.push(middle..end);
             end = middle;
         } else {
-            beside.push(start..middle);
+            ranges.push(start..middle);
             start = middle;
         }
     }
-    beside.reverse();
-    beside
+    ranges.reverse();
+    ranges
 }
 
 /// Returns the ranges of a consistency proof, which leads from the root over `old` leaves to the
 /// root over `new` leaves.
 pub fn consistency_ranges(old: u64, new: u64) -> Vec<Range<u64>> {
-    let mut beside = Vec::new();
+    let mut ranges = Vec::new();
     if old == 0 || old >= new {
-        return beside;
+        return ranges;
     }
     let (mut start, mut end) = (0, new);
     while end != old {
         let middle = start + split(end - start);
         if old <= middle {
-            beside.push(middle..end);
+            ranges.push(middle..end);
             end = middle;
         } else {
-            beside.push(start..middle);
+            ranges.push(start..middle);
             start = middle;
         }
     }
     // If `start` is 0, the range is the whole old tree, whose root the verifier already has.
     if start > 0 {
-        beside.push(start..end);
+        ranges.push(start..end);
     }
-    beside.reverse();
-    beside
+    ranges.reverse();
+    ranges
 }
 
 /// Returns the number of leaves in the left subtree: the largest power of two below `leaves`.
@@ -124,12 +125,12 @@ pub fn verify_inclusion(
     event: &Digest,
     proof: &[Digest],
 ) -> bool {
-    let beside = inclusion_ranges(index, size);
-    if index >= size || beside.len() != proof.len() {
+    let ranges = inclusion_ranges(index, size);
+    if index >= size || ranges.len() != proof.len() {
         return false;
     }
-    let way = beside.iter().zip(proof);
-    let found = way.fold(leaf(event.bytes()), |hash, (range, other)| {
+    let path = ranges.iter().zip(proof);
+    let found = path.fold(leaf(event.bytes()), |hash, (range, other)| {
         if range.start > index {
             parent(&hash, other)
         } else {
@@ -148,22 +149,22 @@ pub fn verify_consistency(old: (u64, &Digest), new: (u64, &Digest), proof: &[Dig
     if old == 0 {
         return *old_root == Digest::of(&[]) && proof.is_empty();
     }
-    let beside = consistency_ranges(old, new);
-    if old > new || beside.len() != proof.len() {
+    let ranges = consistency_ranges(old, new);
+    if old > new || ranges.len() != proof.len() {
         return false;
     }
-    let mut way = beside.iter().zip(proof);
+    let mut path = ranges.iter().zip(proof);
     // Start from the old root, unless the proof starts with a subtree of the old tree.
-    let begins_whole = beside.first().is_none_or(|first| first.start >= old);
-    let first = if begins_whole {
+    let starts_at_old_root = ranges.first().is_none_or(|first| first.start >= old);
+    let first = if starts_at_old_root {
         Some(old_root)
     } else {
-        way.next().map(|(_, hash)| hash)
+        path.next().map(|(_, hash)| hash)
     };
     let Some(&first) = first else {
         return false;
     };
-    let found = way.fold((first, first), |(in_old, in_new), (range, other)| {
+    let found = path.fold((first, first), |(in_old, in_new), (range, other)| {
         if range.start >= old {
             (in_old, parent(&in_new, other))
         } else {
@@ -177,7 +178,7 @@ pub fn verify_consistency(old: (u64, &Digest), new: (u64, &Digest), proof: &[Dig
 #[derive(Debug, Clone, Default)]
 pub struct IncrementalTree {
     size: u64,
-    /// The hashes of [`nodes`] over all leaves.
+    /// The hashes of the complete subtrees that cover all leaves, in the order of [`nodes`].
     nodes: Vec<Digest>,
 }
 

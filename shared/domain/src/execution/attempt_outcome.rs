@@ -98,11 +98,12 @@ impl Outcome {
             ))
         };
         let values = || std::iter::once(&output).chain(&native);
-        let most = rules.sizes().step_memory;
-        if values().map(binding::memory_size).sum::<usize>() > most {
-            return invalid(format!("the output uses more than {most} bytes of memory"));
+        let limit = rules.sizes().step_memory;
+        if values().map(binding::memory_size).sum::<usize>() > limit {
+            return invalid(format!("the output uses more than {limit} bytes of memory"));
         }
-        // Short numbers take more space in an event than in JSON.
+        // Check the size again, because short numbers take more space in a stored event than in the worker's JSON
+        // response.
         let bytes = values().map(binding::json_size).sum();
         if bytes > RESULT_BYTES_MAX {
             return Self::Failed(Failure::result_too_large(bytes));
@@ -110,24 +111,26 @@ impl Outcome {
         let Some(action) = skill.and_then(|skill| skill.metadata.actions.get(&step.action)) else {
             return invalid("the action is unknown".to_owned());
         };
-        let keeps = keep_invalid_output && rules.keep_invalid_outputs();
+        let keep_output = keep_invalid_output && rules.keep_invalid_outputs();
         let deviation = |path: &str, message: &str| Finding {
             path: truncate_message(path),
             code: OUTPUT_INVALID.to_owned(),
             message: truncate_message(message),
         };
         let deviations = match schema::validate_instance(&action.output, &output) {
-            Ok(faults) if keeps || faults.is_empty() => (faults.iter())
-                .map(|fault| deviation(&fault.path, &fault.message))
+            Ok(violations) if keep_output || violations.is_empty() => (violations.iter())
+                .map(|violation| deviation(&violation.path, &violation.message))
                 .collect(),
-            Ok(faults) => {
-                let said: Vec<String> = faults
+            Ok(violations) => {
+                let messages: Vec<String> = violations
                     .iter()
-                    .map(|fault| format!("{} {}", fault.path, fault.message))
+                    .map(|violation| format!("{} {}", violation.path, violation.message))
                     .collect();
-                return invalid(said.join("; "));
+                return invalid(messages.join("; "));
             }
-            Err(error) if keeps => vec![deviation("", &format!("cannot be validated: {error}"))],
+            Err(error) if keep_output => {
+                vec![deviation("", &format!("cannot be validated: {error}"))]
+            }
             Err(error) => return invalid(error.to_string()),
         };
         Self::Completed(Success {
@@ -137,7 +140,7 @@ impl Outcome {
         })
     }
 
-    /// Converts an external report into an outcome.
+    /// Converts an asynchronously reported result (`StepReported`) into an outcome.
     pub(super) fn of_report(
         rules: Rules,
         report: &StepReported,
@@ -167,8 +170,8 @@ impl Outcome {
     }
 }
 
-/// Returns the error code to record for a worker's failure. `FACTS_CHANGED` is reserved, because it implies that
-/// nothing was sent.
+/// Returns the error code to record for a worker's failure. A worker cannot use `FACTS_CHANGED`, because that code
+/// means that the step was never sent, so it is replaced with `FAILED`.
 pub fn worker_error_code(code: &str) -> &str {
     if code == FACTS_CHANGED {
         "FAILED"
@@ -197,7 +200,7 @@ pub struct Failure {
     pub outcome: EffectOutcome,
     /// Whether the call failed to reach a worker or its tool.
     pub unsent: bool,
-    /// The worker's request to wait until its tool is available.
+    /// Set if the worker reported that its tool is unavailable and that the step should wait for it.
     pub unavailable: Option<Unavailable>,
     /// The tool's error in its own protocol.
     pub native: Option<Value>,
@@ -262,7 +265,8 @@ impl Failure {
     }
 }
 
-/// The reason why a result is discarded: it arrived too late, or matches no attempt. Such results are only counted.
+/// The reason why a result is discarded: it arrived too late, or matches no attempt. Discarded results are counted
+/// but not stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DiscardReason {
     #[error("the step was never started")]
@@ -275,9 +279,9 @@ pub enum DiscardReason {
     Reported,
 }
 
-/// Returns the event for the outcome of attempt `number` of `step`. The first result stored for a step's key wins.
-/// A success is accepted for any attempt, even after the run has finished if the outcome was unknown. A failure is
-/// accepted only for the current attempt.
+/// Returns the event for the outcome of attempt `number` of `step`. The first result stored for a step's
+/// idempotency key wins. A success is accepted for any attempt. If the attempt's outcome was unknown, a success is
+/// accepted even after the run has finished. A failure is accepted only for the current attempt.
 pub fn finish_attempt(
     state: &Execution,
     step: &StepId,
@@ -315,7 +319,7 @@ pub fn finish_attempt(
     if matches!(current.state, StepState::Failed { .. })
         && !current.unknown_outcomes.contains_key(&number)
     {
-        // The worker has reported that the effect did not happen.
+        // This attempt is already known to have had no effect, so discard the late result.
         return Err(DiscardReason::AlreadyFinished);
     }
     finish_step_attempt(known, run, plan_step, current, number, outcome, now)
@@ -342,8 +346,8 @@ pub(super) fn finish_step_attempt(
         | (StepState::Failed { .. }, Outcome::Failed(_) | Outcome::Accepted { .. }) => {
             Err(DiscardReason::AlreadyFinished)
         }
-        // A late success makes a waiting step's next attempt unnecessary. For a failed step, it resolves the
-        // unknown outcome.
+        // If the step is waiting for a retry, a late success makes the retry unnecessary. If the step has failed,
+        // the success resolves its unknown outcome.
         (
             StepState::Started(_)
             | StepState::Accepted { .. }
@@ -435,12 +439,12 @@ pub(super) fn failed(
     failure: &Failure,
     now: Timestamp,
 ) -> Event {
-    let look = next_poll_at(known, step, state, failure.unavailable, now);
+    let poll_at = next_poll_at(known, step, state, failure.unavailable, now);
     // Once the wait for a tool has expired, the failure counts like any other.
-    let awaits_tool = failure.unsent && failure.unavailable.is_some() && look.is_some();
+    let awaits_tool = failure.unsent && failure.unavailable.is_some() && poll_at.is_some();
     let awaits_worker = failure.unsent && failure.unavailable.is_none();
     let unsent = (awaits_tool || awaits_worker) && known.rules.wait_for_workers();
-    // Once the history is full, each compensation step gets only one attempt.
+    // Once the execution has reached its event limit, each compensation step gets only one attempt.
     let is_full = step.undoes.is_some() && known.head.version >= known.rules.events_max();
     let next_attempt_at =
         if !known.may_progress(state) || !(failure.retryable || awaits_tool) || is_full {
@@ -451,7 +455,7 @@ pub(super) fn failed(
             // Another attempt requires operator confirmation.
             None
         } else if unsent {
-            look
+            poll_at
         } else {
             let tries = state.tries_after(&failure.code, false);
             (tries < step.retry.max_attempts).then(|| {
@@ -501,19 +505,21 @@ fn next_poll_at(
     now: Timestamp,
 ) -> Option<Timestamp> {
     let longest = step.timeout_ms.max(WORKER_WAIT_MS);
-    let most = tool.map_or(longest, |it| {
+    let limit = tool.map_or(longest, |it| {
         it.wait_ms.unwrap_or(step.timeout_ms).min(longest)
     });
     let pause = tool.and_then(|it| it.retry_after_ms).unwrap_or(0);
-    let awaited = now.since_ms(state.awaits_worker_since.unwrap_or(now));
-    let left = most.checked_sub(awaited).filter(|left| *left > pause)?;
-    let interval = (awaited / 4).clamp(POLL_MS_MIN, POLL_MS_MAX.max(most / POLLS_MAX));
+    let waited = now.since_ms(state.awaits_worker_since.unwrap_or(now));
+    let remaining = limit
+        .checked_sub(waited)
+        .filter(|remaining| *remaining > pause)?;
+    let interval = (waited / 4).clamp(POLL_MS_MIN, POLL_MS_MAX.max(limit / POLLS_MAX));
     let key = idempotency_key(known.id, &step.id, 0);
-    Some(now.plus_ms(jittered(interval, state.attempts, &key).clamp(pause, left)))
+    Some(now.plus_ms(jittered(interval, state.attempts, &key).clamp(pause, remaining)))
 }
 
-/// Returns the delay before the next try: exponential backoff up to the cap, with jitter in the upper half. The
-/// jitter is derived from the step's key, so the decision is deterministic.
+/// Returns the delay before the next attempt: exponential backoff up to the cap, reduced by up to half as jitter.
+/// The jitter is derived from the step's idempotency key, so the decision is deterministic.
 fn backoff_ms(retry: &RetryPolicy, tries: u32, key: &Digest) -> u64 {
     let doubled = retry.backoff_ms.saturating_mul(
         1_u64
@@ -524,8 +530,8 @@ fn backoff_ms(retry: &RetryPolicy, tries: u32, key: &Digest) -> u64 {
 }
 
 fn jittered(full: u64, number: u32, key: &Digest) -> u64 {
-    let drawn = Digest::of_parts([key.bytes().as_slice(), &number.to_be_bytes()]);
-    let [a, b, c, d, ..] = *drawn.bytes();
+    let hash = Digest::of_parts([key.bytes().as_slice(), &number.to_be_bytes()]);
+    let [a, b, c, d, ..] = *hash.bytes();
     let half = full / 2;
     half + u64::from(u32::from_be_bytes([a, b, c, d])) % (full - half + 1)
 }

@@ -20,14 +20,14 @@ pub struct Context<'a> {
     pub now: Timestamp,
     /// The process making the decision.
     pub owner: Incarnation,
-    /// Triggers that were just delivered to this process. It takes over attempts that another process abandoned
-    /// under one of them.
+    /// The IDs of the events whose messages the broker just delivered to this process. If another process started
+    /// an attempt in response to one of these events, it has abandoned the attempt, and this process takes over.
     pub fresh_triggers: &'a BTreeSet<EventId>,
-    /// Returns whether this process is running the given attempt of a step. If an error made it lose track of its
-    /// own attempt, that attempt also counts as abandoned.
+    /// Returns whether this process is running the given attempt of a step. An attempt that this process started
+    /// but lost track of after an error counts as abandoned.
     pub in_flight: &'a dyn Fn(&StepId, u32) -> bool,
     /// Returns whether the timer for another process's attempt of a step ([`super::waits::remote_attempts`]) has
-    /// fired. A live owner would have finished the attempt by then.
+    /// fired. If so, that process is presumed dead, because it would otherwise have finished the attempt.
     pub overdue: &'a dyn Fn(&StepId, u32) -> bool,
     pub catalogue: &'a Catalogue,
     /// Returns the hash of the completion token for an attempt of a step.

@@ -1,6 +1,6 @@
 //! A step as it would run now, after all corrections, resolutions and retries.
 //!
-//! This is the only place that resolves inputs and determines their authors, so policy, budgets, compensation,
+//! This is the only module that resolves inputs and determines their authors, so policy, budgets, compensation,
 //! votes, the read model and notifications always see the same step.
 
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ use super::{
 pub struct EffectiveStep<'a> {
     known: &'a ExecutionState,
     pub planned: &'a PlanStep,
-    /// `None` before the first run.
+    /// The step's runtime state, or `None` before the first run.
     pub state: Option<&'a Step>,
 }
 
@@ -68,37 +68,40 @@ impl<'a> EffectiveStep<'a> {
         if let Some(corrected) = self.state.and_then(|it| it.corrected.as_ref()) {
             return Ok(corrected.inputs.clone());
         }
-        // During a rollback, a step without an output will never have one.
+        // During a rollback, a step without an output will never produce one. Treat it as skipped, so that a
+        // compensation step's references to it use their defaults.
         let is_rolling_back = self.known.stop.is_some() || self.known.is_finished();
         let absent =
             (self.planned.undoes.is_some() && is_rolling_back).then_some(StepResult::Skipped);
-        let reversed = absent.and(self.planned.undoes.as_ref());
-        let reversed = reversed.and_then(|id| self.known.steps()?.get(id));
+        let compensated = absent.and(self.planned.undoes.as_ref());
+        let compensated = compensated.and_then(|id| self.known.steps()?.get(id));
         let reopened =
-            reversed.filter(|it| it.output().is_none() && it.unknown_outcomes.is_empty());
+            compensated.filter(|it| it.output().is_none() && it.unknown_outcomes.is_empty());
         let earlier = reopened.and_then(|it| it.earlier_outputs.as_deref());
-        let given = |id: &StepId| match earlier {
+        let result_of = |id: &StepId| match earlier {
             Some(outputs) => outputs.get(id).map(|it| StepResult::Output(it)).or(absent),
             None => self.known.steps()?.get(id)?.result().or(absent),
         };
-        resolution::resolve_with_rules(rules, &self.planned.with, given)
+        resolution::resolve_with_rules(rules, &self.planned.with, result_of)
     }
 
-    /// Returns the facts of the verdict on the current inputs, or `None` if policy has not evaluated them yet.
+    /// Returns the policy facts for the step's current inputs, or `None` if policy has not evaluated those inputs
+    /// yet.
     pub fn facts(self) -> Option<&'a StepFacts> {
         let is_as_planned =
             !self.planned.has_bindings() && self.state.is_none_or(|it| it.corrected.is_none());
-        let Some(judgement) = self.state.and_then(|it| it.evaluation.as_ref()) else {
+        let Some(evaluation) = self.state.and_then(|it| it.evaluation.as_ref()) else {
             return self.planned_facts().filter(|_| is_as_planned);
         };
         let is_current = is_as_planned
             || self.state.is_some_and(|it| it.output().is_some())
             || (self.inputs())
-                .is_ok_and(|inputs| is_digest_of(&judgement.event.inputs_digest, &inputs));
-        is_current.then_some(&judgement.event.facts)
+                .is_ok_and(|inputs| is_digest_of(&evaluation.event.inputs_digest, &inputs));
+        is_current.then_some(&evaluation.event.facts)
     }
 
-    /// Returns the step's facts from the plan's verdict. Facts that depend only on the action never change.
+    /// Returns the step's policy facts from the plan's verdict. They may be stale, except for facts that depend
+    /// only on the action, such as the effect.
     pub fn planned_facts(self) -> Option<&'a StepFacts> {
         self.known
             .evaluated_plan()?
@@ -113,13 +116,13 @@ impl<'a> EffectiveStep<'a> {
         self.facts()?.amount.as_ref()
     }
 
-    /// Returns the idempotency key of the current effect.
+    /// Returns the step's current idempotency key. The key changes each time the step is reopened.
     pub fn idempotency_key(self) -> Digest {
         let generation = self.state.map_or(0, |it| it.generation);
         idempotency_key(self.known.id, &self.planned.id, generation)
     }
 
-    /// Returns the budget reservation for the current effect.
+    /// Builds the step's next budget reservation, for the amount in `share`.
     pub fn reservation(self, share: Tally) -> Reservation {
         Reservation {
             execution_id: self.known.id,
@@ -140,12 +143,13 @@ impl<'a> EffectiveStep<'a> {
         self.state.map_or(&[], |it| &it.earlier_effects)
     }
 
-    /// Returns the completed effects, followed by the first attempt with an unknown outcome.
+    /// Returns the step's earlier effects: those that completed, followed by the first attempt with an unknown
+    /// outcome, if any.
     pub fn earlier_effects(self) -> Vec<EarlierEffect> {
-        let doubt = self
+        let unknown_outcome = self
             .state
             .and_then(|it| it.unknown_outcomes.values().next());
-        let unknown = doubt.map(|it| self.effect(AlikeStatus::MayHaveBeenDone, it.since));
+        let unknown = unknown_outcome.map(|it| self.effect(AlikeStatus::MayHaveBeenDone, it.since));
         self.completed_effects()
             .iter()
             .cloned()
@@ -179,9 +183,9 @@ impl<'a> EffectiveStep<'a> {
         sources(self.planned)
     }
 
-    /// Returns every change that influenced the inputs after submission, oldest first: the step's own corrections,
-    /// and the corrections and supplied outputs of all upstream steps. A later correction does not supersede any of
-    /// them, because it may keep their values.
+    /// Returns every manual change that may have affected the inputs after submission, oldest first: the step's own
+    /// corrections, and the corrections and operator-supplied outputs of all upstream steps. Changes followed by a
+    /// later correction are included, because that correction may keep their values.
     pub fn influences(self) -> Vec<&'a Influence> {
         let steps = self.known.steps();
         let Some(steps) = steps.filter(|it| it.values().any(|step| !step.influences.is_empty()))
@@ -205,8 +209,9 @@ impl<'a> EffectiveStep<'a> {
         own.map(AsRef::as_ref).filter(|it| it.is_correction())
     }
 
-    /// Returns everyone besides the requester who authored the inputs and therefore cannot approve the step. Below
-    /// high risk, a policy may exempt those who corrected the step itself.
+    /// Returns everyone besides the requester who authored the inputs and therefore cannot approve the step. If the
+    /// step's risk is below high, the policy's `edit_and_approve` setting exempts the users who corrected this step
+    /// itself.
     pub fn authors(self) -> Vec<&'a Actor> {
         let block = self.state.and_then(|it| it.block.as_ref());
         let may_edit =
@@ -225,7 +230,7 @@ impl<'a> EffectiveStep<'a> {
         others.cloned().collect()
     }
 
-    /// Returns whether these rules treat `actor` like the requester because they authored the inputs.
+    /// Returns whether `actor` authored the inputs and, under these rules, is therefore treated like the requester.
     pub(super) fn is_author(self, actor: &Actor, rules: Rules) -> bool {
         rules.separate_authors()
             && self

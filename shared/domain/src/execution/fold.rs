@@ -96,8 +96,8 @@ fn apply_next(mut known: Box<ExecutionState>, recorded: &RecordedEvent) -> Execu
     match apply(&mut known, recorded) {
         Ok(()) => {
             known.head = recorded.head();
-            let named = recorded.event.catalogue_position().unwrap_or(0);
-            known.catalogue = known.catalogue.max(named);
+            let position = recorded.event.catalogue_position().unwrap_or(0);
+            known.catalogue = known.catalogue.max(position);
             Execution::Valid(known)
         }
         Err(reason) => corrupt(recorded, reason),
@@ -119,7 +119,8 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
                 .to_owned(),
         );
     }
-    // A resolution alone does not invalidate a collected result, but any other later event does.
+    // A new event may change the result, so the caller must collect it again. `CallerReported` and `StepResolved`
+    // leave the result unchanged.
     let keeps_result = matches!(
         recorded.event.name(),
         EventName::CallerReported | EventName::StepResolved
@@ -192,8 +193,8 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
     }
 }
 
-/// Returns whether an event is legal after an execution has finished. Reports and resolutions are still recorded
-/// then, but they only update what is known about their step.
+/// Returns whether an event is legal after an execution has finished. Late reports and resolutions are recorded,
+/// but they only update their step and do not restart the execution.
 const fn is_legal_after_finish(name: EventName) -> bool {
     matches!(
         name,
@@ -319,7 +320,7 @@ fn completed(known: &mut ExecutionState, event: &ExecutionCompleted) -> FoldResu
         return illegal_in_status(known);
     }
     let outcome = event.outcome.unwrap_or(CompletionOutcome::Succeeded);
-    let (mode, judged, steps) = match (&known.stage, outcome) {
+    let (mode, evaluated, steps) = match (&known.stage, outcome) {
         (Stage::Verified(verified), CompletionOutcome::Observed) => {
             let observed = verified.mode(&known.intent) == Some(Mode::Observe)
                 && verified.evaluated.verdict.verdict != Verdict::Blocked
@@ -344,14 +345,14 @@ fn completed(known: &mut ExecutionState, event: &ExecutionCompleted) -> FoldResu
         run_id: event.run_id,
         mode,
         outcome,
-        judged,
+        judged: evaluated,
         steps,
     };
     Ok(())
 }
 
 fn failed(known: &mut ExecutionState, event: &ExecutionFailed) -> FoldResult {
-    let (mut run, run_id, never_begun) = match &known.stage {
+    let (mut run, run_id, never_started) = match &known.stage {
         Stage::Running(run) if run.in_flight() => {
             return Err("a step is still running".to_owned());
         }
@@ -361,8 +362,8 @@ fn failed(known: &mut ExecutionState, event: &ExecutionFailed) -> FoldResult {
         Stage::Running(run) => (Some(run.clone()), Some(run.id(known.id)), None),
         // If a retry never started, the failed run remains the last run and can be retried again.
         Stage::Verified(verified) => {
-            let to_come = verified.retried.as_ref().map(|retried| retried.number);
-            (verified.last_run(), None, to_come)
+            let next_run = verified.retried.as_ref().map(|retried| retried.number);
+            (verified.last_run(), None, next_run)
         }
         Stage::Received
         | Stage::AwaitingDraft { .. }
@@ -401,7 +402,7 @@ fn failed(known: &mut ExecutionState, event: &ExecutionFailed) -> FoldResult {
     known.stage = Stage::Failed {
         stop,
         run,
-        never_begun,
+        never_begun: never_started,
         compiled: known.compiled().cloned(),
         judged: known.evaluated_plan().cloned(),
     };

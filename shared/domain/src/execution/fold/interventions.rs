@@ -74,7 +74,7 @@ pub(super) fn resolved(known: &mut ExecutionState, event: &Arc<StepResolved>) ->
     Ok(())
 }
 
-/// Abandons a rollback that has not compensated anything yet, if no failed step remains.
+/// Abandons the rollback and resumes the run, if no failed step remains and nothing has been compensated yet.
 fn resume_unless_compensated(known: &mut ExecutionState) {
     let (Stage::Running(run), Some(stop)) = (&mut known.stage, &known.stop) else {
         return;
@@ -92,7 +92,8 @@ fn resume_unless_compensated(known: &mut ExecutionState) {
             keep_denied_approval(step);
             *step = reset_for_retry(step, true, true);
         } else if matches!(step.state, StepState::Proposed { .. }) {
-            // The verifier ignored the proposal while the run was stopping, and only a new proposal triggers it.
+            // The verifier ignored the proposal while the run was stopping. Reset the step so that it is proposed
+            // again, which triggers the verifier.
             step.state = StepState::Pending;
         }
     }
@@ -112,9 +113,9 @@ pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) 
         (true, false) => step_to_change(known, event.run_id, id)?,
         (false, _) => runnable_step(known, event.run_id, id)?,
     };
-    let is_to_come =
+    let is_pending =
         (is_compensation || step.result().is_none()) && step.unknown_outcomes.is_empty();
-    if !is_to_come || (!has_failed && step.open_block().is_none()) {
+    if !is_pending || (!has_failed && step.open_block().is_none()) {
         return Err("the step cannot be corrected in its current state".to_owned());
     }
     if let Some(block) = step
@@ -132,7 +133,7 @@ pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) 
     Ok(())
 }
 
-/// Resets a finished step so that it runs again as a new effect, with its own key and reservation.
+/// Resets a finished step so that it runs again with a new idempotency key and a new budget reservation.
 pub(super) fn reopened(known: &mut ExecutionState, event: &StepReopened) -> FoldResult {
     let effect = known.effective(&event.step_id).and_then(|step| {
         let is_write = step
@@ -146,7 +147,8 @@ pub(super) fn reopened(known: &mut ExecutionState, event: &StepReopened) -> Fold
     if step.result().is_none() || step.compensates.is_some() {
         return Err("the step had not finished".to_owned());
     }
-    // The block is dropped, but a later correction must still find the approval that the step required.
+    // `block` is cleared below. Keep its approval requirement, so that the step still requires approval after a
+    // later correction.
     let rules = Rules::recorded(event.rules);
     let approved = step
         .block
@@ -189,10 +191,10 @@ fn invalidate_corrections(run: &mut Run, reopened: &StepId) {
     let plan = &run.evaluated.compiled.plan;
     let corrected = run.steps.iter_mut().filter(|it| it.1.corrected.is_some());
     for (id, step) in corrected {
-        let is_fed = plan
+        let depends_on_reopened = plan
             .step(id)
             .is_some_and(|it| all_sources(plan, it).contains(reopened));
-        if is_fed || step.compensates.as_ref() == Some(reopened) {
+        if depends_on_reopened || step.compensates.as_ref() == Some(reopened) {
             step.correction_outdated_by = Some(reopened.clone());
             let approval = step.block.take().map(|it| it.opened.approval.clone());
             step.retained_approval = approval.or_else(|| step.retained_approval.take());
@@ -215,7 +217,8 @@ fn last_outputs(known: &ExecutionState) -> BTreeMap<StepId, Arc<serde_json::Valu
     outputs.collect()
 }
 
-/// Requires new verdicts, because the existing ones were based on a different plan total.
+/// Marks the steps of a plan that moves money for re-evaluation, because their verdicts were based on a different
+/// payment total.
 fn require_new_verdicts(run: &mut Run, rules: Rules) {
     if run.evaluated.verdict.facts.flow.moves_money && rules.sum_current_amounts() {
         for step in run.steps.values_mut().filter(|it| it.compensates.is_none()) {
@@ -224,7 +227,7 @@ fn require_new_verdicts(run: &mut Run, rules: Rules) {
     }
 }
 
-/// Returns a step of a failed run whose plan can resume.
+/// Returns a step of a failed run so that it can be corrected or reopened. Fails if the run cannot be retried.
 fn step_to_change<'a>(
     known: &'a mut ExecutionState,
     run: RunId,
@@ -345,7 +348,7 @@ fn keep_denied_approval(step: &mut Step) {
     }
 }
 
-/// Returns whether another call with the same key may cause a duplicate effect.
+/// Returns whether calling the worker again with the same idempotency key may cause a duplicate effect.
 fn is_repeated_by_worker(run: &Run, id: &StepId, event: &RetryRequested) -> bool {
     let (rules, planned) = (
         Rules::recorded(event.rules),
@@ -364,8 +367,8 @@ fn count_additional_effect(mut step: Step) -> Step {
     step
 }
 
-/// Resets a step for a retry. Attempt numbers keep increasing. An approval does not cover a second effect, so it is
-/// dropped if the step `is_repeated` after an unknown outcome.
+/// Resets a step for a retry. Attempt numbers keep increasing. `is_repeated` means that the step is repeated after
+/// an unknown outcome. Its approval is then dropped, because an approval covers only one effect.
 fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
     let (report, block) = (step.report.clone(), step.block.clone());
     Step {

@@ -76,7 +76,7 @@ pub(super) fn compiled(known: &mut ExecutionState, event: &Arc<PlanCompiled>) ->
 /// Accepts a rejection only in the state that matches its cause.
 pub(super) fn rejected(known: &mut ExecutionState, event: &PlanRejected) -> FoldResult {
     check_not_stopping(known)?;
-    let judged = match (&known.stage, event.cause, event.is_final) {
+    let evaluated = match (&known.stage, event.cause, event.is_final) {
         (Stage::Drafted { attempt, .. }, RejectionCause::Compile, false)
             if *attempt < DRAFTS_MAX =>
         {
@@ -98,7 +98,7 @@ pub(super) fn rejected(known: &mut ExecutionState, event: &PlanRejected) -> Fold
     known.stage = Stage::Rejected {
         cause: event.cause,
         findings: event.findings.clone(),
-        judged,
+        judged: evaluated,
     };
     Ok(())
 }
