@@ -107,10 +107,10 @@ pub async fn run(source: Source, selection: &Selection) -> Result<Report, Replay
 pub async fn run_with(
     source: Source,
     selection: &Selection,
-    judge: Arc<PolicyEvaluator>,
+    policy_evaluator: Arc<PolicyEvaluator>,
 ) -> Result<Report, ReplayError> {
     let options = Options {
-        evaluator: judge,
+        evaluator: policy_evaluator,
         threads: 0,
         ..Options::default()
     };

@@ -65,13 +65,13 @@ impl Walk {
     pub fn new(
         selection: &Selection,
         check: Check,
-        judge: Arc<PolicyEvaluator>,
+        policy_evaluator: Arc<PolicyEvaluator>,
         unfinished_max: usize,
     ) -> Self {
         Self {
             selection: selection.clone(),
             check,
-            evaluator: judge,
+            evaluator: policy_evaluator,
             catalogues: CatalogueHistory::new(),
             histories: Histories::default(),
             findings: Findings::default(),
@@ -371,7 +371,12 @@ impl Walk {
     }
 
     /// Re-derives an event. Returns true for a decision that matches the log.
-    fn derive(&mut self, fold: &Fold, located: &LocatedEvent<'_>, moment: DecisionTime) -> bool {
+    fn derive(
+        &mut self,
+        fold: &Fold,
+        located: &LocatedEvent<'_>,
+        decided_at: DecisionTime,
+    ) -> bool {
         let recorded = located.recorded;
         let least = match fold {
             Fold::Execution(state) => state.catalogue(),
@@ -389,7 +394,7 @@ impl Walk {
         let context = &mut DecisionContext {
             evaluator: &self.evaluator,
             catalogues: &mut self.catalogues,
-            decision_time: moment,
+            decision_time: decided_at,
             min_catalogue: least,
         };
         let derived = match fold {
