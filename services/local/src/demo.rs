@@ -77,7 +77,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     let named = args.demo_dir.as_deref().map(Script::read).transpose()?;
     let stop = Stop::on_signals()?;
-    // The directory is removed at the end.
+    // The temporary directory is removed when this function returns.
     let temporary = match (&args.data, args.once) {
         (None, true) => Some(
             tempfile::Builder::new()
@@ -110,26 +110,26 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     let up_args = up_args(&args, &script, &data);
     let mut children = Children::new(screen, stop.force_token());
-    let ended = stop
+    let result = stop
         .run_until_stopped(Box::pin(async {
-            let stage =
+            let environment =
                 DemoEnvironment::start(&script, &directory, &up_args, screen, &mut children)
                     .await?;
-            let missed = stage.run_all().await?;
-            let judged = report_result(screen, &script, &missed);
+            let mismatches = environment.run_all().await?;
+            let verification = report_result(screen, &script, &mismatches);
             if args.once {
-                return judged;
+                return verification;
             }
-            let waiting = stage.submit_pending_intent().await?;
-            print_next_steps(screen, &stage, global, waiting);
+            let waiting = environment.submit_pending_intent().await?;
+            print_next_steps(screen, &environment, global, waiting);
             Ok(())
         }))
         .await;
-    if ended.is_ok() && !args.once {
+    if result.is_ok() && !args.once {
         stop.wait().await;
     }
     up::shut_down(&directory, screen, children).await;
-    ended
+    result
 }
 
 /// The running control plane that the demo intents are submitted to.
@@ -153,7 +153,7 @@ impl<'a> DemoEnvironment<'a> {
     ) -> Result<Self, Failure> {
         let plane = up::start(directory, up_args, screen, children).await?;
         worker::start(script, directory, &plane, screen, children).await?;
-        let stage = Self {
+        let environment = Self {
             script,
             directory,
             clients: DemoClients::new(&plane.context)?,
@@ -161,8 +161,8 @@ impl<'a> DemoEnvironment<'a> {
             sign_in: plane.sign_in,
             screen,
         };
-        stage.install_skills().await?;
-        Ok(stage)
+        environment.install_skills().await?;
+        Ok(environment)
     }
 
     async fn install_skills(&self) -> Result<(), Failure> {
@@ -186,11 +186,13 @@ impl<'a> DemoEnvironment<'a> {
         Ok(())
     }
 
-    /// Explains a version conflict. Installed skill versions are immutable, but the demo's skills can differ
-    /// between builds.
+    /// Replaces a version conflict error with advice. The conflict means that another build of the demo installed
+    /// different content under the same skill version.
     fn explain_version_conflict(&self, failure: Failure) -> Failure {
         match &failure {
-            Failure::Rejected(refusal) if refusal.code == Code::SkillVersionConflict.as_str() => {
+            Failure::Rejected(rejection)
+                if rejection.code == Code::SkillVersionConflict.as_str() =>
+            {
                 Failure::Unsuccessful(format!(
                     "`{}` was created by a different build with different skills: remove it, or specify \
                      another directory with `--data`",
@@ -209,20 +211,20 @@ impl<'a> DemoEnvironment<'a> {
 
     /// Runs each intent in turn and then replays the log. Returns the unexpected outcomes.
     async fn run_all(&self) -> Result<Vec<String>, Failure> {
-        let mut missed = Vec::new();
+        let mut mismatches = Vec::new();
         let number = self.script.intents.len();
-        for (index, scene) in self.script.intents.iter().enumerate() {
+        for (index, case) in self.script.intents.iter().enumerate() {
             let heading = match number {
-                1 => format!("Example: {}", scene.title),
-                _ => format!("{} of {number}: {}", index + 1, scene.title),
+                1 => format!("Example: {}", case.title),
+                _ => format!("{} of {number}: {}", index + 1, case.title),
             };
             self.screen
                 .line(&format!("\n{}", self.screen.bold(&heading)));
-            let told = runner::run_intent(self.script, scene, &self.clients, self.screen).await?;
-            missed.extend(differences(scene, &told));
+            let outcome = runner::run_intent(self.script, case, &self.clients, self.screen).await?;
+            mismatches.extend(differences(case, &outcome));
         }
-        missed.extend(self.replay().await?);
-        Ok(missed)
+        mismatches.extend(self.replay().await?);
+        Ok(mismatches)
     }
 
     async fn replay(&self) -> Result<Option<String>, Failure> {
@@ -244,9 +246,9 @@ impl<'a> DemoEnvironment<'a> {
 
     /// Submits an intent that requires approval, for the user to decide on.
     async fn submit_pending_intent(&self) -> Result<Option<ExecutionId>, Failure> {
-        let waits = self.script.intents.iter().find(|scene| scene.is_approved());
-        let Some(scene) = waits else { return Ok(None) };
-        let execution = runner::submit(self.script, scene, &self.clients).await?;
+        let waits = self.script.intents.iter().find(|case| case.is_approved());
+        let Some(case) = waits else { return Ok(None) };
+        let execution = runner::submit(self.script, case, &self.clients).await?;
         let waits = runner::wait_until_blocked(&self.clients, execution).await?;
         Ok(waits.then_some(execution))
     }
@@ -275,29 +277,31 @@ fn up_args(args: &Args, script: &Script, data: &Path) -> up::Args {
     }
 }
 
-fn differences(scene: &script::DemoCase, told: &IntentOutcome) -> Vec<String> {
-    let expect = &scene.expect;
+fn differences(case: &script::DemoCase, outcome: &IntentOutcome) -> Vec<String> {
+    let expect = &case.expect;
     let mut differences = Vec::new();
-    let mut compare = |what: &str, wanted: String, found: String| {
+    let mut compare = |label: &str, wanted: String, found: String| {
         if wanted != found {
-            let title = &scene.title;
-            differences.push(format!("{title}: the {what} is {found}, expected {wanted}"));
+            let title = &case.title;
+            differences.push(format!(
+                "{title}: the {label} is {found}, expected {wanted}"
+            ));
         }
     };
     compare(
         "status",
         expect.status.to_string(),
-        told.record.status.to_string(),
+        outcome.record.status.to_string(),
     );
     if let Some(wanted) = expect.verdict {
-        let found = told
+        let found = outcome
             .record
             .verdict
             .map_or("none", |verdict| verdict.as_str());
         compare("verdict", wanted.as_str().to_owned(), found.to_owned());
     }
     if let Some(wanted) = &expect.error_code {
-        let found = told
+        let found = outcome
             .record
             .failure
             .as_ref()
@@ -310,14 +314,14 @@ fn differences(scene: &script::DemoCase, told: &IntentOutcome) -> Vec<String> {
     }
     if let Some(wanted) = &expect.findings {
         let mut wanted = wanted.clone();
-        let findings = told.record.findings.iter().flatten();
+        let findings = outcome.record.findings.iter().flatten();
         let mut found: Vec<_> = findings.map(|finding| finding.code.clone()).collect();
         wanted.sort();
         found.sort();
         compare("list of findings", wanted.join(", "), found.join(", "));
     }
     if let Some(wanted) = &expect.undone {
-        let steps = told.record.steps.iter().flatten();
+        let steps = outcome.record.steps.iter().flatten();
         let found = steps.filter(|step| step.status == StepStatus::Compensated);
         let found: Vec<&str> = found.map(|step| step.id.as_str()).collect();
         let wanted: Vec<&str> = wanted.iter().map(StepId::as_str).collect();
@@ -329,17 +333,17 @@ fn differences(scene: &script::DemoCase, told: &IntentOutcome) -> Vec<String> {
     }
     compare(
         "number of votes",
-        scene.votes.len().to_string(),
-        told.votes.to_string(),
+        case.votes.len().to_string(),
+        outcome.votes.to_string(),
     );
     differences
 }
 
-fn report_result(screen: Screen, script: &Script, missed: &[String]) -> Result<(), Failure> {
-    for difference in missed {
+fn report_result(screen: Screen, script: &Script, mismatches: &[String]) -> Result<(), Failure> {
+    for difference in mismatches {
         screen.note("differs", difference);
     }
-    if missed.is_empty() {
+    if mismatches.is_empty() {
         let text = match script.intents.len() as u64 {
             1 => "the intent finished as expected".to_owned(),
             number => format!("all {} finished as expected", count(number, "intent")),
@@ -347,7 +351,7 @@ fn report_result(screen: Screen, script: &Script, missed: &[String]) -> Result<(
         screen.note("demo", &text);
         Ok(())
     } else {
-        Err(Failure::Unsuccessful(match missed.len() {
+        Err(Failure::Unsuccessful(match mismatches.len() {
             1 => "1 outcome was not as expected".to_owned(),
             number => format!("{number} outcomes were not as expected"),
         }))
@@ -356,15 +360,15 @@ fn report_result(screen: Screen, script: &Script, missed: &[String]) -> Result<(
 
 fn print_next_steps(
     screen: Screen,
-    stage: &DemoEnvironment<'_>,
+    environment: &DemoEnvironment<'_>,
     global: &GlobalArgs,
     waiting: Option<ExecutionId>,
 ) {
-    let typed = global.command_prefix_for(&stage.directory.context());
+    let command_prefix = global.command_prefix_for(&environment.directory.context());
     let report = json!({
         "topic": "up",
-        "context": stage.directory.context(),
-        "signIn": stage.sign_in,
+        "context": environment.directory.context(),
+        "signIn": environment.sign_in,
         "waiting": waiting,
     });
     screen.print_result(&report, || {
@@ -372,26 +376,26 @@ fn print_next_steps(
             String::new(),
             screen
                 .success("The demo keeps running until Ctrl-C. Sign in as the approver with this one-time link:"),
-            format!("  {}", stage.sign_in.as_deref().unwrap_or_default()),
+            format!("  {}", environment.sign_in.as_deref().unwrap_or_default()),
             screen.success("In another terminal:"),
         ];
-        let mut say = |what: &str, command: String| {
-            lines.push(format!("  {}\n    {typed} {command}", screen.faint(what)));
+        let mut add_command = |label: &str, command: String| {
+            lines.push(format!("  {}\n    {command_prefix} {command}", screen.faint(label)));
         };
         if let Some(id) = waiting {
-            say(
+            add_command(
                 "approve one more refund that is waiting for you",
                 format!("execution approve {id}"),
             );
-            say(
+            add_command(
                 "then approve the email to the customer",
                 format!("execution approve {id}"),
             );
-            say("watch the execution resume", format!("execution watch {id}"));
-            say("see why it required approval", format!("policy explain {id} refund"));
+            add_command("watch the execution resume", format!("execution watch {id}"));
+            add_command("see why it required approval", format!("policy explain {id} refund"));
         }
-        say("list all executions", "execution list".to_owned());
-        say(
+        add_command("list all executions", "execution list".to_owned());
+        add_command(
             "submit your own intent",
             "intent submit \"Please refund order 1002\" --param orderId=1002 --param \
              amountMinor:=500 --param currency=EUR --param reason=late --watch"

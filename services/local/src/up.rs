@@ -73,14 +73,15 @@ pub struct LocalControlPlane {
     pub metrics: BTreeMap<Service, String>,
 }
 
-/// Starts everything. If this fails, `children` holds the processes that were already started.
+/// Starts the broker, the services and the gateway. On failure, `children` holds the processes that were already
+/// started.
 pub async fn start(
     directory: &Directory,
     args: &Args,
     screen: Screen,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
-    let ground = LocalSetup::resolve(directory, args, screen).await?;
+    let setup = LocalSetup::resolve(directory, args, screen).await?;
     let broker = match &args.nats_url {
         Some(url) => Broker {
             url: url.clone(),
@@ -89,14 +90,14 @@ pub async fn start(
             is_managed: false,
             staging: None,
         },
-        None => broker::start(&ground, children).await?,
+        None => broker::start(&setup, children).await?,
     };
-    start_on(ground, broker, children).await
+    start_on(setup, broker, children).await
 }
 
 /// Like [`start`], on a broker that is already running.
 pub async fn start_on(
-    ground: LocalSetup<'_>,
+    setup: LocalSetup<'_>,
     broker: Broker,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
@@ -108,27 +109,27 @@ pub async fn start_on(
         nats_tls,
         tls: encryption,
         listener,
-        identities: mut people,
+        identities: mut local_identities,
         principals,
-    } = ground;
+    } = setup;
     let Broker {
         url: nats_url,
         passwords,
         replicas,
-        is_managed: is_ours,
+        is_managed: manages_broker,
         staging,
     } = broker;
     let (streams, tls) = (settings.stream_count()?, nats_tls.options()?);
     let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
-    // Leave an external log's setting unchanged unless the option is given.
-    let own = is_ours.then_some(settings.republish);
-    let asked = InstallOptions {
+    // On an external broker, leave the republish setting unchanged unless `--republish` is passed.
+    let own = manages_broker.then_some(settings.republish);
+    let install_options = InstallOptions {
         replicas,
         republish: own.or_else(|| args.republish.map(Switch::is_on)),
         inboxes: principals.workspaces(),
         ..InstallOptions::new(streams)
     };
-    let log = ops::install::install(&installer, asked).await?;
+    let log = ops::install::install(&installer, install_options).await?;
     note_log(
         screen,
         &ops::install::describe_changes(&log),
@@ -139,7 +140,7 @@ pub async fn start_on(
     }
 
     if let Some(passwords) = &passwords {
-        assign_broker_users(&mut people, &settings.workspace, passwords);
+        assign_broker_users(&mut local_identities, &settings.workspace, passwords);
     }
     let address = listener
         .local_addr()
@@ -149,7 +150,7 @@ pub async fn start_on(
     let checkpoint_key = keys::checkpoint_verifier(&directory.checkpoint_key())?;
     ensure_session_key(directory)?;
     let ServiceAddresses {
-        upstreams: behind,
+        upstreams: backends,
         all,
     } = services::start(
         &services::ServiceSettings {
@@ -159,7 +160,7 @@ pub async fn start_on(
             streams,
             durability: settings.durability,
             passwords: passwords.as_ref(),
-            has_principal_users: is_ours,
+            has_principal_users: manages_broker,
             notices: settings.notices.as_deref(),
             console_url: args.console_url.as_deref().unwrap_or(&url),
         },
@@ -168,17 +169,17 @@ pub async fn start_on(
     .await?;
     note_ready(screen, settings.notices.is_some());
 
-    let place = bridges::ConnectionSettings {
+    let bridge_settings = bridges::ConnectionSettings {
         nats_url: &nats_url,
         nats_tls: &nats_tls,
         passwords: passwords.as_ref(),
         workspace: &settings.workspace,
     };
-    bridges::start(&args.bridges, directory, &place, children, screen).await?;
+    bridges::start(&args.bridges, directory, &bridge_settings, children, screen).await?;
 
     let codes = Codes::default();
-    let (known, agents) = (codes.clone(), behind.mcp_endpoint(&url)?);
-    children.start_task(|stop| gateway::serve(known, listener, encryption, behind, agents, stop));
+    let (known, agents) = (codes.clone(), backends.mcp_endpoint(&url)?);
+    children.start_task(|stop| gateway::serve(known, listener, encryption, backends, agents, stop));
 
     let context = Context {
         url,
@@ -190,7 +191,7 @@ pub async fn start_on(
         nats_tls,
         workspace: settings.workspace.clone(),
         streams: streams.get(),
-        identities: people,
+        identities: local_identities,
         reader: passwords.as_ref().map(|known| broker_user(OPERATOR, known)),
         worker: passwords.as_ref().and_then(worker_user),
         checkpoint_key: Some(checkpoint_key.to_string()),
@@ -242,11 +243,11 @@ fn note_ready(screen: Screen, has_notifier: bool) {
 
 /// Assigns broker users to the identities. An external broker (`--nats-url`) may have users only for the services.
 fn assign_broker_users(
-    people: &mut BTreeMap<String, Identity>,
+    local_identities: &mut BTreeMap<String, Identity>,
     workspace: &WorkspaceId,
     passwords: &Passwords,
 ) {
-    for identity in people.values_mut() {
+    for identity in local_identities.values_mut() {
         let user = broker_user(&caller_name(workspace, &identity.id), passwords);
         identity.broker = Some(user).filter(|user| user.password_file.exists());
     }
@@ -264,9 +265,10 @@ fn worker_user(passwords: &Passwords) -> Option<BrokerUser> {
     Some(broker_user(WORKER, passwords)).filter(|worker| worker.password_file.exists())
 }
 
-/// Stops everything, starting with the services so that they can release what they hold.
+/// Stops all child processes. The services stop before the broker, so that they can shut down cleanly.
 pub async fn shut_down(directory: &Directory, screen: Screen, children: Children) {
-    // Remove the context, because other processes may reuse its addresses before it is read again.
+    // Remove the context file, so that the CLI does not connect to an unrelated process that later reuses these
+    // addresses.
     let _ = std::fs::remove_file(directory.context());
     if !children.is_empty() {
         let text =

@@ -96,11 +96,11 @@ async fn trace_from_file(
 
 /// Formats a table with one row per event.
 pub fn table(screen: Screen, entries: &[TraceEntry]) -> String {
-    let begun = entries.first().map(|entry| entry.timestamp);
+    let started_at = entries.first().map(|entry| entry.timestamp);
     let rows: Vec<_> = entries
         .iter()
         .map(|entry| {
-            let after = begun.map_or(0, |begun| entry.timestamp.since_ms(begun));
+            let after = started_at.map_or(0, |started_at| entry.timestamp.since_ms(started_at));
             let hash = entry.hash.map(|hash| hash.to_string()).unwrap_or_default();
             vec![
                 entry

@@ -16,7 +16,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let directory = Directory::open(&args.data)?;
     let stop = Stop::on_signals()?;
     let mut children = Children::new(screen, stop.force_token());
-    let ended = async {
+    let result = async {
         let plane = stop
             .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
             .await?;
@@ -26,7 +26,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     }
     .await;
     shut_down(&directory, screen, children).await;
-    ended
+    result
 }
 
 pub fn print_summary(
@@ -49,10 +49,10 @@ pub fn print_summary(
         "workspace": context.workspace,
         "identities": context.identities.values().map(|identity| &identity.id).collect::<Vec<_>>(),
     });
-    let typed = global.command_prefix_for(&directory.context());
+    let command_prefix = global.command_prefix_for(&directory.context());
     screen.print_result(&report, || {
         let submit = format!(
-            "{typed} intent submit \"Say hello\" --draft {} --watch",
+            "{command_prefix} intent submit \"Say hello\" --draft {} --watch",
             shell_quote(&directory.example().to_string_lossy())
         );
         format!(
@@ -61,7 +61,7 @@ pub fn print_summary(
              {targets}\n\nWorkspace `{workspace}` has three identities (their tokens are in {context}):\n  \
              submitter  submits intents\n  approver   approves or rejects the submitter's requests\n  \
              admin      installs skills and activates policies\n\nNext, in another terminal:\n  {submit}\n  \
-             {typed} execution list\n\nPress Ctrl-C to stop.",
+             {command_prefix} execution list\n\nPress Ctrl-C to stop.",
             up = screen.success("The control plane is up."),
             url = context.url,
             link = plane.sign_in.as_deref().unwrap_or_default(),

@@ -121,59 +121,67 @@ pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
         Command::Add {
             id,
-            place,
+            place: location,
             kind,
             roles,
             grants,
             expires,
         } => {
-            let mut book = PrincipalsFile::open(&place, global)?;
-            if book.credentials_for(&id).next().is_some() {
+            let mut principals_file = PrincipalsFile::open(&location, global)?;
+            if principals_file.credentials_for(&id).next().is_some() {
                 return Err(Failure::Usage(format!(
                     "`{id}` already exists: issue a new token with `user rotate`, or revoke it first"
                 )));
             }
             let token = random_secret();
-            book.document.principals.push(Credential {
+            principals_file.document.principals.push(Credential {
                 id: id.clone(),
                 kind: kind.into(),
-                workspace: book.workspace.clone(),
+                workspace: principals_file.workspace.clone(),
                 roles: roles.into_iter().collect(),
                 grants: grants.iter().map(ToString::to_string).collect(),
                 token_hash: token_hash(&token),
                 not_after: expires,
             });
-            book.write()?;
+            principals_file.write()?;
             print_token(screen, &id, &token);
         }
-        Command::List { place } => list(&PrincipalsFile::read(&place, global)?, screen),
-        Command::Rotate { id, place, overlap } => {
-            let mut book = PrincipalsFile::open(&place, global)?;
+        Command::List { place: location } => {
+            list(&PrincipalsFile::read(&location, global)?, screen)
+        }
+        Command::Rotate {
+            id,
+            place: location,
+            overlap,
+        } => {
+            let mut principals_file = PrincipalsFile::open(&location, global)?;
             let now = System.now();
             let end = now.plus_ms(u64::from(overlap) * 60_000);
-            let Some(mut held) = book.credentials_for(&id).next_back().cloned() else {
-                return Err(book.unknown_principal_error(&id));
+            let Some(mut credential) = principals_file.credentials_for(&id).next_back().cloned()
+            else {
+                return Err(principals_file.unknown_principal_error(&id));
             };
-            if !is_unexpired(&held, now) {
+            if !is_unexpired(&credential, now) {
                 return Err(Failure::Unsuccessful(format!(
                     "`{id}` has expired: revoke it and add it again"
                 )));
             }
             let token = random_secret();
-            held.token_hash = token_hash(&token);
-            let workspace = book.workspace.clone();
-            let held_before = book.document.principals.iter_mut();
-            for before in held_before.filter(|it| it.id == id && it.workspace == workspace) {
+            credential.token_hash = token_hash(&token);
+            let workspace = principals_file.workspace.clone();
+            let credentials = principals_file.document.principals.iter_mut();
+            for before in credentials.filter(|it| it.id == id && it.workspace == workspace) {
                 before.not_after = Some(before.not_after.map_or(end, |at| at.min(end)));
             }
             // Drop the principal's expired credentials.
-            book.document
+            principals_file
+                .document
                 .principals
                 .retain(|it| it.id != id || it.workspace != workspace || is_unexpired(it, now));
-            book.document.principals.push(held);
-            book.write()?;
+            principals_file.document.principals.push(credential);
+            principals_file.write()?;
             print_token(screen, &id, &token);
-            let renewed = update_stored_token(&book, global, &id, &token)?;
+            let renewed = update_stored_token(&principals_file, global, &id, &token)?;
             if !screen.is_json() {
                 if renewed {
                     screen.line("the current context now uses the new token");
@@ -181,25 +189,29 @@ pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 screen.line(&format!(
                     "the broker password is unchanged: to change it, delete `{}` and regenerate the broker \
                      configuration",
-                    password_file(&book.workspace, &id)
+                    password_file(&principals_file.workspace, &id)
                 ));
             }
         }
-        Command::Revoke { id, place } => {
-            let mut book = PrincipalsFile::open(&place, global)?;
-            if book.credentials_for(&id).next().is_none() {
-                return Err(book.unknown_principal_error(&id));
+        Command::Revoke {
+            id,
+            place: location,
+        } => {
+            let mut principals_file = PrincipalsFile::open(&location, global)?;
+            if principals_file.credentials_for(&id).next().is_none() {
+                return Err(principals_file.unknown_principal_error(&id));
             }
-            let workspace = book.workspace.clone();
-            book.document
+            let workspace = principals_file.workspace.clone();
+            principals_file
+                .document
                 .principals
                 .retain(|it| it.id != id || it.workspace != workspace);
-            book.write()?;
+            principals_file.write()?;
             screen.print_result(&json!({ "id": id, "revoked": true }), || {
                 format!(
                     "revoked the tokens of `{id}` and its API access over NATS; its broker user and the \
                      password file `{}` remain until you remove the user from the broker configuration",
-                    password_file(&book.workspace, &id)
+                    password_file(&principals_file.workspace, &id)
                 )
             });
         }
@@ -214,12 +226,12 @@ fn password_file(workspace: &WorkspaceId, id: &PrincipalId) -> String {
 /// Replaces the principal's token in the context and in the credentials file from which `up` regenerates the
 /// context. Returns true if there was a token to replace.
 fn update_stored_token(
-    book: &PrincipalsFile,
+    principals_file: &PrincipalsFile,
     global: &GlobalArgs,
     id: &PrincipalId,
     token: &str,
 ) -> Result<bool, Failure> {
-    if book.file != global.context_sibling("principals.json") {
+    if principals_file.file != global.context_sibling("principals.json") {
         return Ok(false);
     }
     let renew = |identities: &mut BTreeMap<String, Identity>| {
@@ -247,7 +259,7 @@ fn update_stored_token(
     }
     // The context exists only while the control plane is running.
     if let Ok(mut context) = global.context()
-        && context.workspace == book.workspace
+        && context.workspace == principals_file.workspace
         && renew(&mut context.identities)
     {
         global.write_context(&context)?;
@@ -256,8 +268,8 @@ fn update_stored_token(
     Ok(any)
 }
 
-fn is_unexpired(held: &Credential, now: Timestamp) -> bool {
-    held.not_after.is_none_or(|at| at > now)
+fn is_unexpired(credential: &Credential, now: Timestamp) -> bool {
+    credential.not_after.is_none_or(|at| at > now)
 }
 
 /// The principals file, scoped to one workspace.
@@ -271,20 +283,20 @@ struct PrincipalsFile {
 
 impl PrincipalsFile {
     /// Locks the file for editing and reads it.
-    fn open(place: &PrincipalsFileArgs, global: &GlobalArgs) -> Result<Self, Failure> {
-        let lock = lock(&place.file(global)?.with_extension("lock"))?;
+    fn open(location: &PrincipalsFileArgs, global: &GlobalArgs) -> Result<Self, Failure> {
+        let lock = lock(&location.file(global)?.with_extension("lock"))?;
         Ok(Self {
             _lock: Some(lock),
-            ..Self::read(place, global)?
+            ..Self::read(location, global)?
         })
     }
 
-    fn read(place: &PrincipalsFileArgs, global: &GlobalArgs) -> Result<Self, Failure> {
-        let workspace = match &place.workspace {
+    fn read(location: &PrincipalsFileArgs, global: &GlobalArgs) -> Result<Self, Failure> {
+        let workspace = match &location.workspace {
             Some(workspace) => workspace.clone(),
             None => global.context()?.workspace,
         };
-        let file = place.file(global)?;
+        let file = location.file(global)?;
         Ok(Self {
             document: Document::read_unexpanded(&file).map_err(anyhow::Error::new)?,
             file,
@@ -295,10 +307,10 @@ impl PrincipalsFile {
 
     fn credentials_for(&self, id: &PrincipalId) -> impl DoubleEndedIterator<Item = &Credential> {
         let all = self.document.principals.iter();
-        all.filter(move |held| held.id == *id && held.workspace == self.workspace)
+        all.filter(move |credential| credential.id == *id && credential.workspace == self.workspace)
     }
 
-    /// Writes the file, preserving its owner and mode so that the services can still read it.
+    /// Writes the file, preserving its owner and permissions so that the services can still read it.
     fn write(&self) -> Result<(), Failure> {
         let before = fs::metadata(&self.file).ok();
         let bytes = serde_json::to_vec_pretty(&self.document).map_err(anyhow::Error::new)?;
@@ -322,8 +334,8 @@ impl PrincipalsFile {
             .document
             .principals
             .iter()
-            .filter(|held| held.workspace == self.workspace)
-            .map(|held| held.id.as_str())
+            .filter(|credential| credential.workspace == self.workspace)
+            .map(|credential| credential.id.as_str())
             .collect();
         let known: Vec<_> = known.into_iter().collect();
         Failure::Unsuccessful(format!(
@@ -366,36 +378,39 @@ fn print_token(screen: Screen, id: &PrincipalId, token: &str) {
     });
 }
 
-fn list(book: &PrincipalsFile, screen: Screen) {
+fn list(principals_file: &PrincipalsFile, screen: Screen) {
     let own = || {
-        let all = book.document.principals.iter();
-        all.filter(|held| held.workspace == book.workspace)
+        let all = principals_file.document.principals.iter();
+        all.filter(|credential| credential.workspace == principals_file.workspace)
     };
     let items: Vec<_> = own()
-        .map(|held| {
+        .map(|credential| {
             json!({
-                "id": held.id, "type": held.kind, "roles": held.roles, "grants": held.grants,
-                "notAfter": held.not_after,
+                "id": credential.id, "type": credential.kind, "roles": credential.roles, "grants": credential.grants,
+                "notAfter": credential.not_after,
             })
         })
         .collect();
     screen.print_result(
-        &json!({ "workspace": book.workspace, "items": items }),
+        &json!({ "workspace": principals_file.workspace, "items": items }),
         || {
             let rows: Vec<Vec<String>> = own()
-                .map(|held| {
-                    let roles = held.roles.iter().map(ToString::to_string);
-                    let may: Vec<String> = roles.chain(held.grants.iter().cloned()).collect();
-                    let kind = match held.kind {
+                .map(|credential| {
+                    let roles = credential.roles.iter().map(ToString::to_string);
+                    let permissions_list: Vec<String> =
+                        roles.chain(credential.grants.iter().cloned()).collect();
+                    let kind = match credential.kind {
                         ActorType::User => "user",
                         ActorType::Service => "service",
                         ActorType::Agent => "agent",
                     };
                     vec![
-                        held.id.to_string(),
+                        credential.id.to_string(),
                         kind.to_owned(),
-                        may.join(", "),
-                        held.not_after.map_or_else(String::new, |at| at.to_string()),
+                        permissions_list.join(", "),
+                        credential
+                            .not_after
+                            .map_or_else(String::new, |at| at.to_string()),
                     ]
                 })
                 .collect();

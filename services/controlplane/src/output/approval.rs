@@ -86,7 +86,7 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
     lines.push(screen.labeled("duplicates", "same action, same inputs:"));
     lines.extend(alike.iter().map(|step| {
         let ago = format_age(step.since, now);
-        let stands = match step.status {
+        let status_text = match step.status {
             AlikeStatus::Waiting => format!("requested {ago} ago, not started"),
             AlikeStatus::Started => format!("started {ago} ago"),
             AlikeStatus::Completed => format!("completed {ago} ago"),
@@ -94,7 +94,7 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
         };
         screen.labeled(
             "",
-            &format!("{} {}: {stands}", step.execution_id, step.step_id),
+            &format!("{} {}: {status_text}", step.execution_id, step.step_id),
         )
     }));
     lines

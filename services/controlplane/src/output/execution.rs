@@ -11,11 +11,11 @@ use terminal::screen::{count, sanitize_text};
 pub fn unknown_outcome_warnings(record: &ExecutionRecord) -> impl Iterator<Item = String> {
     let steps = record.steps.iter().flatten();
     steps.filter_map(|step| {
-        let doubt = step.may_have_been_done.as_ref()?;
-        let message = sanitize_text(&doubt.message);
+        let unknown_outcome = step.may_have_been_done.as_ref()?;
+        let message = sanitize_text(&unknown_outcome.message);
         Some(format!(
             "step `{}` {message}, since {}",
-            step.id, doubt.since
+            step.id, unknown_outcome.since
         ))
     })
 }
@@ -39,7 +39,7 @@ pub fn describe_terms(approval: &OpenApproval) -> String {
     )
 }
 
-/// Formats an actor: the principal acted for and, if different, the principal that acted on its behalf.
+/// Formats an actor's ID, followed by the principal that acted on the actor's behalf, if any.
 pub fn describe_actor(actor: &Actor) -> String {
     match &actor.via {
         Some(via) => format!("{} (via {via})", actor.id),

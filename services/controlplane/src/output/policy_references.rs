@@ -47,8 +47,8 @@ async fn fetch_installed_actions(api: &Api) -> Option<Vec<ActionSummary>> {
     }
 }
 
-/// Returns the warnings about replacing the active bundle with this one: budgets that would reset, and rules that
-/// can never match.
+/// Returns warnings about replacing the active bundle with `bundle`: budgets that would reset, and rules that can
+/// never match.
 pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     let mut warnings = Vec::new();
     if !bundle.limits.is_empty()
@@ -105,8 +105,8 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
         .collect()
 }
 
-/// Returns a warning for each input that a policy reads but none of its actions exposes, and for each action that
-/// does not expose an input that its limit counts by.
+/// Returns warnings about inputs that are missing from an action's `visible` list: inputs that a policy reads but
+/// none of the policy's actions exposes, and inputs that a budget is grouped by.
 fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) -> Vec<String> {
     let exposes =
         |action: &ActionSummary, input: &str| action.visible.iter().flatten().any(|it| it == input);
@@ -145,7 +145,8 @@ fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) 
     warnings
 }
 
-/// Returns a warning for each rule that refers to a split skill but omits one of its parts.
+/// Returns a warning for each rule that covers only some of the skills of a split import, such as `shop` without
+/// `shop-part2`.
 fn omitted_parts(named: &BTreeSet<(String, String)>, skills: &BTreeSet<&str>) -> Vec<String> {
     let mut warnings = Vec::new();
     for (rule, name) in named {

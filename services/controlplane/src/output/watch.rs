@@ -23,8 +23,8 @@ const SUMMARY_CHARS_MAX: usize = 100;
 /// The maximum number of findings shown. An invalid plan may have hundreds, and `execution get` shows them all.
 const FINDINGS_SHOWN_MAX: usize = 20;
 
-/// The idle time after which hints are printed. All past events have been read by then, so the hints reflect what
-/// the execution is currently waiting for.
+/// How long the feed must be idle before hints are printed. The delay lets past events arrive first, so that the
+/// hints describe what the execution is currently waiting for.
 const HINT_DELAY: Duration = Duration::from_millis(300);
 
 /// What the execution is waiting for, based on the events read so far.
@@ -39,8 +39,8 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
     let screen = session.screen;
     let mut feed = Feed::for_execution(&session.api, execution);
     let mut waits = WaitState::default();
-    let mut begun = None;
-    let mut ended = None;
+    let mut started_at = None;
+    let mut last_event = None;
     loop {
         let mut next = pin!(feed.next());
         let event = tokio::select! {
@@ -57,15 +57,15 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
             }
         };
         let Some(event) = event? else { break };
-        let first = *begun.get_or_insert(event.time);
+        let first = *started_at.get_or_insert(event.time);
         screen.print_result(&event, || render_line(screen, &event, first));
         if is_closed() {
             return Ok(());
         }
         waits.apply(&event);
-        ended = event.event_name();
+        last_event = event.event_name();
     }
-    if ended == Some(EventName::ExecutionCompleted) {
+    if last_event == Some(EventName::ExecutionCompleted) {
         return Ok(());
     }
     print_failure_reason(session, execution, feed.position()).await;
@@ -83,8 +83,8 @@ async fn print_failure_reason(
     let Ok(output) = calls::execution(&session.api, execution_id, at_least).await else {
         return;
     };
-    for doubt in unknown_outcome_warnings(&output.execution) {
-        let line = format!("           {doubt}");
+    for warning in unknown_outcome_warnings(&output.execution) {
+        let line = format!("           {warning}");
         session.screen.line(&session.screen.alert(&line));
     }
     let findings = output.execution.findings.unwrap_or_default();
@@ -122,7 +122,7 @@ impl WaitState {
     /// Returns hints about which command to run next. Each hint is returned only once.
     fn hints(&mut self, session: &Session, execution: ExecutionId) -> Vec<String> {
         let Self { draft, votes } = std::mem::take(self);
-        let typed = &session.command_prefix;
+        let command_prefix = &session.command_prefix;
         let mut hints = Vec::new();
         if draft {
             hints.push(
@@ -130,12 +130,12 @@ impl WaitState {
                     .to_owned(),
             );
             hints.push(format!(
-                "cancel it with: {typed} execution cancel {execution}"
+                "cancel it with: {command_prefix} execution cancel {execution}"
             ));
         }
         hints.extend(votes.iter().map(|step| {
             let step = sanitize_text(step);
-            format!("waiting for approval: {typed} execution approve {execution} {step}")
+            format!("waiting for approval: {command_prefix} execution approve {execution} {step}")
         }));
         hints
     }
@@ -197,14 +197,14 @@ fn summary(event: &CloudEvent) -> String {
     {
         parts.push(format!("by {by}"));
     }
-    for member in MEMBERS {
-        match event.data.get(member) {
-            Some(Value::String(text)) if member == "stepId" => parts.push(text.clone()),
-            Some(Value::String(text)) if member == "deterministicHash" => {
+    for field in MEMBERS {
+        match event.data.get(field) {
+            Some(Value::String(text)) if field == "stepId" => parts.push(text.clone()),
+            Some(Value::String(text)) if field == "deterministicHash" => {
                 parts.push(format!("hash {}", text.get(..12).unwrap_or(text)));
             }
             Some(Value::String(text)) => parts.push(text.clone()),
-            Some(Value::Number(number)) => parts.push(format!("{member} {number}")),
+            Some(Value::Number(number)) => parts.push(format!("{field} {number}")),
             Some(Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_)) | None => {}
         }
     }

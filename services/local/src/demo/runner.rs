@@ -48,11 +48,11 @@ impl DemoClients {
 
 pub async fn submit(
     script: &Script,
-    scene: &DemoCase,
-    cast: &DemoClients,
+    case: &DemoCase,
+    clients: &DemoClients,
 ) -> Result<ExecutionId, Failure> {
-    let request = script.request(scene)?;
-    let output: SubmitOutput = cast
+    let request = script.request(case)?;
+    let output: SubmitOutput = clients
         .submitter
         .call(OperationName::IntentSubmit, &request)
         .await?;
@@ -61,10 +61,10 @@ pub async fn submit(
 
 /// Follows an execution until a step requires approval. Returns false if the execution finishes first.
 pub async fn wait_until_blocked(
-    cast: &DemoClients,
+    clients: &DemoClients,
     execution: ExecutionId,
 ) -> Result<bool, Failure> {
-    let mut feed = Feed::for_execution(&cast.admin, execution);
+    let mut feed = Feed::for_execution(&clients.admin, execution);
     while let Some(event) = feed.next().await? {
         if event.event_name() == Some(EventName::StepBlocked) {
             return Ok(true);
@@ -75,32 +75,32 @@ pub async fn wait_until_blocked(
 
 pub async fn run_intent(
     script: &Script,
-    scene: &DemoCase,
-    cast: &DemoClients,
+    case: &DemoCase,
+    clients: &DemoClients,
     screen: Screen,
 ) -> Result<IntentOutcome, Failure> {
-    screen.line(&format!("  {}", screen.faint(&scene.story)));
-    let request = script.request(scene)?;
+    screen.line(&format!("  {}", screen.faint(&case.story)));
+    let request = script.request(case)?;
     let text = request
         .get("text")
         .and_then(Value::as_str)
         .unwrap_or_default();
     print_labeled(screen, "asked", &format!("“{}”", sanitize_text(text)));
-    let execution = submit(script, scene, cast).await?;
+    let execution = submit(script, case, clients).await?;
     print_labeled(screen, "execution", &execution.to_string());
 
-    let mut feed = Feed::for_execution(&cast.admin, execution);
+    let mut feed = Feed::for_execution(&clients.admin, execution);
     let mut votes = 0;
     while let Some(event) = feed.next().await? {
         print_event(screen, &event);
         if event.event_name() == Some(EventName::StepBlocked)
-            && vote_on(scene, cast, execution, &event, feed.position(), screen).await?
+            && vote_on(case, clients, execution, &event, feed.position(), screen).await?
         {
             votes += 1;
         }
     }
-    let record = calls::execution(&cast.admin, execution, feed.position()).await?;
-    let entries = calls::trace(&cast.admin, execution, false, record.position)
+    let record = calls::execution(&clients.admin, execution, feed.position()).await?;
+    let entries = calls::trace(&clients.admin, execution, false, record.position)
         .await?
         .entries;
     print_outcome(screen, &record.execution, &entries);
@@ -114,7 +114,8 @@ fn print_labeled(screen: Screen, topic: &str, text: &str) {
     if screen.is_json() {
         screen.note(topic, text);
     } else {
-        // The topics are part of the JSON output, so only their labels differ.
+        // `topic` appears in the JSON output and must stay stable, so map it to a more readable label for text
+        // output.
         let label = match topic {
             "asked" => "request",
             "refused" => "rejected",
@@ -134,7 +135,7 @@ fn print_labeled(screen: Screen, topic: &str, text: &str) {
 }
 
 fn print_event(screen: Screen, event: &CloudEvent) {
-    let text = |member: &str| sanitize_text(event.string_field(member).unwrap_or_default());
+    let text = |field: &str| sanitize_text(event.string_field(field).unwrap_or_default());
     let step = text("stepId");
     match event.event_name() {
         Some(EventName::PlanCompiled) => print_plan(screen, event),
@@ -179,14 +180,14 @@ fn print_event(screen: Screen, event: &CloudEvent) {
             print_labeled(screen, "undone", &screen.success(&format!("`{step}`")));
         }
         Some(EventName::StepFailed) => {
-            let doubt = if event.string_field("outcome") == Some("unknown") {
+            let prefix = if event.string_field("outcome") == Some("unknown") {
                 "outcome unknown; "
             } else {
                 ""
             };
             let (code, message) = (text("errorCode"), text("errorMessage"));
-            let why = format!("`{step}`: {doubt}{code} {message}");
-            print_labeled(screen, "failed", &screen.alert(&why));
+            let description = format!("`{step}`: {prefix}{code} {message}");
+            print_labeled(screen, "failed", &screen.alert(&description));
         }
         // Other events are reported elsewhere or appear only in the trace.
         Some(_) | None => {}
@@ -205,16 +206,16 @@ fn print_plan(screen: Screen, event: &CloudEvent) {
     let ids = steps.iter().filter_map(|step| step.get("id")?.as_str());
     let width = column_width(ids);
     for step in steps {
-        let member =
+        let field =
             |name| sanitize_text(step.get(name).and_then(Value::as_str).unwrap_or_default());
-        let uses = member("uses");
+        let uses = field("uses");
         let uses = uses.split('#').next().unwrap_or_default();
         let needs: Vec<_> = array_items(step.get("needs"))
             .iter()
             .filter_map(Value::as_str)
             .collect();
-        let after = if let Some(undone) = step.get("undoes").and_then(Value::as_str) {
-            format!("  compensates {}", sanitize_text(undone))
+        let after = if let Some(compensated) = step.get("undoes").and_then(Value::as_str) {
+            format!("  compensates {}", sanitize_text(compensated))
         } else if needs.is_empty() {
             String::new()
         } else {
@@ -223,17 +224,13 @@ fn print_plan(screen: Screen, event: &CloudEvent) {
         print_labeled(
             screen,
             "",
-            &format!(
-                "{:<width$} {uses}/{}{after}",
-                member("id"),
-                member("action")
-            ),
+            &format!("{:<width$} {uses}/{}{after}", field("id"), field("action")),
         );
     }
 }
 
 fn print_verdict(screen: Screen, event: &CloudEvent) {
-    let text = |member: &str| sanitize_text(event.string_field(member).unwrap_or_default());
+    let text = |field: &str| sanitize_text(event.string_field(field).unwrap_or_default());
     let verdict = screen.state(&text("verdict"));
     print_labeled(
         screen,
@@ -269,37 +266,37 @@ fn print_verdict(screen: Screen, event: &CloudEvent) {
 
 /// Casts the scripted vote. If the script has no vote for the step, leaves it pending and returns an error.
 async fn vote_on(
-    scene: &DemoCase,
-    cast: &DemoClients,
+    case: &DemoCase,
+    clients: &DemoClients,
     execution: ExecutionId,
     event: &CloudEvent,
     position: Option<Positions>,
     screen: Screen,
 ) -> Result<bool, Failure> {
     let step = event.string_field("stepId").unwrap_or_default();
-    let Some(planned) = scene.votes.iter().find(|vote| vote.step.as_str() == step) else {
+    let Some(planned) = case.votes.iter().find(|vote| vote.step.as_str() == step) else {
         return Err(Failure::Unsuccessful(format!(
             "`{step}` requires an approval that the demo does not expect"
         )));
     };
-    let ballot = votes::find(&cast.approver, execution, Some(&planned.step), position).await?;
-    if let Some(seen) = &ballot.details {
+    let ballot = votes::find(&clients.approver, execution, Some(&planned.step), position).await?;
+    if let Some(details) = &ballot.details {
         print_labeled(
             screen,
             "inputs",
-            pretty_json(&seen.inputs, "             ").trim_start(),
+            pretty_json(&details.inputs, "             ").trim_start(),
         );
     }
     let note = planned.note.clone();
-    let said = format!("by {}: “{note}”", cast.approver.principal);
+    let vote_text = format!("by {}: “{note}”", clients.approver.principal);
     match planned.vote {
         Choice::Approve => {
-            votes::cast_approval(&cast.approver, &ballot, Some(note)).await?;
-            print_labeled(screen, "approved", &screen.success(&said));
+            votes::cast_approval(&clients.approver, &ballot, Some(note)).await?;
+            print_labeled(screen, "approved", &screen.success(&vote_text));
         }
         Choice::Reject => {
-            votes::cast_rejection(&cast.approver, &ballot, note).await?;
-            print_labeled(screen, "rejected", &screen.alert(&said));
+            votes::cast_rejection(&clients.approver, &ballot, note).await?;
+            print_labeled(screen, "rejected", &screen.alert(&vote_text));
         }
     }
     Ok(true)

@@ -72,7 +72,7 @@ pub enum Choice {
 }
 
 impl DemoCase {
-    /// Returns whether the scene waits for an approver who approves it.
+    /// Returns true if the first scripted vote of this case is an approval.
     pub fn is_approved(&self) -> bool {
         let vote = self.votes.first();
         vote.is_some_and(|vote| vote.vote == Choice::Approve)
@@ -113,9 +113,9 @@ impl Script {
         self.directory.join(&self.worker.requirements)
     }
 
-    /// Returns the input used to submit a scene's intent.
-    pub fn request(&self, scene: &DemoCase) -> Result<Map<String, Value>, Failure> {
-        read_json(&self.directory.join(&scene.file))
+    /// Returns the request body that submits a demo case's intent.
+    pub fn request(&self, case: &DemoCase) -> Result<Map<String, Value>, Failure> {
+        read_json(&self.directory.join(&case.file))
     }
 }
 

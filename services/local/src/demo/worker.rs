@@ -41,7 +41,7 @@ pub async fn start(
         env.push(("CP_NATS_PASSWORD", passwords.read_or_generate(WORKER)?));
     }
     let program = script.worker_program();
-    let recipe = ChildSpec {
+    let spec = ChildSpec {
         name: WORKER.to_owned(),
         log: directory.log(WORKER),
         readiness: ReadinessCheck::Logged(READY),
@@ -55,7 +55,7 @@ pub async fn start(
             command
         }),
     };
-    children.start_other(recipe).ready().await?;
+    children.start_other(spec).ready().await?;
     screen.note(
         "worker",
         &format!("serving {}", script.entry_points().join(", ")),
@@ -113,14 +113,14 @@ async fn install(requirements: &Path, target: &Path) -> Result<(), Failure> {
     if output.status.success() {
         return Ok(());
     }
-    let said = String::from_utf8_lossy(&output.stderr);
-    let advice = if said.contains("No module named pip") {
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let advice = if stderr.contains("No module named pip") {
         "install pip (Debian: apt-get install python3-pip)"
     } else {
         "check that the Python package index is reachable"
     };
     Err(Failure::Unsuccessful(format!(
         "cannot install the worker's Python packages: {advice}\n{}",
-        said.trim()
+        stderr.trim()
     )))
 }

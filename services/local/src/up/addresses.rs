@@ -51,15 +51,15 @@ impl Component {
 }
 
 /// Listens on the component's previous address, falling back to `usual` and then to a free port. Saves the new
-/// address, and reports if the expected one was in use.
+/// address, and prints a note if the preferred address was in use.
 pub async fn listen(
     directory: &Directory,
-    part: Component,
+    component: Component,
     ip: IpAddr,
     usual: Option<SocketAddr>,
     screen: Screen,
 ) -> anyhow::Result<TcpListener> {
-    let before = read(directory).get(part.as_str()).copied();
+    let before = read(directory).get(component.as_str()).copied();
     let before = before.filter(|before| before.ip() == ip);
     let found = match before {
         Some(before) => bind_previous(before).await,
@@ -82,7 +82,7 @@ pub async fn listen(
         (Some(before), _) if before != address => Some(format!(
             "the previous {} address {before} is in use: now listening on {address}, so update any clients \
              that connect to it",
-            part.as_str()
+            component.as_str()
         )),
         (None, Some(usual)) if usual != address => {
             Some(format!("{usual} is in use: using {address}"))
@@ -92,15 +92,19 @@ pub async fn listen(
     if let Some(text) = text {
         screen.note("address", &text);
     }
-    save(directory, part, address)?;
+    save(directory, component, address)?;
     Ok(listener)
 }
 
 /// Saves the address for the next start.
-pub fn save(directory: &Directory, part: Component, address: SocketAddr) -> anyhow::Result<()> {
-    let mut kept = read(directory);
-    if kept.insert(part.as_str().to_owned(), address) != Some(address) {
-        let bytes = serde_json::to_vec_pretty(&kept)?;
+pub fn save(
+    directory: &Directory,
+    component: Component,
+    address: SocketAddr,
+) -> anyhow::Result<()> {
+    let mut saved = read(directory);
+    if saved.insert(component.as_str().to_owned(), address) != Some(address) {
+        let bytes = serde_json::to_vec_pretty(&saved)?;
         write_private(&directory.addresses(), &bytes).context("cannot save the addresses")?;
     }
     Ok(())

@@ -75,7 +75,8 @@ pub struct Args {
     /// Public URL of the console, used for links in notifications [default: the `--listen` address]
     #[arg(long, value_name = "URL", env = names::CONSOLE_URL, hide_env_values = true)]
     pub console_url: Option<String>,
-    /// Publishers whose development keys are added to the trust, even if a policy is already active.
+    /// Publishers whose development keys are added to the policy's trusted keys, even if a policy is already
+    /// active.
     #[arg(skip)]
     pub trust: Vec<String>,
 }
@@ -91,7 +92,8 @@ impl From<OsString> for Notices {
 }
 
 impl Notices {
-    /// Returns the absolute path of the file, because it is also read from other working directories.
+    /// Returns the absolute path of the file, or `None` for `off`. The path is absolute because it is also used
+    /// from other working directories.
     pub fn file(&self) -> Result<Option<PathBuf>, Failure> {
         absolute(
             Some(&self.0)
