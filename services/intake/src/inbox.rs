@@ -55,7 +55,7 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 /// The delay before reopening a closed connection.
 const RECONNECT_AFTER: Duration = Duration::from_secs(1);
 
-/// The polling interval for new workspaces and inboxes, which are not announced.
+/// The polling interval for new workspaces and inboxes. Intake is not notified when they are created.
 const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Consumes published intents until shutdown. Without `options`, only waits for shutdown.
@@ -69,26 +69,26 @@ pub(crate) async fn run(
         return Ok(());
     };
     let held = Arc::new(HeldMessages::default());
-    let unanswered = {
+    let unacknowledged = {
         let held = Arc::clone(&held);
         Box::new(move || held.unacknowledged())
     };
     let consumption = &intake.host.metrics.consumption;
     let shared = Arc::new(Shared {
         options,
-        metrics: consumption.consumer(Purpose::Inbox, unanswered),
+        metrics: consumption.consumer(Purpose::Inbox, unacknowledged),
         held,
         permits: Semaphore::new(CONCURRENCY_MAX),
         intake,
     });
     // A workspace's inbox is consumed until shutdown, even if all of its principals are removed. Their remaining
     // messages are rejected with a reason.
-    let mut taken = BTreeSet::new();
-    let mut taking = JoinSet::new();
+    let mut workspaces = BTreeSet::new();
+    let mut consumers = JoinSet::new();
     loop {
         for workspace in shared.intake.authenticator.workspaces() {
-            if taken.insert(workspace.clone()) {
-                taking.spawn(Arc::clone(&shared).consume(workspace));
+            if workspaces.insert(workspace.clone()) {
+                consumers.spawn(Arc::clone(&shared).consume(workspace));
             }
         }
         tokio::select! {
@@ -96,7 +96,7 @@ pub(crate) async fn run(
             () = sleep(POLL_INTERVAL) => {}
         }
     }
-    while let Some(ended) = taking.join_next().await {
+    while let Some(ended) = consumers.join_next().await {
         ended?;
     }
     Ok(())
@@ -111,7 +111,7 @@ struct Shared {
     permits: Semaphore,
 }
 
-/// The messages held for each workspace, which are reported as one total.
+/// The message counts of each workspace's inbox. Metrics report their sum.
 #[derive(Default)]
 struct HeldMessages(Mutex<BTreeMap<WorkspaceId, WorkspaceMessages>>);
 
@@ -163,7 +163,7 @@ impl Shared {
                     RECONNECT_AFTER
                 }
                 Err(error) if is_missing_error(&error) => {
-                    // The workspace needs no inbox if its principals are not broker users.
+                    // Warn only once. A workspace needs no inbox if none of its principals is a broker user.
                     if !is_missing {
                         tracing::warn!(
                             %workspace,
@@ -194,17 +194,17 @@ impl Shared {
         );
         let mut losses = inbox.connection_losses();
         remove_unparsable(intake, &inbox).await?;
-        let mut letters = inbox.consume(ACK_WAIT, WORKSPACE_CONCURRENCY_MAX).await?;
-        let of_one = WorkspaceMessages {
-            unacknowledged: letters.outstanding_counter(),
+        let mut deliveries = inbox.consume(ACK_WAIT, WORKSPACE_CONCURRENCY_MAX).await?;
+        let messages = WorkspaceMessages {
+            unacknowledged: deliveries.outstanding_counter(),
             pending: 0,
         };
-        self.held.lock().insert(workspace.clone(), of_one);
+        self.held.lock().insert(workspace.clone(), messages);
         tracing::info!(%workspace, "consuming intents from the inbox");
-        let mut working = JoinSet::new();
+        let mut workers = JoinSet::new();
         let shutdown = &intake.host.shutdown;
         loop {
-            let has_room = working.len() < WORKSPACE_CONCURRENCY_MAX;
+            let has_room = workers.len() < WORKSPACE_CONCURRENCY_MAX;
             tokio::select! {
                 biased;
                 () = shutdown.cancelled() => break,
@@ -214,21 +214,21 @@ impl Shared {
                     }
                     remove_unparsable(intake, &inbox).await?;
                 }
-                Some(_) = working.join_next() => {}
-                delivery = letters.next(), if has_room => {
+                Some(_) = workers.join_next() => {}
+                delivery = deliveries.next(), if has_room => {
                     let delivery = self.held.with_total_pending(workspace, delivery);
                     self.metrics.record_delivery(&delivery);
                     let worker = Worker {
                         shared: Arc::clone(self),
                         inbox: Arc::clone(&inbox),
                     };
-                    working.spawn(async move { worker.process(&delivery).await });
+                    workers.spawn(async move { worker.process(&delivery).await });
                 }
             }
         }
         // Acknowledge in-flight messages and return all others to the broker.
-        while working.join_next().await.is_some() {}
-        letters.stop().await?;
+        while workers.join_next().await.is_some() {}
+        deliveries.stop().await?;
         inbox.close().await;
         Ok(())
     }
@@ -240,16 +240,16 @@ fn is_missing_error(error: &anyhow::Error) -> bool {
 
 /// Removes messages that no client can parse, because every delivery of one would close the connection.
 async fn remove_unparsable(intake: &Intake, inbox: &Inbox) -> anyhow::Result<()> {
-    for unread in inbox.find_unparsable().await? {
+    for unparsable in inbox.find_unparsable().await? {
         store_rejection(
             intake,
             inbox,
-            unread.sequence,
-            &unread.raw,
+            unparsable.sequence,
+            &unparsable.raw,
             invalid_headers(),
         )
         .await?;
-        inbox.delete(unread.sequence).await?;
+        inbox.delete(unparsable.sequence).await?;
     }
     Ok(())
 }
@@ -275,13 +275,13 @@ async fn store_rejection(
         code = %problem.code,
         "inbox message rejected"
     );
-    let refusal = InboxRejection::new(sequence, raw, problem, intake.host.now());
-    inbox.store_rejection(&refusal).await
+    let rejection = InboxRejection::new(sequence, raw, problem, intake.host.now());
+    inbox.store_rejection(&rejection).await
 }
 
-/// The maximum number of delivery attempts for a message from an unknown sender, because the broker may learn of a
-/// principal shortly before intake does. The second limit is for internal errors, which may or may not be
-/// transient.
+/// The maximum number of delivery attempts for a message from an unknown sender. Retrying helps because the broker
+/// may learn of a new principal shortly before intake does. `INTERNAL_ERROR_ATTEMPTS_MAX` is the limit for internal
+/// errors, which may or may not be transient.
 const UNKNOWN_SENDER_ATTEMPTS_MAX: u64 = 7;
 const INTERNAL_ERROR_ATTEMPTS_MAX: u64 = 30;
 
@@ -346,32 +346,33 @@ impl Worker {
             Problem::new(Code::NotFound, "the subject does not identify a principal")
         })?;
         let intake = &self.shared.intake;
-        let door = &intake.authenticator;
-        let vouched = door.find_by_identity(&workspace, &principal).ok_or_else(|| {
+        let authenticator = &intake.authenticator;
+        let identity = authenticator.find_by_identity(&workspace, &principal).ok_or_else(|| {
             let detail = format!(
                 "`{principal}` in workspace `{workspace}` has no valid credential: contact your administrator"
             );
             Problem::new(Code::Unauthenticated, detail)
         })?;
-        let admitted = door
-            .admit(&Caller::preauthenticated(Preauthenticated(vouched)))
+        let admitted = authenticator
+            .admit(&Caller::preauthenticated(Preauthenticated(identity)))
             .await
-            .map_err(|refused| refused.problem().clone())?;
+            .map_err(|rejection| rejection.problem().clone())?;
         let event = parse_event(raw)?;
         let traceparent = header(raw, "traceparent").filter(|text| is_well_formed(text));
-        let asked = RequestTrace {
+        let trace = RequestTrace {
             traceparent: traceparent.map(str::to_owned),
             tracestate: traceparent.and_then(|_| tracestate(header(raw, "tracestate"))),
             has_own_span: false,
         };
-        event::submit(intake, &admitted.principal, &asked, event).await?;
+        event::submit(intake, &admitted.principal, &trace, event).await?;
         Ok(())
     }
 }
 
 /// Parses a message as an event. A message without headers is in structured mode.
 fn parse_event(raw: &Raw) -> Result<cloudevents::Event, Problem> {
-    // The client library accepts some invalid headers. They must produce the same result as in `take_out_unread`.
+    // The client library accepts some invalid headers. Reject them with the same error that `remove_unparsable`
+    // stores.
     if !(raw.headers.iter()).all(|(name, value)| is_valid_header(name, value)) {
         return Err(invalid_headers());
     }

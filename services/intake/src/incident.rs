@@ -17,16 +17,16 @@ pub(crate) async fn resolve(
     let id = &input.incident_id;
     let aggregate = AggregateId::incident(call.principal.workspace.clone(), &id.subject);
     let reason = input.reason.as_deref();
-    let done = call
+    let committed = call
         .commit::<Incidents, _>(&aggregate, |history, now| {
             incident::resolve(history.state(), id, &by, reason, now).map_err(IntoProblem::problem)
         })
         .await?;
-    let incident = done.history.state().raised.get(&id.version);
+    let incident = committed.history.state().raised.get(&id.version);
     let resolved = incident.and_then(|it| it.resolved.as_ref());
     Ok(ResolveOutput {
         resolved_at: resolved.ok_or_else(missing_event_error)?.resolved_at,
         incident_id: input.incident_id,
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }

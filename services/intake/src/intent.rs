@@ -30,8 +30,8 @@ pub(crate) struct Submitted {
     pub output: SubmitOutput,
     /// False if the same intent was already submitted with the same key.
     pub is_new: bool,
-    /// The trace that this request started because the caller sent none. The request is the parent span of the
-    /// first event.
+    /// The `traceparent` of the trace that this request started because the caller sent none. The request is the
+    /// parent span of the first event.
     pub started_trace: Option<String>,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct ScopedIdempotencyKey<'a> {
 pub(crate) async fn submit(
     call: &Call<'_>,
     input: SubmitInput,
-    once: Option<ScopedIdempotencyKey<'_>>,
+    idempotency_key: Option<ScopedIdempotencyKey<'_>>,
 ) -> Result<Submitted, Problem> {
     let workspace = &call.principal.workspace;
     if input.workspace_id != *workspace {
@@ -73,9 +73,14 @@ pub(crate) async fn submit(
         schedule: None,
     };
     let trace_id = input.trace_id.as_deref();
-    match (once, input.join) {
-        (Some(once), _) => {
-            let id = intake::keyed_id(workspace, once.endpoint, once.sender, once.value);
+    match (idempotency_key, input.join) {
+        (Some(idempotency_key), _) => {
+            let id = intake::keyed_id(
+                workspace,
+                idempotency_key.endpoint,
+                idempotency_key.sender,
+                idempotency_key.value,
+            );
             store(call, id, &submission, trace_id, true).await
         }
         (None, Some(join)) => repeat::submit(call, &submission, trace_id, join).await,
@@ -106,9 +111,9 @@ pub(crate) async fn store(
         .admit(call.intake.host.journal.as_ref())
         .await?;
     let aggregate = AggregateId::execution(workspace.clone(), id);
-    // The event is almost always the first, so nothing is read; if it is not, the append fails. Only a submission
-    // with a key can match an existing execution. The log's concurrency check may miss that execution, so check
-    // for it first.
+    // Assume an empty history, because the event is almost always the first; if it is not, the append fails. Only
+    // a derived ID can match an existing execution. The log's concurrency check may miss that execution, so look
+    // it up first.
     let guess: History<Execution> = if is_derived {
         call.intake.load_if_exists(&aggregate).await?
     } else {
@@ -119,7 +124,7 @@ pub(crate) async fn store(
     // events differ.
     let process = is_derived.then(|| EventId::of(call.intake.host.incarnation.uuid()));
     let by = (Some(traceparent.as_str()), process);
-    let done = call
+    let committed = call
         .commit_from_guess(guess, &aggregate, by, |history, now| {
             let events = intake::submit(history.state(), id, submission, now)
                 .map_err(IntoProblem::problem)?;
@@ -135,9 +140,9 @@ pub(crate) async fn store(
         })
         .await?;
     Ok(Submitted {
-        output: output(&done.history, id)?,
-        is_new: done.appended,
-        started_trace: (done.appended && call.traceparent().is_none()).then_some(traceparent),
+        output: output(&committed.history, id)?,
+        is_new: committed.appended,
+        started_trace: (committed.appended && call.traceparent().is_none()).then_some(traceparent),
     })
 }
 
@@ -146,12 +151,12 @@ pub(crate) fn output(
     history: &History<Execution>,
     id: ExecutionId,
 ) -> Result<SubmitOutput, Problem> {
-    let known = intake::require_existing(history.state(), id).map_err(IntoProblem::problem)?;
+    let state = intake::require_existing(history.state(), id).map_err(IntoProblem::problem)?;
     Ok(SubmitOutput {
         execution_id: id,
-        intent_id: known.intent.intent_id,
-        status: known.status(),
-        received_at: known.intent.received_at,
+        intent_id: state.intent.intent_id,
+        status: state.status(),
+        received_at: state.intent.received_at,
         joined: None,
         position: Some(history.position()),
     })
@@ -187,12 +192,12 @@ pub(crate) fn traceparent(call: &Call<'_>, trace_id: Option<&str>, id: Execution
         return derived;
     }
     let span = derived.split('-').nth(2).unwrap_or_default();
-    let named = trace_id.map(|trace_id| format!("00-{trace_id}-{span}-01"));
-    let named = named.filter(|named| trace::is_well_formed(named));
-    let begun = named.unwrap_or(derived);
+    let from_trace_id = trace_id.map(|trace_id| format!("00-{trace_id}-{span}-01"));
+    let from_trace_id = from_trace_id.filter(|from_trace_id| trace::is_well_formed(from_trace_id));
+    let traceparent_value = from_trace_id.unwrap_or(derived);
     let tracer = call.intake.host.tracer.as_ref();
-    match tracer.zip(span::context(&begun, None)) {
+    match tracer.zip(span::context(&traceparent_value, None)) {
         Some((tracer, context)) => span::traceparent(&tracer.sampled(&context, false)),
-        None => begun,
+        None => traceparent_value,
     }
 }

@@ -68,7 +68,7 @@ use tokio::sync::Semaphore;
 
 use crate::{backlog::Backlog, queue::Queue};
 
-/// How long a command waits for another service's outcome before reporting it as pending.
+/// How long a command waits for a result from another service before reporting it as pending.
 pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum number of outcomes awaited concurrently, limited because each needs a consumer on the broker.
@@ -79,17 +79,24 @@ const WAITS_MAX: usize = 256;
 #[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let principals = config.principals()?;
-    let door = Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
+    let authenticator =
+        Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let backlog = Backlog::new(config.queued_max);
     let intake = Intake::new(
         Arc::clone(&host),
-        Arc::clone(&door),
+        Arc::clone(&authenticator),
         OUTCOME_TIMEOUT,
         backlog,
     );
     let routes = instrumented_routes(&intake);
     let options = config.api_options(Service::Intake);
-    let requests = micro::run(options.clone(), host, door, routes.clone(), Kind::Command);
+    let requests = micro::run(
+        options.clone(),
+        host,
+        authenticator,
+        routes.clone(),
+        Kind::Command,
+    );
     Ok(Work {
         routes,
         task: tokio::spawn(async move {
@@ -103,22 +110,22 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
 /// Returns the HTTP routes for commands.
 pub fn routes(
     host: Arc<Host>,
-    door: Arc<Authenticator>,
-    outcome_within: Duration,
+    authenticator: Arc<Authenticator>,
+    outcome_timeout: Duration,
     waiting_max: u64,
 ) -> Router {
-    with_schedules(host, door, outcome_within, waiting_max).0
+    with_schedules(host, authenticator, outcome_timeout, waiting_max).0
 }
 
 /// Returns the HTTP routes for commands, and the task that submits scheduled intents.
 pub fn with_schedules(
     host: Arc<Host>,
-    door: Arc<Authenticator>,
-    outcome_within: Duration,
+    authenticator: Arc<Authenticator>,
+    outcome_timeout: Duration,
     waiting_max: u64,
 ) -> (Router, impl Future<Output = anyhow::Result<()>> + Send) {
     let backlog = Backlog::new(waiting_max);
-    let intake = Intake::new(host, door, outcome_within, backlog);
+    let intake = Intake::new(host, authenticator, outcome_timeout, backlog);
     (
         instrumented_routes(&intake),
         schedule::runs::submit_all(intake),

@@ -28,8 +28,8 @@ const CONCURRENCY_MAX: usize = 8;
 pub(crate) async fn cancel(call: &Call<'_>, input: ManyInput) -> Result<ManyOutput, Problem> {
     let by = call.resolve_actor(input.by.as_ref())?;
     let reason = input.reason.as_deref();
-    apply_to_each(call, &input.execution_ids, |known, now| {
-        intake::cancel(known, &by, reason, now)
+    apply_to_each(call, &input.execution_ids, |state, now| {
+        intake::cancel(state, &by, reason, now)
     })
     .await
 }
@@ -37,26 +37,27 @@ pub(crate) async fn cancel(call: &Call<'_>, input: ManyInput) -> Result<ManyOutp
 pub(crate) async fn pause(call: &Call<'_>, input: ManyInput) -> Result<ManyOutput, Problem> {
     let by = call.resolve_actor(input.by.as_ref())?;
     let reason = input.reason.as_deref();
-    apply_to_each(call, &input.execution_ids, |known, now| {
-        intake::pause(known, intake::last_run(known)?, &by, reason, now)
+    apply_to_each(call, &input.execution_ids, |state, now| {
+        intake::pause(state, intake::last_run(state)?, &by, reason, now)
     })
     .await
 }
 
 pub(crate) async fn resume(call: &Call<'_>, input: ResumeManyInput) -> Result<ManyOutput, Problem> {
     let by = call.resolve_actor(input.by.as_ref())?;
-    apply_to_each(call, &input.execution_ids, |known, now| {
-        intake::resume(known, intake::last_run(known)?, &by, now)
+    apply_to_each(call, &input.execution_ids, |state, now| {
+        intake::resume(state, intake::last_run(state)?, &by, now)
     })
     .await
 }
 
-/// Retries without confirming any step, because a step with an unknown outcome must be reviewed individually.
+/// Retries the executions without confirming that any step may be repeated, because a step with an unknown outcome
+/// must be reviewed individually.
 pub(crate) async fn retry(call: &Call<'_>, input: ManyInput) -> Result<ManyOutput, Problem> {
     let by = call.resolve_actor(input.by.as_ref())?;
     let reason = input.reason.as_deref();
-    apply_to_each(call, &input.execution_ids, |known, now| {
-        intake::retry_in_bulk(known, &by, reason, now)
+    apply_to_each(call, &input.execution_ids, |state, now| {
+        intake::retry_in_bulk(state, &by, reason, now)
     })
     .await
 }
@@ -69,9 +70,9 @@ async fn apply_to_each<D>(
 where
     D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
-    let id = intent::read_idempotency_key(call)?.map(|once| {
+    let id = intent::read_idempotency_key(call)?.map(|key| {
         let (workspace, operation) = (&call.principal.workspace, call.operation.entry().key);
-        intake::request_id(workspace, operation, once.sender, once.value)
+        intake::request_id(workspace, operation, key.sender, key.value)
     });
     let request = Request {
         call,
@@ -79,18 +80,18 @@ where
         decide,
         is_log_unavailable: AtomicBool::new(false),
     };
-    let asked: Vec<_> = ids.iter().map(|id| request.outcome_for(*id)).collect();
-    let answers: Vec<_> = stream::iter(asked)
+    let futures: Vec<_> = ids.iter().map(|id| request.outcome_for(*id)).collect();
+    let results: Vec<_> = stream::iter(futures)
         .buffered(CONCURRENCY_MAX)
         .collect()
         .await;
     let mut position = Positions::start();
-    let reached = answers.iter().filter_map(|(_, reached)| reached.as_ref());
+    let reached = results.iter().filter_map(|(_, reached)| reached.as_ref());
     reached
         .flat_map(Positions::iter)
         .for_each(|reached| position.advance(reached));
     Ok(ManyOutput {
-        outcomes: answers.into_iter().map(|(outcome, _)| outcome).collect(),
+        outcomes: results.into_iter().map(|(outcome, _)| outcome).collect(),
         position: Some(position),
     })
 }
@@ -98,7 +99,7 @@ where
 /// A bulk request and the decision that it applies to each execution.
 struct Request<'a, D> {
     call: &'a Call<'a>,
-    /// Absent if the caller sent no idempotency key.
+    /// The request ID, derived from the idempotency key. `None` if the caller sent no key.
     id: Option<EventId>,
     decide: D,
     /// Set once the log is unavailable, so that the caller does not wait for a timeout on every execution.
@@ -120,9 +121,9 @@ where
         match self.commit(id).await {
             Ok((outcome, position)) => (outcome, Some(position)),
             Err(problem) => {
-                let is_silent = problem.code == Code::LogUnavailable;
+                let is_unavailable = problem.code == Code::LogUnavailable;
                 self.is_log_unavailable
-                    .fetch_or(is_silent, Ordering::Relaxed);
+                    .fetch_or(is_unavailable, Ordering::Relaxed);
                 (rejected_outcome(id, &problem), None)
             }
         }
@@ -136,19 +137,19 @@ where
             if self.id.is_some() && causes.any(|cause| cause == self.id) {
                 return Ok(Vec::new());
             }
-            let known = intake::require_existing(history.state(), id);
-            let decided = known.and_then(|known| (self.decide)(known, now));
-            decided.map_err(IntoProblem::problem)
+            let state = intake::require_existing(history.state(), id);
+            let decision = state.and_then(|state| (self.decide)(state, now));
+            decision.map_err(IntoProblem::problem)
         };
-        let done = self
+        let committed = self
             .call
             .commit_with_id(self.id, &aggregate, decide)
             .await?;
         let outcome = Outcome {
             execution_id: id,
             result: OutcomeResult::Done,
-            status: Some(status(&done.history)),
-            run_id: done
+            status: Some(status(&committed.history)),
+            run_id: committed
                 .history
                 .state()
                 .valid_state()
@@ -156,15 +157,15 @@ where
             code: None,
             detail: None,
         };
-        Ok((outcome, done.history.position()))
+        Ok((outcome, committed.history.position()))
     }
 }
 
 fn rejected_outcome(execution_id: ExecutionId, problem: &Problem) -> Outcome {
-    let is_known = problem.status < 500;
+    let is_rejected = problem.status < 500;
     Outcome {
         execution_id,
-        result: if is_known {
+        result: if is_rejected {
             OutcomeResult::Refused
         } else {
             OutcomeResult::Unknown

@@ -20,7 +20,7 @@ const TEXT_CHARS_MAX: usize = 2000;
 
 pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<SignalOutput, Problem> {
     if let Some(data) = &input.data {
-        let fault = match canonical::to_bytes(data) {
+        let message = match canonical::to_bytes(data) {
             Ok(bytes) if bytes.len() > DATA_BYTES_MAX => Some(format!(
                 "is {} bytes, but the limit is {DATA_BYTES_MAX}: send a reference to large data instead",
                 bytes.len()
@@ -28,16 +28,16 @@ pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<Signal
             Ok(_) => None,
             Err(error) => Some(error.to_string()),
         };
-        if let Some(fault) = fault {
-            return Err(one_finding("/data", INVALID_VALUE, fault));
+        if let Some(message) = message {
+            return Err(one_finding("/data", INVALID_VALUE, message));
         }
     }
     let by = call.actor();
-    let done = commit_on_existing(call, input.execution_id, |known, now| {
-        intake::signal(known, &input.name, input.data.as_ref(), by, now)
+    let committed = commit_on_existing(call, input.execution_id, |state, now| {
+        intake::signal(state, &input.name, input.data.as_ref(), by, now)
     })
     .await?;
-    let signalled_at = done.history.last(|event| {
+    let signalled_at = committed.history.last(|event| {
         let Event::ExecutionSignalled(signal) = event else {
             return None;
         };
@@ -45,9 +45,9 @@ pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<Signal
     });
     Ok(SignalOutput {
         execution_id: input.execution_id,
-        status: status(&done.history),
+        status: status(&committed.history),
         signalled_at: signalled_at.ok_or_else(missing_event_error)?,
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
         name: input.name,
     })
 }
@@ -59,15 +59,15 @@ pub(crate) async fn comment(
     let text = input.text.trim();
     let length = text.chars().count();
     if !(1..=TEXT_CHARS_MAX).contains(&length) {
-        let fault = format!("must be 1 to {TEXT_CHARS_MAX} characters, got {length}");
-        return Err(one_finding("/text", INVALID_VALUE, fault));
+        let message = format!("must be 1 to {TEXT_CHARS_MAX} characters, got {length}");
+        return Err(one_finding("/text", INVALID_VALUE, message));
     }
     let by = call.actor();
-    let done = commit_on_existing(call, input.execution_id, |known, now| {
-        intake::comment(known, text, by, now)
+    let committed = commit_on_existing(call, input.execution_id, |state, now| {
+        intake::comment(state, text, by, now)
     })
     .await?;
-    let commented_at = done.history.last(|event| {
+    let commented_at = committed.history.last(|event| {
         let Event::ExecutionCommented(comment) = event else {
             return None;
         };
@@ -76,6 +76,6 @@ pub(crate) async fn comment(
     Ok(CommentOutput {
         execution_id: input.execution_id,
         commented_at: commented_at.ok_or_else(missing_event_error)?,
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }

@@ -16,16 +16,17 @@ use crate::{call::Call, history::History};
 /// even without its response.
 pub(crate) async fn set(call: &Call<'_>, input: SetInput) -> Result<SetOutput, Problem> {
     let aggregate = AggregateId::notices(call.principal.workspace.clone());
-    let done = call
+    let committed = call
         .commit::<Notices, _>(&aggregate, |_, now| {
             Ok(vec![notices::set(&input.rules, call.actor(), now)])
         })
         .await?;
-    let mut history = done.history;
-    let asked = last_request_version(&history, |event| matches!(event, Event::NoticesSet(_)));
+    let mut history = committed.history;
+    let request_version =
+        last_request_version(&history, |event| matches!(event, Event::NoticesSet(_)));
     let reported = call
         .outcome(&mut history, &aggregate, |history| {
-            find_response(history, asked).map(Ok)
+            find_response(history, request_version).map(Ok)
         })
         .await;
     let destinations = match reported {
@@ -42,18 +43,21 @@ pub(crate) async fn set(call: &Call<'_>, input: SetInput) -> Result<SetOutput, P
 
 pub(crate) async fn test(call: &Call<'_>, input: TestInput) -> Result<TestOutput, Problem> {
     let aggregate = AggregateId::notices(call.principal.workspace.clone());
-    let done = call
+    let committed = call
         .commit::<Notices, _>(&aggregate, |_, now| {
             Ok(vec![notices::test(&input.destination, call.actor(), now)])
         })
         .await?;
-    let mut history = done.history;
-    let asked = last_request_version(&history, |event| {
+    let mut history = committed.history;
+    let request_version = last_request_version(&history, |event| {
         matches!(event, Event::NoticeTestRequested(_))
     });
     let destination = call
         .outcome(&mut history, &aggregate, |history| {
-            find_response(history, asked)?.into_iter().next().map(Ok)
+            find_response(history, request_version)?
+                .into_iter()
+                .next()
+                .map(Ok)
         })
         .await?;
     Ok(TestOutput {
@@ -62,19 +66,19 @@ pub(crate) async fn test(call: &Call<'_>, input: TestInput) -> Result<TestOutput
     })
 }
 
-/// Returns the version of the last matching request.
-fn last_request_version(history: &History<Notices>, is_it: impl Fn(&Event) -> bool) -> u64 {
+/// Returns the version of the last event that matches the predicate, or 0 if there is none.
+fn last_request_version(history: &History<Notices>, predicate: impl Fn(&Event) -> bool) -> u64 {
     let mut events = history.events.iter().rev();
-    let asked = events.find(|recorded| is_it(&recorded.event));
-    asked.map_or(0, RecordedEvent::version)
+    let request_version = events.find(|recorded| predicate(&recorded.event));
+    request_version.map_or(0, RecordedEvent::version)
 }
 
 /// Returns the notifier's response to the request with the given version.
-fn find_response(history: &History<Notices>, asked: u64) -> Option<Vec<Destination>> {
+fn find_response(history: &History<Notices>, request_version: u64) -> Option<Vec<Destination>> {
     history.last(|event| {
         let Event::NoticesReported(report) = event else {
             return None;
         };
-        (report.answers == Some(asked)).then(|| report.destinations.clone())
+        (report.answers == Some(request_version)).then(|| report.destinations.clone())
     })
 }

@@ -25,21 +25,21 @@ impl Call<'_> {
     where
         A: Aggregate,
     {
-        if let Some(known) = outcome(history) {
-            return known;
+        if let Some(result) = outcome(history) {
+            return result;
         }
         let recorded = history.position();
         let pending = || Problem::of(Code::OutcomePending).with_position(recorded.clone());
         let until = self.received + self.intake.outcome_timeout;
         let following = follow(self, history, aggregate, outcome);
         let stopped = self.intake.host.shutdown.cancelled();
-        let known = tokio::select! {
+        let result = tokio::select! {
             biased;
             // The request is already stored, so shutdown does not wait for its outcome.
             () = stopped => None,
-            known = tokio::time::timeout_at(until, following) => known.ok().flatten(),
+            result = tokio::time::timeout_at(until, following) => result.ok().flatten(),
         };
-        known.unwrap_or_else(|| Err(pending()))
+        result.unwrap_or_else(|| Err(pending()))
     }
 }
 
@@ -75,8 +75,8 @@ async fn follow<A: Aggregate, T>(
                 return None;
             }
         }
-        if let Some(known) = outcome(history) {
-            return Some(known);
+        if let Some(result) = outcome(history) {
+            return Some(result);
         }
     }
 }

@@ -42,17 +42,17 @@ pub(crate) async fn compile(
             })
             .await;
     };
-    let asked = RequestedPlan::Of(intake::draft_id(id, &draft));
-    // A caller that offers a draft right after submitting the intent may be slightly ahead of the planner's draft
-    // request.
+    let requested = RequestedPlan::Of(intake::draft_id(id, &draft));
+    // Wait for the planner to request a draft. A caller that sends one right after submitting the intent may
+    // arrive before that request.
     let ready = call
         .outcome(&mut history, &aggregate, |history| {
             (!intake::planner_will_continue(history.state().valid_state()?)).then_some(Ok(()))
         })
         .await;
-    // The decision below is correct whether or not the planner's request has arrived.
+    // Ignore a timeout: the decision below is correct whether or not the planner's request has arrived.
     drop(ready);
-    let decided = call
+    let committed = call
         .commit_from_guess(
             history,
             &aggregate,
@@ -60,25 +60,28 @@ pub(crate) async fn compile(
             |history, now| {
                 let model = input.planner_model.as_deref();
                 intake::state_for_intent(history.state(), id, input.intent_id)
-                    .and_then(|known| intake::submit_draft(known, &draft, model, call.actor(), now))
+                    .and_then(|state| intake::submit_draft(state, &draft, model, call.actor(), now))
                     .map_err(IntoProblem::problem)
             },
         )
         .await?;
-    let mut history = decided.history;
+    let mut history = committed.history;
     call.outcome(&mut history, &aggregate, |history| {
-        compile_outcome(history, asked)
+        compile_outcome(history, requested)
     })
     .await
 }
 
-fn compile_outcome(history: &History<Execution>, asked: RequestedPlan) -> Outcome<CompileOutput> {
-    let known = match history.state() {
-        Execution::Valid(known) => known,
+fn compile_outcome(
+    history: &History<Execution>,
+    requested: RequestedPlan,
+) -> Outcome<CompileOutput> {
+    let state = match history.state() {
+        Execution::Valid(state) => state,
         Execution::Corrupt(_) => return Some(Err(Rejection::Corrupt.problem())),
         Execution::NeverReceived => return None,
     };
-    match intake::plan(known, asked) {
+    match intake::plan(state, requested) {
         Ok(plan) => plan.map(|compiled| Ok(output_of(compiled, history.position()))),
         Err(
             rejection @ (Rejection::PlanRejected(_)
@@ -99,21 +102,21 @@ fn output_of(compiled: &PlanCompiled, position: Positions) -> CompileOutput {
     }
 }
 
-fn already_finished_error(known: &ExecutionState) -> Problem {
-    Rejection::Finished(known.status()).problem()
+fn already_finished_error(state: &ExecutionState) -> Problem {
+    Rejection::Finished(state.status()).problem()
 }
 
 pub(crate) async fn verify(call: &Call<'_>, input: VerifyInput) -> Result<VerifyOutput, Problem> {
     let workspace = &call.principal.workspace;
     let aggregate = AggregateId::execution(workspace.clone(), input.execution_id);
     if let Some(expected) = &input.policy_version {
-        let followed = call
+        let result = call
             .intake
             .host
             .catalogue
             .catalogue_since(call.received)
             .await;
-        let catalogue = followed.map_err(|error| catalogue_error(&error))?;
+        let catalogue = result.map_err(|error| catalogue_error(&error))?;
         let active = catalogue
             .policy_version(workspace)
             .map(|hash| hash.to_string());
@@ -121,42 +124,42 @@ pub(crate) async fn verify(call: &Call<'_>, input: VerifyInput) -> Result<Verify
             return Err(not_active_error(active.as_deref()));
         }
     }
-    let done = call
+    let committed = call
         .commit::<Execution, _>(&aggregate, |history, now| {
-            let known = intake::require_existing(history.state(), input.execution_id);
-            known
-                .and_then(|known| intake::verify(known, input.plan_id, call.actor(), now))
+            let state = intake::require_existing(history.state(), input.execution_id);
+            state
+                .and_then(|state| intake::verify(state, input.plan_id, call.actor(), now))
                 .map_err(IntoProblem::problem)
         })
         .await?;
-    let mut history = done.history;
+    let mut history = committed.history;
     // Wait for a verdict after this version, whether this request or an earlier one triggered it.
-    let asked_at = history.state().version();
+    let request_version = history.state().version();
     let output = call
         .outcome(&mut history, &aggregate, |history| {
-            verify_outcome(history, asked_at)
+            verify_outcome(history, request_version)
         })
         .await?;
-    let judged_by = output.policy_version.map(|hash| hash.to_string());
-    if input.policy_version.is_some() && input.policy_version != judged_by {
-        return Err(not_active_error(judged_by.as_deref()));
+    let evaluated_policy = output.policy_version.map(|hash| hash.to_string());
+    if input.policy_version.is_some() && input.policy_version != evaluated_policy {
+        return Err(not_active_error(evaluated_policy.as_deref()));
     }
     Ok(output)
 }
 
-fn verify_outcome(history: &History<Execution>, asked_at: u64) -> Outcome<VerifyOutput> {
+fn verify_outcome(history: &History<Execution>, request_version: u64) -> Outcome<VerifyOutput> {
     let newer = history
         .events
         .iter()
-        .filter(|recorded| recorded.version() > asked_at);
+        .filter(|recorded| recorded.version() > request_version);
     for recorded in newer {
         if let Event::PlanVerified(verified) = &recorded.event {
             return Some(Ok(verify_output(history, verified)));
         }
     }
     match history.state() {
-        Execution::Valid(known) if known.stop.is_some() || known.is_finished() => {
-            Some(Err(already_finished_error(known)))
+        Execution::Valid(state) if state.stop.is_some() || state.is_finished() => {
+            Some(Err(already_finished_error(state)))
         }
         Execution::Corrupt(_) => Some(Err(Rejection::Corrupt.problem())),
         Execution::Valid(_) | Execution::NeverReceived => None,
@@ -175,7 +178,7 @@ fn verify_output(history: &History<Execution>, verified: &PlanVerified) -> Verif
         plan_hash: history
             .state()
             .valid_state()
-            .and_then(|known| known.compiled())
+            .and_then(|state| state.compiled())
             .map(|plan| plan.deterministic_hash),
         position: Some(history.position()),
     }

@@ -21,22 +21,22 @@ pub(crate) async fn activate(
         let path = format!("/bundle{}", error.path);
         one_finding(&path, INVALID_VALUE, error.to_string())
     })?;
-    let too_much = ::policy::bounds::findings(&input.bundle);
-    if !too_much.is_empty() {
+    let limit_findings = ::policy::bounds::findings(&input.bundle);
+    if !limit_findings.is_empty() {
         // Never store a bundle that exceeds the limits. The verifier reads every stored bundle, so one that
         // crashes it would cause a crash loop.
-        return Err(invalid_bundle_error(too_much));
+        return Err(invalid_bundle_error(limit_findings));
     }
     let aggregate = AggregateId::policy(call.principal.workspace.clone());
-    let done = call
+    let committed = call
         .commit::<Policy, _>(&aggregate, |history, now| {
-            let asked = policy::request_activation(history.state(), &input.bundle, &by, now);
-            asked
+            let request = policy::request_activation(history.state(), &input.bundle, &by, now);
+            request
                 .map(|(events, _)| events)
                 .map_err(|error| one_finding("/bundle", INVALID_VALUE, error.to_string()))
         })
         .await?;
-    let mut history = done.history;
+    let mut history = committed.history;
     call.outcome(&mut history, &aggregate, |history| {
         activation_outcome(history, hash)
     })

@@ -38,17 +38,17 @@ impl Queue {
         let gate = Arc::clone(self.locks().entry(aggregate.clone()).or_default());
         let turn = Arc::clone(&gate).try_lock_owned().ok();
         // Create the `QueueSlot` before waiting, so that a cancelled request also leaves the queue.
-        let mut place = QueueSlot {
+        let mut slot = QueueSlot {
             queue: self,
             aggregate,
             lock: Some(Arc::clone(&gate)),
             has_waited: turn.is_none(),
             guard: turn,
         };
-        if place.has_waited {
-            place.guard = Some(gate.lock_owned().await);
+        if slot.has_waited {
+            slot.guard = Some(gate.lock_owned().await);
         }
-        place
+        slot
     }
 
     fn locks(&self) -> MutexGuard<'_, BTreeMap<AggregateId, AggregateLock>> {
@@ -59,17 +59,18 @@ impl Queue {
 impl QueueSlot<'_> {
     /// Takes the state that the previous request passed on.
     pub fn take<T: 'static>(&mut self) -> Option<T> {
-        let left = self.guard.as_mut()?.take()?;
-        left.downcast().ok().map(|left| *left)
+        let handoff = self.guard.as_mut()?.take()?;
+        handoff.downcast().ok().map(|handoff| *handoff)
     }
 
     /// Passes a state to the next request, if one is waiting.
-    pub fn hand_off<T: Clone + Send + 'static>(&mut self, known: &T) {
-        /// The gate's reference count when no other request is waiting: one in the queue and two in this `QueueSlot`.
+    pub fn hand_off<T: Clone + Send + 'static>(&mut self, state: &T) {
+        /// The reference count of the `AggregateLock` when no other request is waiting: one in the `Queue` and two
+        /// in this `QueueSlot`.
         const OWN: usize = 3;
         let others = self.lock.as_ref().map_or(0, Arc::strong_count);
-        if let Some(left) = self.guard.as_mut().filter(|_| others > OWN) {
-            **left = Some(Box::new(known.clone()));
+        if let Some(handoff) = self.guard.as_mut().filter(|_| others > OWN) {
+            **handoff = Some(Box::new(state.clone()));
         }
     }
 }
@@ -77,13 +78,13 @@ impl QueueSlot<'_> {
 impl Drop for QueueSlot<'_> {
     fn drop(&mut self) {
         self.guard = None;
-        let mut gates = self.queue.locks();
+        let mut locks = self.queue.locks();
         self.lock = None;
-        let is_last = gates
+        let is_last = locks
             .get(self.aggregate)
-            .is_some_and(|gate| Arc::strong_count(gate) == 1);
+            .is_some_and(|lock| Arc::strong_count(lock) == 1);
         if is_last {
-            gates.remove(self.aggregate);
+            locks.remove(self.aggregate);
         }
     }
 }

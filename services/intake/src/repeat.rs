@@ -1,7 +1,9 @@
-//! `intent.submit` with `join`, and `execution.caller.report`.
+//! `intent.submit` with `join`, and `execution.caller.report`. With `join`, a repeated request can return the
+//! existing execution instead of creating another one.
 //!
-//! The executions of one sender's identical requests are numbered, and their IDs are derived from the numbers. The
-//! latest one can therefore be found from the log alone, and every replica finds the same one.
+//! The executions created by one sender's identical requests are numbered 1, 2, 3 and so on, and each execution ID
+//! is derived from its number. The latest one can therefore be found from the log alone, and every replica finds
+//! the same one.
 
 use std::{
     collections::HashMap,
@@ -29,14 +31,16 @@ use crate::{
     intent::{self, Submitted},
 };
 
-/// The maximum number of requests whose latest number is cached. Without the cache, the number of lookups is
-/// logarithmic in the number of repetitions.
+/// The maximum number of entries in the `Repetitions` cache. On a miss, finding the latest execution takes a number
+/// of lookups that is logarithmic in the number of repetitions.
 const CACHED_MAX: usize = 10_000;
 
-/// The maximum number of times that a request may lose the next number to an identical request that it cannot join.
+/// The maximum number of retries when concurrent identical requests keep creating the next execution first and this
+/// request cannot join it.
 const ROUNDS_MAX: usize = 1000;
 
-/// The latest known number of each request, keyed by the ID of its first execution.
+/// A cache of the latest repetition number for each distinct request, keyed by the ID of the request's first
+/// execution.
 #[derive(Default)]
 pub(crate) struct Repetitions(Mutex<HashMap<ExecutionId, u64>>);
 
@@ -79,10 +83,11 @@ pub(crate) async fn submit(
         if latest > 0 {
             let history: History<Execution> =
                 call.intake.load_if_exists(&aggregate(latest)).await?;
-            // The outcome of a corrupt execution is unknown, so report it rather than repeat it.
-            let known = intake::require_existing(history.state(), id(latest));
+            // The outcome of a corrupt execution is unknown, so return an error instead of running the request
+            // again.
+            let state = intake::require_existing(history.state(), id(latest));
             let now = call.intake.host.now();
-            if known.is_err() || known.is_ok_and(|known| intake::is_joinable(known, join, now)) {
+            if state.is_err() || state.is_ok_and(|state| intake::is_joinable(state, join, now)) {
                 let mut output = intent::output(&history, id(latest))?;
                 output.joined = Some(true);
                 return Ok(Submitted {
@@ -94,7 +99,7 @@ pub(crate) async fn submit(
         }
         let stored = intent::store(call, id(latest + 1), submission, trace_id, true).await;
         let mut submitted = match stored {
-            // A concurrent request with different intent text took the number.
+            // A concurrent request with different intent text created this execution first. Try the next number.
             Err(problem) if problem.code == Code::IdempotencyConflict => continue,
             stored => stored?,
         };
@@ -102,7 +107,8 @@ pub(crate) async fn submit(
         if submitted.is_new {
             return Ok(submitted);
         }
-        // A concurrent identical request took the number. It was unfinished while this request was in flight.
+        // A concurrent identical request created this execution first. It was unfinished while this request was in
+        // flight, so this request may join it.
         if join == Join::Always {
             submitted.output.joined = Some(true);
             return Ok(submitted);
@@ -141,13 +147,13 @@ pub(crate) async fn report(
     call: &Call<'_>,
     input: CallerReportInput,
 ) -> Result<CallerReportOutput, Problem> {
-    let done = commit_on_existing(call, input.execution_id, |known, now| {
-        intake::report_caller(known, input.state, call.actor(), now)
+    let committed = commit_on_existing(call, input.execution_id, |state, now| {
+        intake::report_caller(state, input.state, call.actor(), now)
     })
     .await?;
     Ok(CallerReportOutput {
         execution_id: input.execution_id,
-        status: status(&done.history),
-        position: Some(done.history.position()),
+        status: status(&committed.history),
+        position: Some(committed.history.position()),
     })
 }

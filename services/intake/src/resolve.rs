@@ -39,7 +39,7 @@ pub(crate) async fn resolve(
     let catalogue = catalogue(call, input.resolution).await?;
     let (execution_id, step_id) = (input.execution_id, input.step_id);
     let resumes = input.resume != Some(false);
-    let answer = ResolutionRequest {
+    let request = ResolutionRequest {
         step: step_id.clone(),
         run: input.run_id,
         resolution: input.resolution,
@@ -51,61 +51,62 @@ pub(crate) async fn resolve(
         by,
         reason: input.reason,
     };
-    let done = commit_on_existing(call, execution_id, |known, now| {
+    let committed = commit_on_existing(call, execution_id, |state, now| {
         if !resumes {
-            intake::check_stays_stopped(known)?;
+            intake::check_stays_stopped(state)?;
         }
-        intake::resolve(known, &answer, &catalogue, now)
+        intake::resolve(state, &request, &catalogue, now)
     })
     .await?;
-    let said = recorded_resolution(&done.history, &step_id, input.run_id)
+    let resolved = recorded_resolution(&committed.history, &step_id, input.run_id)
         .ok_or_else(missing_event_error)?;
-    // The resolution is now stored. If the request is interrupted before the next decision, the caller resends it.
-    let done = commit_on_existing(call, execution_id, |known, now| {
+    // The resolution is now stored. Resuming is a separate append; if the request is interrupted between the two,
+    // the caller resends it.
+    let committed = commit_on_existing(call, execution_id, |state, now| {
         if !resumes {
             return Ok(Vec::new());
         }
-        intake::resume_after_resolution(known, said.run_id, &answer.by, &answer.reason, now)
+        intake::resume_after_resolution(state, resolved.run_id, &request.by, &request.reason, now)
     })
     .await?;
-    let unresolved = unresolved_steps(&done.history, said.run_id);
-    let is_left = done
+    let unresolved = unresolved_steps(&committed.history, resolved.run_id);
+    let is_same_run = committed
         .history
         .state()
         .valid_state()
-        .is_some_and(|known| known.run_id() == Some(said.run_id));
+        .is_some_and(|state| state.run_id() == Some(resolved.run_id));
     let next = RunId {
-        number: said.run_id.number + 1,
-        ..said.run_id
+        number: resolved.run_id.number + 1,
+        ..resolved.run_id
     };
     Ok(ResolveOutput {
         execution_id,
         step_id,
-        resolution: said.resolution,
-        status: status(&done.history),
-        resolved_at: said.resolved_at,
-        resolved_by: Some(said.by.id.clone()),
-        run_id: (unresolved.is_empty() && !is_left).then_some(next),
+        resolution: resolved.resolution,
+        status: status(&committed.history),
+        resolved_at: resolved.resolved_at,
+        resolved_by: Some(resolved.by.id.clone()),
+        run_id: (unresolved.is_empty() && !is_same_run).then_some(next),
         unresolved: (!unresolved.is_empty()).then_some(unresolved),
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }
 
 /// Rejects an output that would not be used, and a resolution without a reason.
 fn check(input: &ResolveInput) -> Result<(), Problem> {
     let mut findings: Vec<Finding> = Vec::new();
-    let mut found = |path: &str, code, why: String| {
-        findings.push(finding(path.to_owned(), code, why));
+    let mut add_finding = |path: &str, code, message: String| {
+        findings.push(finding(path.to_owned(), code, message));
     };
     match (&input.output, input.resolution) {
         (Some(_), Resolution::NotDone | Resolution::Retry) => {
-            let why = "an output is allowed only for a step that is resolved as done";
-            found("/output", UNKNOWN_MEMBER, why.to_owned());
+            let message = "an output is allowed only for a step that is resolved as done";
+            add_finding("/output", UNKNOWN_MEMBER, message.to_owned());
         }
         (Some(_), Resolution::Done) | (None, _) => {}
     }
     if input.reason.trim().is_empty() {
-        found(
+        add_finding(
             "/reason",
             INVALID_VALUE,
             "a reason is required: describe how you verified the outcome".to_owned(),
@@ -124,8 +125,8 @@ async fn catalogue(call: &Call<'_>, resolution: Resolution) -> Result<Arc<Catalo
         return Ok(Arc::new(Catalogue::empty()));
     }
     let catalogue = &call.intake.host.catalogue;
-    let followed = catalogue.catalogue_since(call.received).await;
-    followed.map_err(|error| catalogue_error(&error))
+    let result = catalogue.catalogue_since(call.received).await;
+    result.map_err(|error| catalogue_error(&error))
 }
 
 /// Returns the recorded resolution of the step, from this request or an earlier one.
@@ -135,16 +136,16 @@ fn recorded_resolution(
     run: Option<RunId>,
 ) -> Option<Arc<StepResolved>> {
     history.last(|event| {
-        let Event::StepResolved(said) = event else {
+        let Event::StepResolved(resolved) = event else {
             return None;
         };
-        let is_it = said.step_id == *step && run.is_none_or(|run| run == said.run_id);
-        is_it.then(|| Arc::clone(said))
+        let is_match = resolved.step_id == *step && run.is_none_or(|run| run == resolved.run_id);
+        is_match.then(|| Arc::clone(resolved))
     })
 }
 
 /// Returns the steps that prevent the execution from resuming after this run.
 fn unresolved_steps(history: &History<Execution>, run: RunId) -> Vec<StepId> {
-    let known = history.state().valid_state();
-    known.map_or_else(Vec::new, |known| intake::unresolved_steps(known, run))
+    let state = history.state().valid_state();
+    state.map_or_else(Vec::new, |state| intake::unresolved_steps(state, run))
 }

@@ -38,43 +38,46 @@ use crate::{
 pub(crate) async fn pause(call: &Call<'_>, input: PauseInput) -> Result<PauseOutput, Problem> {
     let by = call.resolve_actor(Some(&input.paused_by))?;
     let (run, reason) = (input.run_id, input.reason.as_deref());
-    let done = commit_on_run(call, run, |known, now| {
-        intake::pause(known, run, &by, reason, now)
+    let committed = commit_on_run(call, run, |execution_state, now| {
+        intake::pause(execution_state, run, &by, reason, now)
     })
     .await?;
-    let paused_at = done.history.last(|event| {
+    let paused_at = committed.history.last(|event| {
         let Event::Paused(paused) = event else {
             return None;
         };
         (paused.run_id == run).then_some(paused.paused_at)
     });
-    let told = RunSummary::of(&done.history);
+    let summary = RunSummary::of(&committed.history);
     Ok(PauseOutput {
         run_id: run,
-        status: told.status,
+        status: summary.status,
         paused_at: paused_at.ok_or_else(missing_event_error)?,
-        execution_id: told.execution_id,
-        position: told.position,
+        execution_id: summary.execution_id,
+        position: summary.position,
     })
 }
 
 pub(crate) async fn resume(call: &Call<'_>, input: ResumeInput) -> Result<ResumeOutput, Problem> {
     let by = call.resolve_actor(Some(&input.resumed_by))?;
     let run = input.run_id;
-    let done = commit_on_run(call, run, |known, now| intake::resume(known, run, &by, now)).await?;
-    let resumed_at = done.history.last(|event| {
+    let committed = commit_on_run(call, run, |execution_state, now| {
+        intake::resume(execution_state, run, &by, now)
+    })
+    .await?;
+    let resumed_at = committed.history.last(|event| {
         let Event::Resumed(resumed) = event else {
             return None;
         };
         (resumed.run_id == run).then_some(resumed.resumed_at)
     });
-    let told = RunSummary::of(&done.history);
+    let summary = RunSummary::of(&committed.history);
     Ok(ResumeOutput {
         run_id: run,
-        status: told.status,
+        status: summary.status,
         resumed_at: resumed_at.ok_or_else(missing_event_error)?,
-        execution_id: told.execution_id,
-        position: told.position,
+        execution_id: summary.execution_id,
+        position: summary.position,
     })
 }
 
@@ -93,46 +96,46 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
         let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
         catalogue.await.map_err(|error| catalogue_error(&error))?
     };
-    let asked = Retry {
+    let request = Retry {
         run,
         confirm: &confirm,
         by: &by,
         reason,
     };
-    let done = commit_on_run(call, run, |known, now| {
-        intake::retry_with_changes(known, &asked, &changes, &catalogue, now)
+    let committed = commit_on_run(call, run, |execution_state, now| {
+        intake::retry_with_changes(execution_state, &request, &changes, &catalogue, now)
     })
     .await?;
-    let retried_at = done.history.last(|event| {
+    let retried_at = committed.history.last(|event| {
         let Event::RetryRequested(retried) = event else {
             return None;
         };
         (retried.run_id == run).then_some(retried.requested_at)
     });
-    let told = RunSummary::of(&done.history);
+    let summary = RunSummary::of(&committed.history);
     Ok(RetryOutput {
         run_id: RunId {
             number: run.number + 1,
             ..run
         },
-        status: told.status,
+        status: summary.status,
         phase: Stage::Execution,
         retried_at: retried_at.ok_or_else(missing_event_error)?,
-        execution_id: told.execution_id,
-        position: told.position,
+        execution_id: summary.execution_id,
+        position: summary.position,
     })
 }
 
 pub(crate) async fn abort(call: &Call<'_>, input: AbortInput) -> Result<AbortOutput, Problem> {
     let reason = input.reason.as_deref();
-    let (aborted_at, told) =
+    let (aborted_at, summary) =
         commit_cancellation(call, input.run_id, &input.aborted_by, reason).await?;
     Ok(AbortOutput {
         run_id: input.run_id,
-        status: told.status,
+        status: summary.status,
         aborted_at,
-        execution_id: told.execution_id,
-        position: told.position,
+        execution_id: summary.execution_id,
+        position: summary.position,
     })
 }
 
@@ -141,14 +144,14 @@ pub(crate) async fn shutdown(
     input: ShutdownInput,
 ) -> Result<ShutdownOutput, Problem> {
     let reason = input.reason.as_deref();
-    let (shutdown_at, told) =
+    let (shutdown_at, summary) =
         commit_cancellation(call, input.run_id, &input.shutdown_by, reason).await?;
     Ok(ShutdownOutput {
         run_id: input.run_id,
-        status: told.status,
+        status: summary.status,
         shutdown_at,
-        execution_id: told.execution_id,
-        position: told.position,
+        execution_id: summary.execution_id,
+        position: summary.position,
     })
 }
 
@@ -159,11 +162,11 @@ async fn commit_cancellation(
     reason: Option<&str>,
 ) -> Result<(Timestamp, RunSummary), Problem> {
     let by = call.resolve_actor(Some(by))?;
-    let done = commit_on_run(call, run, |known, now| {
-        intake::cancel_run(known, run, &by, reason, now)
+    let committed = commit_on_run(call, run, |execution_state, now| {
+        intake::cancel_run(execution_state, run, &by, reason, now)
     })
     .await?;
-    let requested = done.history.last(|event| {
+    let requested = committed.history.last(|event| {
         let Event::CancelRequested(request) = event else {
             return None;
         };
@@ -171,7 +174,7 @@ async fn commit_cancellation(
     });
     Ok((
         requested.ok_or_else(missing_event_error)?,
-        RunSummary::of(&done.history),
+        RunSummary::of(&committed.history),
     ))
 }
 
@@ -184,12 +187,12 @@ where
     D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
     commit_on_state(call, run.execution, |state, now| {
-        intake::state_for_run(state, run).and_then(|known| decide(known, now))
+        intake::state_for_run(state, run).and_then(|execution_state| decide(execution_state, now))
     })
     .await
 }
 
-/// The fields that all of these responses share.
+/// The response fields that all run operations share.
 struct RunSummary {
     status: Status,
     execution_id: Option<ExecutionId>,
@@ -200,7 +203,10 @@ impl RunSummary {
     fn of(history: &History<Execution>) -> Self {
         Self {
             status: status(history),
-            execution_id: history.state().valid_state().map(|known| known.id),
+            execution_id: history
+                .state()
+                .valid_state()
+                .map(|execution_state| execution_state.id),
             position: Some(history.position()),
         }
     }

@@ -41,32 +41,32 @@ const TYPO_DISTANCE_MAX: usize = 2;
 
 pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<CreateOutput, Problem> {
     let replaces = input.replace == Some(true);
-    let wanted = parse_definition(call, input)?;
+    let definition = parse_definition(call, input)?;
     check_owner(call)?;
     if replaces {
         call.principal.require(Grant::ScheduleDisable)?;
     }
-    validate_schedule(call, &wanted).await?;
+    validate_schedule(call, &definition).await?;
     let workspace = call.principal.workspace.clone();
-    let aggregate = AggregateId::schedule(workspace, &wanted.schedule_id);
-    let done = call
+    let aggregate = AggregateId::schedule(workspace, &definition.schedule_id);
+    let committed = call
         .commit::<Schedule, _>(&aggregate, |history, now| {
-            let wanted = ScheduleCreated {
+            let definition = ScheduleCreated {
                 created_at: now,
-                ..wanted.clone()
+                ..definition.clone()
             };
-            schedule::create(history.state(), wanted, replaces).map_err(IntoProblem::problem)
+            schedule::create(history.state(), definition, replaces).map_err(IntoProblem::problem)
         })
         .await?;
-    let active = done
+    let active = committed
         .history
         .state()
         .active()
         .ok_or_else(missing_event_error)?;
     Ok(CreateOutput {
         schedule: summary(&active.created, None, call.intake.host.now()),
-        created: done.appended,
-        position: Some(done.history.position()),
+        created: committed.appended,
+        position: Some(committed.history.position()),
     })
 }
 
@@ -80,22 +80,22 @@ pub(crate) async fn disable(
         return Err(one_finding("/reason", INVALID_VALUE, message));
     }
     let aggregate = AggregateId::schedule(call.principal.workspace.clone(), id);
-    let done = call.commit::<Schedule, _>(&aggregate, |history, now| {
+    let committed = call.commit::<Schedule, _>(&aggregate, |history, now| {
         schedule::disable(history.state(), id, call.actor(), reason, now)
             .map_err(IntoProblem::problem)
     });
-    let done = match done.await {
+    let committed = match committed.await {
         Err(problem) if problem.code == Code::ScheduleNotFound => {
             return Err(suggest_similar_id(call, id).await.unwrap_or(problem));
         }
-        done => done?,
+        committed => committed?,
     };
-    let last = done.history.state().last.as_ref();
+    let last = committed.history.state().last.as_ref();
     let disabled = last.and_then(|last| last.disabled.as_ref());
     Ok(DisableOutput {
         disabled_at: disabled.ok_or_else(missing_event_error)?.disabled_at,
         schedule_id: input.schedule_id,
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }
 
@@ -115,39 +115,39 @@ async fn suggest_similar_id(call: &Call<'_>, id: &ScheduleId) -> Option<Problem>
 /// Parses a schedule definition, or returns all of its errors.
 fn parse_definition(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreated, Problem> {
     let mut findings = Vec::new();
-    let mut wrong = |path: &str, message: String| {
+    let mut add_finding = |path: &str, message: String| {
         findings.push(finding(path.to_owned(), INVALID_VALUE, message));
     };
     if input.text.len() > TEXT_BYTES_MAX {
-        wrong("/text", format!("must be at most {TEXT_BYTES_MAX} bytes"));
+        add_finding("/text", format!("must be at most {TEXT_BYTES_MAX} bytes"));
     }
     let zone = timing::zone(input.time_zone.as_deref().unwrap_or(UTC));
-    let zone = zone.map_err(|error| wrong("/timeZone", error.to_string()));
+    let zone = zone.map_err(|error| add_finding("/timeZone", error.to_string()));
     // Validate the cron expression even if the time zone is invalid.
     let by = zone.clone().or_else(|()| timing::zone(UTC).map_err(|_| ()));
     let timing = by.and_then(|zone| {
-        Timing::new(&input.cron, zone).map_err(|error| wrong("/cron", error.to_string()))
+        Timing::new(&input.cron, zone).map_err(|error| add_finding("/cron", error.to_string()))
     });
     if bytes(input.draft.as_ref()) + bytes(input.metadata.as_ref()) > DEFINITION_BYTES_MAX {
-        let most = DEFINITION_BYTES_MAX / 1024;
+        let max_kib = DEFINITION_BYTES_MAX / 1024;
         let message = format!(
-            "the draft and metadata must total at most {most} KiB: move the plan into a playbook"
+            "the draft and metadata must total at most {max_kib} KiB: move the plan into a playbook"
         );
-        wrong("/draft", message);
+        add_finding("/draft", message);
     }
     let catch_up_ms = input.catch_up_ms.unwrap_or(CATCH_UP_MS_DEFAULT);
     if !(CATCH_UP_MS_MIN..=CATCH_UP_MS_MAX).contains(&catch_up_ms) {
         let message = format!(
             "must be between {CATCH_UP_MS_MIN} (one minute) and {CATCH_UP_MS_MAX} (one week)"
         );
-        wrong("/catchUpMs", message);
+        add_finding("/catchUpMs", message);
     }
-    let longest = 1..=DEADLINE_AFTER_MS_MAX;
+    let valid_range = 1..=DEADLINE_AFTER_MS_MAX;
     if input
         .deadline_after_ms
-        .is_some_and(|ms| !longest.contains(&ms))
+        .is_some_and(|ms| !valid_range.contains(&ms))
     {
-        wrong(
+        add_finding(
             "/deadlineAfterMs",
             format!("must be between 1 and {DEADLINE_AFTER_MS_MAX} (one year)"),
         );
@@ -178,7 +178,7 @@ fn bytes(document: Option<&Map<String, Value>>) -> usize {
     written.map_or(0, |written| written.len())
 }
 
-/// Rejects an owner on whose behalf intents could not be submitted.
+/// Rejects the caller as a schedule's owner if intake could not later submit intents on their behalf.
 fn check_owner(call: &Call<'_>) -> Result<(), Problem> {
     call.principal.require(Grant::IntentSubmit)?;
     let (workspace, owner) = (&call.principal.workspace, &call.actor().id);
@@ -199,20 +199,20 @@ fn check_owner(call: &Call<'_>) -> Result<(), Problem> {
 
 /// Rejects a schedule that exceeds the workspace's limit, or whose runs the planner would reject. Otherwise the
 /// error would go unnoticed until the first run.
-async fn validate_schedule(call: &Call<'_>, wanted: &ScheduleCreated) -> Result<(), Problem> {
+async fn validate_schedule(call: &Call<'_>, definition: &ScheduleCreated) -> Result<(), Problem> {
     let workspace = &call.principal.workspace;
     let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
     let catalogue = catalogue.await.map_err(|error| catalogue_error(&error))?;
     let others = catalogue.schedules(workspace);
-    if others.filter(|id| **id != wanted.schedule_id).count() >= SCHEDULES_MAX {
+    if others.filter(|id| **id != definition.schedule_id).count() >= SCHEDULES_MAX {
         let detail = format!("a workspace can have at most {SCHEDULES_MAX} enabled schedules");
         return Err(Problem::new(Code::TooManySchedules, detail));
     }
-    let faults: Vec<Finding> = run::validate(workspace, wanted, &catalogue);
-    if faults.is_empty() {
+    let findings: Vec<Finding> = run::validate(workspace, definition, &catalogue);
+    if findings.is_empty() {
         return Ok(());
     }
     let detail =
         "every run of this schedule would fail to compile: fix the errors listed in the findings";
-    Err(Problem::new(Code::PlanRejected, detail).with_findings(faults))
+    Err(Problem::new(Code::PlanRejected, detail).with_findings(findings))
 }

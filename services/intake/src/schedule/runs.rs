@@ -99,7 +99,7 @@ impl MessageHandler for Runs {
         if wake.event.is_some() {
             let last = replaced_last_run(&wake.aggregate, &schedule);
             let first = timing.after(definition.created.created_at);
-            // The event may be redelivered much later. Keep any timer that is set by then.
+            // This event may be a late redelivery, so do not overwrite an existing timer.
             return arm(host, &wake, first, last, true).await;
         }
         let due = run::due(&definition.created, &timing, wake.time, host.now());
@@ -133,12 +133,12 @@ async fn arm(
     wake: &Wake,
     next: Option<Timestamp>,
     last: Option<EventId>,
-    stays: bool,
+    keep_existing: bool,
 ) -> Result<(), ProcessingError> {
     let Some(due) = next else {
         return Ok(());
     };
-    let timer = timer(wake, due, last, stays);
+    let timer = timer(wake, due, last, keep_existing);
     Ok(host
         .journal
         .arm(&timer.with_delay_since(host.now()))
@@ -149,7 +149,8 @@ fn timer(wake: &Wake, due: Timestamp, last: Option<EventId>, stays: bool) -> Tim
     Timer {
         service: Service::Intake,
         aggregate: wake.aggregate.clone(),
-        // Each definition has its own timer, so that an earlier definition never overwrites it.
+        // The key includes the definition's version, so that a late message for an earlier definition cannot
+        // overwrite this timer.
         key: format!("run-{}", wake.version),
         version: wake.version,
         due,
@@ -267,13 +268,13 @@ impl Runs {
     }
 }
 
-/// Loads an earlier run in the workspace of `beside`.
+/// Loads an earlier run from the workspace of the given aggregate.
 async fn load_earlier_run(
     host: &Host,
-    beside: &AggregateId,
+    sibling: &AggregateId,
     id: ExecutionId,
 ) -> Result<Execution, ProcessingError> {
-    let aggregate = AggregateId::execution(beside.workspace().clone(), id);
+    let aggregate = AggregateId::execution(sibling.workspace().clone(), id);
     match load_confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
         Ok(state) => Ok(state),
         // An unusable execution makes no further progress, so it does not count as active.
@@ -390,7 +391,7 @@ impl Run<'_> {
         let traceparent = intent::traceparent(&call, None, self.id);
         // The event that defined the schedule is the cause of each run.
         let by = (Some(traceparent.as_str()), Some(self.definition.event));
-        let done = call
+        let committed = call
             .commit_from_guess(history, self.aggregate, by, |history, now| {
                 let (created, owner) = (&self.definition.created, call.actor().clone());
                 let submission = run::submission(created, owner, self.at, after, now);
@@ -398,8 +399,9 @@ impl Run<'_> {
                     .map_err(IntoProblem::problem)
             })
             .await?;
-        // Another process may have written first, with a different decision.
-        let known = done.history.state().valid_state();
+        // Return the stored value, because another process may have written first and decided differently whether
+        // to skip the run.
+        let known = committed.history.state().valid_state();
         let occurrence = known.and_then(|known| known.intent.schedule.as_ref());
         Ok(occurrence.and_then(|occurrence| occurrence.after))
     }
