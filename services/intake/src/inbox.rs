@@ -306,7 +306,7 @@ impl Worker {
             return;
         };
         // The semaphore is never closed.
-        let _place = self.shared.permits.acquire().await;
+        let _permit = self.shared.permits.acquire().await;
         let intake = &self.shared.intake;
         let handle = &delivery.handle;
         let settled = match self.submit(raw).await {

@@ -50,7 +50,7 @@ async fn follow<A: Aggregate, T>(
     aggregate: &AggregateId,
     outcome: impl Fn(&History<A>) -> Outcome<T>,
 ) -> Outcome<T> {
-    let _place = call.intake.waits.acquire().await.ok()?;
+    let _permit = call.intake.waits.acquire().await.ok()?;
     let scope = Scope::Aggregate(aggregate.clone());
     let mut tail = match call.intake.journal().tail(&history.position(), scope).await {
         Ok(tail) => tail,
