@@ -73,12 +73,12 @@ pub enum ProvidersError {
     InvalidContent { path: String, faults: Vec<Finding> },
 }
 
-fn render_findings(faults: &[Finding]) -> String {
-    let faults = faults.iter().map(|fault| match fault.path.as_str() {
-        "" => fault.message.clone(),
-        path => format!("`{path}`: {}", fault.message),
+fn render_findings(findings: &[Finding]) -> String {
+    let findings = findings.iter().map(|finding| match finding.path.as_str() {
+        "" => finding.message.clone(),
+        path => format!("`{path}`: {}", finding.message),
     });
-    faults.collect::<Vec<_>>().join("; ")
+    findings.collect::<Vec<_>>().join("; ")
 }
 
 /// The configured identity providers. The file is reloaded when it changes.
@@ -146,32 +146,32 @@ impl Providers {
     }
 
     fn current(&self) -> Arc<Vec<TrustedProvider>> {
-        self.watched.current(|before| {
-            let mut waiting = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
-            read(&self.path, before, &mut waiting)
+        self.watched.current(|active| {
+            let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+            read(&self.path, active, &mut pending)
         })
     }
 
     /// Logs why a token was rejected, for operators. Values from the token are escaped.
     pub(crate) fn log_rejection(&self, reason: InvalidToken, token: Option<&Token<'_>>) {
-        let mut told = self
+        let mut quota = self
             .log_quota
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        if told.since.elapsed() >= Duration::from_secs(1) {
-            if let Some(more @ 1..) = told.lines.checked_sub(LOG_LINES_PER_SECOND_MAX) {
+        if quota.since.elapsed() >= Duration::from_secs(1) {
+            if let Some(more @ 1..) = quota.lines.checked_sub(LOG_LINES_PER_SECOND_MAX) {
                 tracing::info!(
                     more,
                     "more tokens were rejected but not logged individually"
                 );
             }
-            *told = LogQuota {
+            *quota = LogQuota {
                 since: Instant::now(),
                 lines: 0,
             };
         }
-        told.lines = told.lines.saturating_add(1);
-        if told.lines > LOG_LINES_PER_SECOND_MAX {
+        quota.lines = quota.lines.saturating_add(1);
+        if quota.lines > LOG_LINES_PER_SECOND_MAX {
             return;
         }
         let issuer = token.and_then(|token| token.claims.get("iss")?.as_str());
@@ -284,18 +284,18 @@ fn escape_for_log(text: &str) -> String {
     clipped.escape_debug().to_string()
 }
 
-/// Reads the file. Previously fetched keys are reused if their configuration is unchanged, whether the provider is
-/// active or still `waiting` for errors in other providers to be fixed.
+/// Reads the providers file. Reuses the key sets in `active` and `pending` whose configuration is unchanged. If a
+/// provider cannot be opened, the valid providers are stored in `pending` for the next attempt.
 fn read(
     path: &Path,
-    before: &[TrustedProvider],
-    waiting: &mut Vec<TrustedProvider>,
+    active: &[TrustedProvider],
+    pending: &mut Vec<TrustedProvider>,
 ) -> Result<Vec<TrustedProvider>, ProvidersError> {
     let shown = || path.display().to_string();
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
         // The file was deleted at runtime, so stop trusting its providers.
-        Err(error) if error.kind() == io::ErrorKind::NotFound && !before.is_empty() => {
+        Err(error) if error.kind() == io::ErrorKind::NotFound && !active.is_empty() => {
             tracing::error!(
                 path = shown(),
                 "the identity providers file was removed: tokens from these providers are now rejected"
@@ -309,23 +309,23 @@ fn read(
             });
         }
     };
-    let refused = |faults| ProvidersError::InvalidContent {
+    let invalid_content = |findings| ProvidersError::InvalidContent {
         path: shown(),
-        faults,
+        faults: findings,
     };
     let file = file::decode(&bytes, path).map_err(|error| ProvidersError::Unreadable {
         path: shown(),
         source: io::Error::new(io::ErrorKind::InvalidData, error),
     })?;
-    let document = Document::parse(file.json.as_bytes()).map_err(refused)?;
+    let document = Document::parse(file.json.as_bytes()).map_err(invalid_content)?;
     let mut trusted = Vec::new();
-    let mut faults = Vec::new();
+    let mut findings = Vec::new();
     for (at, provider) in document.providers.into_iter().enumerate() {
-        let kept = before.iter().chain(waiting.iter()).find(|held| {
-            held.provider.keys == provider.keys && held.provider.issuer == provider.issuer
+        let reusable = active.iter().chain(pending.iter()).find(|existing| {
+            existing.provider.keys == provider.keys && existing.provider.issuer == provider.issuer
         });
-        let keys = match kept {
-            Some(held) => Ok(Arc::clone(&held.keys)),
+        let keys = match reusable {
+            Some(existing) => Ok(Arc::clone(&existing.keys)),
             None => KeySet::open(&provider).map(Arc::new),
         };
         let client = provider.sign_in.as_ref().map(|_| Client::open(&provider));
@@ -337,16 +337,16 @@ fn read(
                 client: client.map(Arc::new),
             }),
             Err(error) => {
-                let place = format!("/providers/{at}/keys");
-                faults.push(finding(place, INVALID_VALUE, format_error_chain(&error)));
+                let pointer = format!("/providers/{at}/keys");
+                findings.push(finding(pointer, INVALID_VALUE, format_error_chain(&error)));
             }
         }
     }
-    if !faults.is_empty() {
-        *waiting = trusted;
-        return Err(refused(faults));
+    if !findings.is_empty() {
+        *pending = trusted;
+        return Err(invalid_content(findings));
     }
-    waiting.clear();
+    pending.clear();
     let mapped = trusted.iter().filter_map(|it| it.provider.grants.as_ref());
     let grants = mapped.flat_map(|grants| grants.values.values().flatten());
     assignable::warn_about_typos(path, grants);

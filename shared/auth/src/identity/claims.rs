@@ -31,9 +31,9 @@ pub fn principal(
 
 /// Derives the principal from claims whose times and audience have already been checked, such as at sign-in.
 pub fn map_principal(provider: &Provider, claims: &Value) -> Result<Principal, InvalidToken> {
-    let named = provider.principal.lookup(claims).and_then(Value::as_str);
-    let named = named.ok_or(InvalidToken::NoPrincipal)?;
-    check_revoked(provider, claims, named)?;
+    let value = provider.principal.lookup(claims).and_then(Value::as_str);
+    let value = value.ok_or(InvalidToken::NoPrincipal)?;
+    check_revoked(provider, claims, value)?;
     let kind = actor_type(provider, claims)?;
     let grants = grants(provider, claims, kind);
     if grants.is_empty() && has_group_overage(provider, claims) {
@@ -43,7 +43,7 @@ pub fn map_principal(provider: &Provider, claims: &Value) -> Result<Principal, I
         actor: Actor {
             via: None,
             kind,
-            id: principal_id(&provider.name, named)?,
+            id: principal_id(&provider.name, value)?,
             grants,
         },
         workspace: workspace(provider, claims)?,
@@ -72,8 +72,8 @@ pub fn check_times(
 ) -> Result<(), InvalidToken> {
     let skew = u64::from(provider.clock_skew_seconds);
     let now = unix_seconds(now);
-    let end = time_claim(claims, "exp")?.ok_or(InvalidToken::NoExpiry)?;
-    if now >= end.saturating_add(skew) {
+    let expires_at = time_claim(claims, "exp")?.ok_or(InvalidToken::NoExpiry)?;
+    if now >= expires_at.saturating_add(skew) {
         return Err(InvalidToken::Expired);
     }
     if time_claim(claims, "nbf")?.is_some_and(|from| now.saturating_add(skew) < from) {
@@ -83,7 +83,7 @@ pub fn check_times(
     if issued.is_some_and(|at| now.saturating_add(skew) < at) {
         return Err(InvalidToken::NotYetValid);
     }
-    let lifetime = end.saturating_sub(issued.unwrap_or(now));
+    let lifetime = expires_at.saturating_sub(issued.unwrap_or(now));
     if lifetime > u64::from(provider.max_lifetime_seconds) {
         return Err(InvalidToken::LifetimeTooLong);
     }
@@ -96,8 +96,8 @@ pub fn unix_seconds(now: Timestamp) -> u64 {
 
 /// Returns the Unix time in seconds from which a token with these claims is rejected.
 pub fn expiry_seconds(provider: &Provider, claims: &Value) -> Result<u64, InvalidToken> {
-    let end = time_claim(claims, "exp")?.ok_or(InvalidToken::NoExpiry)?;
-    Ok(end.saturating_add(provider.clock_skew_seconds.into()))
+    let expires_at = time_claim(claims, "exp")?.ok_or(InvalidToken::NoExpiry)?;
+    Ok(expires_at.saturating_add(provider.clock_skew_seconds.into()))
 }
 
 /// Reads a claim as a Unix time in seconds. Fractional seconds, which some issuers emit, are truncated.
@@ -122,23 +122,23 @@ pub fn has_audience(claims: &Value, audiences: &[String]) -> bool {
         audience.is_some_and(|it| audiences.iter().any(|ours| ours == it))
     };
     match claims.get("aud") {
-        Some(Value::Array(named)) => {
-            named.iter().all(Value::is_string) && named.iter().any(is_ours)
+        Some(Value::Array(value)) => {
+            value.iter().all(Value::is_string) && value.iter().any(is_ours)
         }
         Some(one) => is_ours(one),
         None => false,
     }
 }
 
-fn check_revoked(provider: &Provider, claims: &Value, named: &str) -> Result<(), InvalidToken> {
-    let among = |revoked: &[String], text: Option<&str>| {
+fn check_revoked(provider: &Provider, claims: &Value, value: &str) -> Result<(), InvalidToken> {
+    let is_listed = |revoked: &[String], text: Option<&str>| {
         text.is_some_and(|text| revoked.iter().any(|it| it == text))
     };
     let text = |name: &str| claims.get(name).and_then(Value::as_str);
     let revoked = &provider.revoked;
-    if among(&revoked.ids, text("jti"))
-        || among(&revoked.subjects, text("sub"))
-        || among(&revoked.subjects, Some(named))
+    if is_listed(&revoked.ids, text("jti"))
+        || is_listed(&revoked.subjects, text("sub"))
+        || is_listed(&revoked.subjects, Some(value))
     {
         return Err(InvalidToken::Revoked);
     }
@@ -150,11 +150,11 @@ fn workspace(provider: &Provider, claims: &Value) -> Result<WorkspaceId, Invalid
     if let Some(constant) = &rule.constant {
         return Ok(constant.clone());
     }
-    let named = rule.claim.as_ref().and_then(|claim| claim.lookup(claims));
-    let named = named
+    let value = rule.claim.as_ref().and_then(|claim| claim.lookup(claims));
+    let value = value
         .and_then(Value::as_str)
         .ok_or(InvalidToken::NoWorkspace)?;
-    let workspace = named.parse().map_err(|_| InvalidToken::NoWorkspace)?;
+    let workspace = value.parse().map_err(|_| InvalidToken::NoWorkspace)?;
     if rule.allows(&workspace) {
         Ok(workspace)
     } else {
@@ -167,20 +167,20 @@ fn actor_type(provider: &Provider, claims: &Value) -> Result<ActorType, InvalidT
     if let Some(constant) = rule.constant {
         return Ok(constant);
     }
-    let named = rule.claim.as_ref().and_then(|claim| claim.lookup(claims));
-    let named = named.and_then(Value::as_str);
-    let kind = named.and_then(|named| rule.values.get(named));
+    let value = rule.claim.as_ref().and_then(|claim| claim.lookup(claims));
+    let value = value.and_then(Value::as_str);
+    let kind = value.and_then(|value| rule.values.get(value));
     kind.copied().ok_or(InvalidToken::NoType)
 }
 
 /// Builds a principal ID that is unique to the provider and the claim value. Each byte that is not allowed in an ID
 /// is escaped as `+` followed by two hexadecimal digits.
-fn principal_id(provider: &str, named: &str) -> Result<PrincipalId, InvalidToken> {
-    if named.is_empty() {
+fn principal_id(provider: &str, value: &str) -> Result<PrincipalId, InvalidToken> {
+    if value.is_empty() {
         return Err(InvalidToken::NoPrincipal);
     }
     let mut id = format!("{provider}:");
-    for byte in named.bytes() {
+    for byte in value.bytes() {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'@' | b':' | b'-') {
             id.push(char::from(byte));
         } else {

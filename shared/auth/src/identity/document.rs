@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The maximum size of the file.
+/// The maximum size of the identity providers file.
 pub const BYTES_MAX: usize = 1024 * 1024;
 
 /// The wildcard in [`Workspace::among`]. Matches every workspace except the global one.
@@ -53,7 +53,8 @@ pub struct Provider {
     #[serde(default = "default_clock_skew")]
     #[schemars(range(max = 300))]
     pub clock_skew_seconds: u32,
-    /// The maximum token lifetime, in seconds. An issued token can be revoked only in this file.
+    /// The maximum token lifetime, in seconds. Before it expires, a token can be revoked only by listing it under
+    /// `revoked`.
     #[serde(default = "default_max_lifetime")]
     #[schemars(range(min = 1, max = 2_592_000))]
     pub max_lifetime_seconds: u32,
@@ -114,7 +115,7 @@ pub enum TokenKind {
     Id,
 }
 
-/// The authorization request parameters that are reserved by the flow.
+/// The authorization request parameters that the console sets itself, so the configuration may not override them.
 const RESERVED_PARAMETERS: [&str; 10] = [
     "response_type",
     "response_mode",
@@ -283,7 +284,7 @@ fn default_clock_skew() -> u32 {
     60
 }
 
-/// Returns the longest default lifetime among well-known providers, which is Auth0's.
+/// Returns 24 hours, the default token lifetime of Auth0. It is the longest among well-known providers.
 fn default_max_lifetime() -> u32 {
     86_400
 }
@@ -292,7 +293,7 @@ fn default_scopes() -> Vec<String> {
     vec!["openid".to_owned()]
 }
 
-/// Returns the length of a working day.
+/// Returns eight hours, the length of a working day.
 fn default_session_length() -> u32 {
     8 * 60 * 60
 }
@@ -312,7 +313,7 @@ impl Document {
             let message = format!("the file exceeds the limit of {BYTES_MAX} bytes");
             return Err(vec![finding(String::new(), INVALID_VALUE, message)]);
         }
-        let members = compiler::input::parse(bytes).map_err(|problem| {
+        let fields = compiler::input::parse(bytes).map_err(|problem| {
             if problem.findings.is_empty() {
                 vec![finding(String::new(), INVALID_VALUE, problem.detail)]
             } else {
@@ -320,56 +321,56 @@ impl Document {
             }
         })?;
         let schema = schemars::schema_for!(Self).to_value();
-        let document: Self = compiler::input::parse_with_schema(&schema, &Value::Object(members))?;
-        let faults = document.validate();
-        if faults.is_empty() {
+        let document: Self = compiler::input::parse_with_schema(&schema, &Value::Object(fields))?;
+        let findings = document.validate();
+        if findings.is_empty() {
             Ok(document)
         } else {
-            Err(faults)
+            Err(findings)
         }
     }
 
     fn validate(&self) -> Vec<Finding> {
-        let mut faults = Vec::new();
+        let mut findings = Vec::new();
         for (at, provider) in self.providers.iter().enumerate() {
             let before = self.providers.get(..at).unwrap_or_default();
-            let mut fault = |member: &str, message: &str| {
-                let path = format!("/providers/{at}/{member}");
-                faults.push(finding(path, INVALID_VALUE, message.to_owned()));
+            let mut report = |field: &str, message: &str| {
+                let path = format!("/providers/{at}/{field}");
+                findings.push(finding(path, INVALID_VALUE, message.to_owned()));
             };
             if before.iter().any(|other| other.name == provider.name) {
-                fault("name", "another provider already uses this name");
+                report("name", "another provider already uses this name");
             }
             if before.iter().any(|other| other.issuer == provider.issuer) {
-                fault("issuer", "another provider already uses this issuer");
+                report("issuer", "another provider already uses this issuer");
             }
-            check_keys(provider, &mut fault);
-            check_workspace(&provider.workspace, &mut fault);
-            check_sign_in(provider, &mut fault);
+            check_keys(provider, &mut report);
+            check_workspace(&provider.workspace, &mut report);
+            check_sign_in(provider, &mut report);
             match (&provider.kind.constant, &provider.kind.claim) {
                 (Some(_), None) if provider.kind.values.is_empty() => {}
                 (None, Some(_)) if !provider.kind.values.is_empty() => {}
-                (_, _) => fault(
+                (_, _) => report(
                     "type",
                     "set either `constant`, or both `claim` and `values`",
                 ),
             }
         }
-        faults
+        findings
     }
 }
 
-fn check_keys(provider: &Provider, fault: &mut impl FnMut(&str, &str)) {
+fn check_keys(provider: &Provider, report: &mut impl FnMut(&str, &str)) {
     let keys = &provider.keys;
     match (&keys.file, &keys.url) {
         (Some(_), None) if keys.ca_file.is_none() => {}
-        (Some(_), None) => fault(
+        (Some(_), None) => report(
             "keys/caFile",
             "`caFile` cannot be combined with `file`: remove it",
         ),
         (None, Some(url)) => {
             if !is_fetchable(url) {
-                fault(
+                report(
                     "keys/url",
                     "use an `https:` URL, or `http:` with a loopback address, without a user name, password \
                      or fragment",
@@ -377,29 +378,29 @@ fn check_keys(provider: &Provider, fault: &mut impl FnMut(&str, &str)) {
             }
         }
         (None, None) if is_fetchable(&provider.issuer) => {}
-        (None, None) => fault(
+        (None, None) => report(
             "keys",
             "set `file` or `url`: key discovery requires an `https:` issuer URL",
         ),
-        (Some(_), Some(_)) => fault("keys", "set either `file` or `url`, not both"),
+        (Some(_), Some(_)) => report("keys", "set either `file` or `url`, not both"),
     }
 }
 
-fn check_sign_in(provider: &Provider, fault: &mut impl FnMut(&str, &str)) {
+fn check_sign_in(provider: &Provider, report: &mut impl FnMut(&str, &str)) {
     let Some(sign_in) = &provider.sign_in else {
         return;
     };
     if !is_fetchable(&provider.issuer) {
         let message = "sign-in requires an `https:` issuer URL for endpoint discovery";
-        fault("signIn", message);
+        report("signIn", message);
     }
     if !sign_in.scopes.iter().any(|scope| scope == "openid") {
-        fault("signIn/scopes", "the scopes must include `openid`");
+        report("signIn/scopes", "the scopes must include `openid`");
     }
     for name in sign_in.parameters.keys() {
         if RESERVED_PARAMETERS.contains(&name.as_str()) {
-            let place = format!("signIn/parameters/{name}");
-            fault(&place, "this parameter is set by the console: remove it");
+            let pointer = format!("signIn/parameters/{name}");
+            report(&pointer, "this parameter is set by the console: remove it");
         }
     }
 }
@@ -410,18 +411,18 @@ pub(super) fn discovery_url(issuer: &str) -> String {
     format!("{issuer}/.well-known/openid-configuration")
 }
 
-fn check_workspace(workspace: &Workspace, fault: &mut impl FnMut(&str, &str)) {
+fn check_workspace(workspace: &Workspace, report: &mut impl FnMut(&str, &str)) {
     match (&workspace.constant, &workspace.claim) {
         (Some(_), None) if workspace.among.is_empty() => {}
         (None, Some(_)) if !workspace.among.is_empty() => {}
-        (_, _) => fault(
+        (_, _) => report(
             "workspace",
             "set either `constant`, or both `claim` and `among`",
         ),
     }
     for (at, allowed) in workspace.among.iter().enumerate() {
         if allowed != ANY && allowed.parse::<WorkspaceId>().is_err() {
-            fault(
+            report(
                 &format!("workspace/among/{at}"),
                 "specify a workspace, or `*` for all workspaces except `global`",
             );
@@ -437,8 +438,11 @@ pub(super) fn is_fetchable(url: &str) -> bool {
     };
     let host = url.host_str().unwrap_or_default();
     let address = host.trim_start_matches('[').trim_end_matches(']');
-    let is_here = host == "localhost" || address.parse::<IpAddr>().is_ok_and(|it| it.is_loopback());
+    let is_loopback =
+        host == "localhost" || address.parse::<IpAddr>().is_ok_and(|it| it.is_loopback());
     let is_plain =
         url.username().is_empty() && url.password().is_none() && url.fragment().is_none();
-    is_plain && !host.is_empty() && (url.scheme() == "https" || (url.scheme() == "http" && is_here))
+    is_plain
+        && !host.is_empty()
+        && (url.scheme() == "https" || (url.scheme() == "http" && is_loopback))
 }

@@ -64,10 +64,10 @@ impl Fetcher {
 
     /// Fetches the provider's discovery document and checks that its issuer matches.
     pub async fn discovery_document(&self, issuer: &str) -> Result<Map<String, Value>, FetchError> {
-        let said = input::parse(&self.get(&discovery_url(issuer)).await?);
-        let said = said.map_err(|_| FetchError::Malformed)?;
-        match said.get("issuer").and_then(Value::as_str) {
-            Some(named) if named == issuer => Ok(said),
+        let metadata = input::parse(&self.get(&discovery_url(issuer)).await?);
+        let metadata = metadata.map_err(|_| FetchError::Malformed)?;
+        match metadata.get("issuer").and_then(Value::as_str) {
+            Some(reported) if reported == issuer => Ok(metadata),
             Some(other) => {
                 let other = other.chars().take(512).collect::<String>();
                 Err(FetchError::IssuerMismatch(other.escape_debug().to_string()))
@@ -84,15 +84,15 @@ impl Fetcher {
 
 /// Sends a request and reads the response, up to the size limit.
 pub async fn send_request(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), FetchError> {
-    let mut answer = request.send().await.map_err(FetchError::Http)?;
+    let mut response = request.send().await.map_err(FetchError::Http)?;
     let mut bytes = Vec::new();
-    while let Some(part) = answer.chunk().await.map_err(FetchError::Http)? {
-        bytes.extend_from_slice(&part);
+    while let Some(chunk) = response.chunk().await.map_err(FetchError::Http)? {
+        bytes.extend_from_slice(&chunk);
         if bytes.len() > BYTES_MAX {
             return Err(FetchError::TooLong);
         }
     }
-    Ok((answer.status(), bytes))
+    Ok((response.status(), bytes))
 }
 
 fn client(url: &str, ca_file: Option<&Path>) -> Result<reqwest::Client, KeySetError> {

@@ -66,16 +66,16 @@ impl KeySet {
 }
 
 fn read(path: &Path) -> Result<Keys, KeySetError> {
-    let shown = || path.display().to_string();
+    let display_path = || path.display().to_string();
     let bytes = fs::read(path).map_err(|source| KeySetError::File {
-        path: shown(),
+        path: display_path(),
         source,
     })?;
     let keys = Keys::parse(&bytes).map_err(|source| KeySetError::Unreadable {
-        path: shown(),
+        path: display_path(),
         source,
     })?;
-    log_loaded_keys(&keys, &shown());
+    log_loaded_keys(&keys, &display_path());
     Ok(keys)
 }
 

@@ -55,8 +55,8 @@ impl Keys {
         if bytes.len() > BYTES_MAX {
             return Err(JwksParseError::TooLong);
         }
-        let members = input::parse(bytes).map_err(|_| JwksParseError::Malformed)?;
-        let keys = members.get("keys").and_then(Value::as_array);
+        let fields = input::parse(bytes).map_err(|_| JwksParseError::Malformed)?;
+        let keys = fields.get("keys").and_then(Value::as_array);
         let keys = keys.ok_or(JwksParseError::Malformed)?;
         if keys.len() > KEYS_MAX {
             return Err(JwksParseError::TooMany);
@@ -71,10 +71,10 @@ impl Keys {
 
     /// Returns the ID of each unusable key and the reason.
     pub fn unusable_keys(&self) -> impl Iterator<Item = (Option<&str>, &'static str)> {
-        let faulty = |key: &'_ Key| key.public.as_ref().err().copied();
+        let error_of = |key: &'_ Key| key.public.as_ref().err().copied();
         self.0
             .iter()
-            .filter_map(move |key| Some((key.id.as_deref(), faulty(key)?)))
+            .filter_map(move |key| Some((key.id.as_deref(), error_of(key)?)))
     }
 
     pub fn contains(&self, id: Option<&str>) -> bool {
@@ -85,13 +85,13 @@ impl Keys {
     /// match its algorithm.
     pub fn verify(&self, token: &Token<'_>) -> Result<(), InvalidToken> {
         let id = token.header.key_id.as_deref();
-        let named = |key: &&Key| id.is_none() || key.id.as_deref() == id;
-        let mut candidates = self.0.iter().filter(named).peekable();
+        let matches_id = |key: &&Key| id.is_none() || key.id.as_deref() == id;
+        let mut candidates = self.0.iter().filter(matches_id).peekable();
         if candidates.peek().is_none() {
             return Err(InvalidToken::UnknownKey);
         }
         let algorithm = Algorithm::from(token.header.algorithm);
-        let fit: Vec<_> = candidates
+        let compatible: Vec<_> = candidates
             .filter_map(|key| key.decoding_key_for(algorithm))
             .collect();
         // `Ok(false)` means the signature does not match. An error means it is malformed.
@@ -101,7 +101,7 @@ impl Keys {
                 Ok(true)
             )
         };
-        match (id, fit.as_slice()) {
+        match (id, compatible.as_slice()) {
             (_, []) => Err(InvalidToken::IncompatibleKey),
             (None, [_, _, ..]) => Err(InvalidToken::UnknownKey),
             (_, keys) if keys.iter().any(is_signed) => Ok(()),
@@ -111,10 +111,10 @@ impl Keys {
 }
 
 impl Key {
-    fn read(members: &Map<String, Value>) -> Option<Self> {
-        let id = members.get("kid").and_then(Value::as_str);
-        let is_secret = ["d", "k"].iter().any(|name| members.contains_key(*name));
-        let Ok(key) = serde_json::from_value::<Jwk>(Value::Object(members.clone())) else {
+    fn read(fields: &Map<String, Value>) -> Option<Self> {
+        let id = fields.get("kid").and_then(Value::as_str);
+        let is_secret = ["d", "k"].iter().any(|name| fields.contains_key(*name));
+        let Ok(key) = serde_json::from_value::<Jwk>(Value::Object(fields.clone())) else {
             return Some(Self {
                 id: id.map(str::to_owned),
                 algorithm: None,
@@ -133,10 +133,10 @@ impl Key {
     }
 
     fn decoding_key_for(&self, algorithm: Algorithm) -> Option<&DecodingKey> {
-        let is_its_own = self
+        let is_allowed = self
             .algorithm
             .is_none_or(|own| own == KeyAlgorithm::from(algorithm));
-        let public = self.public.as_ref().ok().filter(|_| is_its_own);
+        let public = self.public.as_ref().ok().filter(|_| is_allowed);
         public.filter(|key| key.family() == algorithm.family())
     }
 }

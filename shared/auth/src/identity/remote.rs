@@ -1,9 +1,9 @@
 //! A provider's keys, fetched from a URL. The URL is either configured or read from the provider's discovery
 //! document (`OpenID` Connect Discovery).
 //!
-//! Fetches triggered by unknown keys are rate-limited, no matter how many tokens specify an unknown key or are
-//! signed with one without specifying it. If a fetch fails, the cached keys are kept. A token that cannot be
-//! verified in the meantime is not reported as invalid.
+//! A token signed with an unknown key triggers a fetch, but fetches are rate-limited regardless of the number of
+//! such tokens. If a fetch fails, the cached keys are kept, and a token that they cannot verify gets a transient
+//! error instead of being reported as invalid.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -23,7 +23,7 @@ use super::{
     token_error::InvalidToken,
 };
 
-/// The multiple of the maximum age for which stale keys are used while fetches fail.
+/// While fetches fail, cached keys remain usable until they are this many times older than `age_max`.
 const STALE_AGE_FACTOR: u32 = 6;
 
 pub struct RemoteKeySet {
@@ -77,15 +77,15 @@ impl RemoteKeySet {
     pub async fn verify(self: &Arc<Self>, token: &Token<'_>) -> Result<(), InvalidToken> {
         let id = token.header.key_id.as_deref();
         let keys = self.keys_for(id).await?;
-        let verdict = keys.verify(token);
-        if verdict.is_ok() || id.is_some() {
-            return verdict;
+        let result = keys.verify(token);
+        if result.is_ok() || id.is_some() {
+            return result;
         }
         // The token has no key ID, so it may be signed with a key that is not cached yet.
         match self.newer_than(&keys).await {
             Some(newer) => newer.verify(token),
             None if self.state().last_fetch_failed => Err(self.unavailable_error()),
-            None => verdict,
+            None => result,
         }
     }
 
@@ -102,20 +102,22 @@ impl RemoteKeySet {
             return Ok(keys);
         }
         self.refresh().await;
-        let kept = self.age_max * STALE_AGE_FACTOR;
-        let is_cut_off = self.state().last_fetch_failed;
-        self.cached_within(kept)
-            .filter(|keys| keys.contains(id) || !is_cut_off)
+        let stale_age_max = self.age_max * STALE_AGE_FACTOR;
+        let fetch_failed = self.state().last_fetch_failed;
+        self.cached_within(stale_age_max)
+            .filter(|keys| keys.contains(id) || !fetch_failed)
             .ok_or_else(|| self.unavailable_error())
     }
 
     /// Returns the error for a token that cannot be verified until the next fetch.
     fn unavailable_error(&self) -> InvalidToken {
-        let tried = self.state().attempted_at.map(|at| at.elapsed());
-        let left = self.refetch_after.saturating_sub(tried.unwrap_or_default());
+        let since_attempt = self.state().attempted_at.map(|at| at.elapsed());
+        let remaining = self
+            .refetch_after
+            .saturating_sub(since_attempt.unwrap_or_default());
         InvalidToken::KeysUnavailable {
             // Round up, because an earlier retry would not trigger a fetch.
-            again_seconds: u32::try_from(left.as_millis().div_ceil(1000))
+            again_seconds: u32::try_from(remaining.as_millis().div_ceil(1000))
                 .unwrap_or(u32::MAX)
                 .max(1),
         }
@@ -130,14 +132,14 @@ impl RemoteKeySet {
 
     fn cached_within(&self, age: Duration) -> Option<Arc<Keys>> {
         let state = self.state();
-        let is_young = state.fetched_at.is_some_and(|at| at.elapsed() < age);
-        state.keys.clone().filter(|_| is_young)
+        let is_fresh = state.fetched_at.is_some_and(|at| at.elapsed() < age);
+        state.keys.clone().filter(|_| is_fresh)
     }
 
     /// Fetches the keys, or waits for a fetch that is already running. The fetch continues if the caller is
     /// cancelled.
     pub async fn refresh(self: &Arc<Self>) {
-        let Ok(turn) = Arc::clone(&self.fetch_lock).try_lock_owned() else {
+        let Ok(guard) = Arc::clone(&self.fetch_lock).try_lock_owned() else {
             drop(self.fetch_lock.lock().await);
             return;
         };
@@ -147,7 +149,7 @@ impl RemoteKeySet {
         let this = Arc::clone(self);
         let fetching = tokio::spawn(async move {
             this.fetch_and_store().await;
-            drop(turn);
+            drop(guard);
         });
         let _ = fetching.await;
     }
@@ -193,8 +195,8 @@ impl RemoteKeySet {
 
     /// Reads the key set URL from the provider's discovery document.
     async fn discover(&self) -> Result<String, FetchError> {
-        let said = self.fetcher.discovery_document(&self.issuer).await?;
-        let keys = said.get("jwks_uri").and_then(Value::as_str);
+        let metadata = self.fetcher.discovery_document(&self.issuer).await?;
+        let keys = metadata.get("jwks_uri").and_then(Value::as_str);
         let keys = keys.filter(|url| is_fetchable(url)).map(str::to_owned);
         keys.ok_or(FetchError::MissingMetadata(
             "a usable key set URL (`jwks_uri`): set `keys.url`",

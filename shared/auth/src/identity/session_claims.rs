@@ -1,6 +1,6 @@
 //! The claims stored in a session. A session stores only the few claims that the provider's rules read, so a token
-//! of any length becomes a short cookie. The rules are applied on every request, so changes to the file also affect
-//! existing sessions.
+//! of any length becomes a short cookie. The rules are applied on every request, so changes to the providers file
+//! also affect existing sessions.
 
 use contracts::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -28,57 +28,57 @@ pub struct Session {
 }
 
 impl Session {
-    pub(super) fn of(provider: &Provider, claims: &Value, until: u64) -> Self {
-        let mut kept = Value::Object(Map::new());
-        store_mapped_values(&mut kept, provider.roles.as_ref(), claims);
-        store_mapped_values(&mut kept, provider.grants.as_ref(), claims);
+    pub(super) fn of(provider: &Provider, claims: &Value, expires_at: u64) -> Self {
+        let mut stored = Value::Object(Map::new());
+        store_mapped_values(&mut stored, provider.roles.as_ref(), claims);
+        store_mapped_values(&mut stored, provider.grants.as_ref(), claims);
         let rules = [&provider.workspace.claim, &provider.kind.claim];
         let rules = rules.into_iter().flatten().chain([&provider.principal]);
         for pointer in rules {
             if let Some(value) = pointer.lookup(claims) {
-                insert_at_path(&mut kept, pointer.segments(), value.clone());
+                insert_at_path(&mut stored, pointer.segments(), value.clone());
             }
         }
         for name in ALWAYS_STORED_CLAIMS {
             if let Some(value) = claims.get(name) {
-                insert_at_path(&mut kept, [name.to_owned()].into_iter(), value.clone());
+                insert_at_path(&mut stored, [name.to_owned()].into_iter(), value.clone());
             }
         }
         Self {
-            until,
-            claims: kept,
+            until: expires_at,
+            claims: stored,
         }
     }
 }
 
-/// Stores the claim values that have a mapping in the file.
-fn store_mapped_values<T>(kept: &mut Value, rule: Option<&Mapped<T>>, claims: &Value) {
+/// Stores only the claim values that `rule` maps to roles or grants.
+fn store_mapped_values<T>(stored: &mut Value, rule: Option<&Mapped<T>>, claims: &Value) {
     let Some(rule) = rule else {
         return;
     };
     let names = claims::claim_names(&rule.claim, claims);
     let known = names.filter(|name| rule.values.contains_key(*name));
     let mut known: Vec<Value> = known.map(Value::from).collect();
-    // Roles and grants may come from the same claim.
-    if let Some(Value::Array(others)) = rule.claim.lookup(kept) {
+    // Keep any values already stored for this claim, because roles and grants may come from the same claim.
+    if let Some(Value::Array(others)) = rule.claim.lookup(stored) {
         known.extend(others.iter().cloned());
     }
-    insert_at_path(kept, rule.claim.segments(), Value::Array(known));
+    insert_at_path(stored, rule.claim.segments(), Value::Array(known));
 }
 
 /// Writes a value at the path given by `names`.
 fn insert_at_path(into: &mut Value, names: impl Iterator<Item = String>, value: Value) {
-    let mut place = into;
+    let mut node = into;
     for name in names {
-        if !place.is_object() {
-            *place = Value::Object(Map::new());
+        if !node.is_object() {
+            *node = Value::Object(Map::new());
         }
-        let Value::Object(members) = place else {
+        let Value::Object(fields) = node else {
             return;
         };
-        place = members.entry(name).or_insert(Value::Null);
+        node = fields.entry(name).or_insert(Value::Null);
     }
-    *place = value;
+    *node = value;
 }
 
 impl Providers {
@@ -92,8 +92,8 @@ impl Providers {
         let all = self.current();
         let provider = &verify_signature(&all, &token).await?.provider;
         claims::principal(provider, &token.claims, now)?;
-        let until = claims::expiry_seconds(provider, &token.claims)?;
-        Ok(Session::of(provider, &token.claims, until))
+        let expires_at = claims::expiry_seconds(provider, &token.claims)?;
+        Ok(Session::of(provider, &token.claims, expires_at))
     }
 
     /// Returns the principal of a session.

@@ -47,7 +47,7 @@ const EXCHANGES_MAX: usize = 16;
 /// The state of a sign-in in progress. Stored only in the browser that started it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingSignIn {
-    /// The provider's name in the file.
+    /// The provider's name in the identity providers file.
     pub provider: String,
     pub state: String,
     pub nonce: String,
@@ -115,8 +115,8 @@ impl Client {
 
     /// Returns the provider's endpoints. They are cached because anyone can start a sign-in.
     async fn endpoints(&self) -> Result<Arc<ProviderEndpoints>, FetchError> {
-        let mut known = self.discovery_cache.lock().await;
-        match known.as_ref() {
+        let mut cache = self.discovery_cache.lock().await;
+        match cache.as_ref() {
             Some(CachedDiscovery {
                 fetched_at: at,
                 endpoints: Some(addresses),
@@ -132,7 +132,7 @@ impl Client {
             Some(_) | None => {}
         }
         let found = self.discover().await.map(Arc::new);
-        *known = Some(CachedDiscovery {
+        *cache = Some(CachedDiscovery {
             fetched_at: Instant::now(),
             endpoints: found.as_ref().ok().cloned(),
         });
@@ -140,13 +140,13 @@ impl Client {
     }
 
     async fn discover(&self) -> Result<ProviderEndpoints, FetchError> {
-        let said = self.fetcher.discovery_document(&self.issuer).await?;
+        let fields = self.fetcher.discovery_document(&self.issuer).await?;
         let url = |name: &str| {
-            let url = said.get(name).and_then(Value::as_str);
+            let url = fields.get(name).and_then(Value::as_str);
             url.filter(|url| is_fetchable(url))
                 .and_then(|url| Url::parse(url).ok())
         };
-        let methods = said.get("token_endpoint_auth_methods_supported");
+        let methods = fields.get("token_endpoint_auth_methods_supported");
         let methods = methods.and_then(Value::as_array);
         Ok(ProviderEndpoints {
             authorization: url("authorization_endpoint").ok_or(FetchError::MissingMetadata(
@@ -164,23 +164,23 @@ impl Client {
     async fn exchange(
         &self,
         sign_in: &SignIn,
-        begun: &PendingSignIn,
+        pending: &PendingSignIn,
         code: &str,
     ) -> Result<Map<String, Value>, SignInError> {
         let secret = sign_in.client_secret_file.as_ref().map(fs::read_to_string);
         let secret = secret.transpose().map_err(SignInError::Secret)?;
         let secret = secret.as_deref().map(str::trim_end);
-        let addresses = self.endpoints().await?;
-        let request = self.token_request(sign_in, begun, code, secret, &addresses);
+        let endpoints = self.endpoints().await?;
+        let request = self.token_request(sign_in, pending, code, secret, &endpoints);
         let (status, bytes) = {
             let _turn = self.exchanges.acquire().await;
             send_request(request).await?
         };
-        let said = input::parse(&bytes).unwrap_or_default();
+        let fields = input::parse(&bytes).unwrap_or_default();
         if status == StatusCode::OK {
-            return Ok(said);
+            return Ok(fields);
         }
-        let text = |name: &str| said.get(name).and_then(Value::as_str);
+        let text = |name: &str| fields.get(name).and_then(Value::as_str);
         let secrets = outbound::Secrets::default();
         secrets.register(secret.unwrap_or_default());
         let description = text("error_description").map(|it| secrets.mask(it));
@@ -193,20 +193,20 @@ impl Client {
     fn token_request(
         &self,
         sign_in: &SignIn,
-        begun: &PendingSignIn,
+        pending: &PendingSignIn,
         code: &str,
         secret: Option<&str>,
-        addresses: &ProviderEndpoints,
+        endpoints: &ProviderEndpoints,
     ) -> RequestBuilder {
         let mut form = Serializer::new(String::new());
         form.append_pair("grant_type", "authorization_code")
             .append_pair("code", code)
-            .append_pair("redirect_uri", &begun.redirect_uri)
-            .append_pair("code_verifier", &begun.verifier);
-        let mut request = self.fetcher.client().post(addresses.token.clone());
+            .append_pair("redirect_uri", &pending.redirect_uri)
+            .append_pair("code_verifier", &pending.verifier);
+        let mut request = self.fetcher.client().post(endpoints.token.clone());
         match secret {
             // The client ID and secret are form-encoded before they are joined (RFC 6749, section 2.3.1).
-            Some(secret) if addresses.uses_basic_auth => {
+            Some(secret) if endpoints.uses_basic_auth => {
                 request =
                     request.basic_auth(url_encode(&sign_in.client_id), Some(url_encode(secret)));
             }
@@ -252,19 +252,19 @@ impl Providers {
     }
 
     /// Returns the authorization URL to redirect the user to.
-    pub async fn authorization_url(&self, begun: &PendingSignIn) -> Result<Url, SignInError> {
+    pub async fn authorization_url(&self, pending: &PendingSignIn) -> Result<Url, SignInError> {
         let all = self.current();
-        let (_, sign_in, client) = client(&all, &begun.provider)?;
+        let (_, sign_in, client) = client(&all, &pending.provider)?;
         let mut url = client.endpoints().await?.authorization.clone();
-        let hash = Digest::of(begun.verifier.as_bytes());
+        let hash = Digest::of(pending.verifier.as_bytes());
         url.query_pairs_mut()
             .extend_pairs(&sign_in.parameters)
             .append_pair("response_type", "code")
             .append_pair("client_id", &sign_in.client_id)
-            .append_pair("redirect_uri", &begun.redirect_uri)
+            .append_pair("redirect_uri", &pending.redirect_uri)
             .append_pair("scope", &sign_in.scopes.join(" "))
-            .append_pair("state", &begun.state)
-            .append_pair("nonce", &begun.nonce)
+            .append_pair("state", &pending.state)
+            .append_pair("nonce", &pending.nonce)
             .append_pair("code_challenge", &URL_SAFE_NO_PAD.encode(hash.bytes()))
             .append_pair("code_challenge_method", "S256");
         Ok(url)
@@ -273,18 +273,18 @@ impl Providers {
     /// Completes a sign-in with the authorization `code` and returns the user's session.
     pub async fn complete_sign_in(
         &self,
-        begun: &PendingSignIn,
+        pending: &PendingSignIn,
         code: &str,
         now: Timestamp,
     ) -> Result<Session, SignInError> {
         let all = self.current();
-        let (trusted, sign_in, client) = client(&all, &begun.provider)?;
-        let said = client.exchange(sign_in, begun, code).await?;
+        let (trusted, sign_in, client) = client(&all, &pending.provider)?;
+        let fields = client.exchange(sign_in, pending, code).await?;
         let text = |name: &'static str| {
-            let text = said.get(name).and_then(Value::as_str);
+            let text = fields.get(name).and_then(Value::as_str);
             text.ok_or(SignInError::NoToken(name))
         };
-        let id = check_id_token(trusted, sign_in, begun, text("id_token")?, now).await;
+        let id = check_id_token(trusted, sign_in, pending, text("id_token")?, now).await;
         let id =
             id.map_err(|reason| self.reject_token("ID token", reason, text("id_token").ok()))?;
         let claims = match sign_in.token {
@@ -311,7 +311,7 @@ impl Providers {
 
     fn reject_token(
         &self,
-        what: &'static str,
+        subject: &'static str,
         reason: InvalidToken,
         token: Option<&str>,
     ) -> SignInError {
@@ -319,7 +319,10 @@ impl Providers {
             reason,
             token.and_then(|text| Token::parse(text).ok()).as_ref(),
         );
-        SignInError::Invalid { what, reason }
+        SignInError::Invalid {
+            what: subject,
+            reason,
+        }
     }
 }
 
@@ -339,7 +342,7 @@ fn client<'a>(
 async fn check_id_token(
     trusted: &TrustedProvider,
     sign_in: &SignIn,
-    begun: &PendingSignIn,
+    pending: &PendingSignIn,
     text: &str,
     now: Timestamp,
 ) -> Result<Value, InvalidToken> {
@@ -356,7 +359,7 @@ async fn check_id_token(
     if !claims::has_audience(claims, own) || is_for_another {
         return Err(InvalidToken::Audience);
     }
-    if claims.get("nonce").and_then(Value::as_str) != Some(&begun.nonce) {
+    if claims.get("nonce").and_then(Value::as_str) != Some(&pending.nonce) {
         return Err(InvalidToken::Nonce);
     }
     Ok(token.claims)

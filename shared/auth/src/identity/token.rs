@@ -55,13 +55,13 @@ impl<'a> Token<'a> {
 
 impl Header {
     /// Reads the header. Other fields, such as an embedded key or a key URL, are ignored.
-    fn read(members: &Map<String, Value>) -> Result<Self, InvalidToken> {
-        let text = |name: &str| match members.get(name) {
+    fn read(fields: &Map<String, Value>) -> Result<Self, InvalidToken> {
+        let text = |name: &str| match fields.get(name) {
             None => Ok(None),
             Some(Value::String(text)) => Ok(Some(text.clone())),
             Some(_) => Err(InvalidToken::Malformed),
         };
-        if members.contains_key("crit") {
+        if fields.contains_key("crit") {
             return Err(InvalidToken::CriticalHeader);
         }
         let algorithm = text("alg")?.ok_or(InvalidToken::Algorithm)?;

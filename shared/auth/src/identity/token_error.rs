@@ -22,7 +22,7 @@ pub enum InvalidToken {
     Type,
     #[error("the token issuer is unknown")]
     Issuer,
-    /// The token itself may be valid.
+    /// The provider's keys could not be fetched. The token itself may be valid.
     #[error("cannot verify the token: the issuer's keys are unavailable")]
     KeysUnavailable { again_seconds: u32 },
     #[error("the token is signed with an unknown key (`kid`)")]
