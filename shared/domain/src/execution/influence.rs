@@ -1,4 +1,4 @@
-//! Contributions to a step from anyone other than the requester and the workers.
+//! Records of who changed a step's inputs or supplied its output, other than the requester and the workers.
 
 use contracts::{
     events::intake::StepCorrected,
@@ -16,7 +16,7 @@ use crate::diff;
 const FIELDS_MAX: usize = 20;
 const VALUE_CHARS_MAX: usize = 500;
 
-/// A correction, or an externally supplied output.
+/// A record of a correction or an externally supplied output: who made the change, and what changed.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Influence {
     pub by: Actor,
@@ -25,7 +25,8 @@ pub struct Influence {
 }
 
 impl Influence {
-    /// Creates the influence for a correction. `before` is `None` if the previous inputs could not be resolved.
+    /// Records who corrected the step and which inputs changed. `before` is `None` if the previous inputs could not
+    /// be resolved.
     pub(super) fn correction(event: &StepCorrected, before: Option<&Value>) -> Self {
         let empty = Value::Object(serde_json::Map::new());
         let differences = diff::between(before.unwrap_or(&empty), &event.inputs, FIELDS_MAX + 1);

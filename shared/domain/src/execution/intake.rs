@@ -125,9 +125,9 @@ pub fn start(
     by: &Actor,
     now: Timestamp,
 ) -> Decision {
-    let asked = mode.unwrap_or(known.intent.mode);
-    if asked < known.intent.mode {
-        return Err(Rejection::ModeNotPermitted(asked));
+    let requested_mode = mode.unwrap_or(known.intent.mode);
+    if requested_mode < known.intent.mode {
+        return Err(Rejection::ModeNotPermitted(requested_mode));
     }
     let has_plan = known
         .compiled()
@@ -137,7 +137,7 @@ pub fn start(
         return Err(Rejection::PlanNotFound(plan));
     }
     let same_run = |started: Mode| {
-        if started == asked {
+        if started == requested_mode {
             Ok(Vec::new())
         } else {
             Err(Rejection::AlreadyStarted(started))
@@ -158,7 +158,7 @@ pub fn start(
                 ExecutionStartRequested {
                     execution_id: known.id,
                     plan_id: plan,
-                    mode: asked,
+                    mode: requested_mode,
                     by: by.clone(),
                     requested_at: now,
                     rules: RULES_VERSION,

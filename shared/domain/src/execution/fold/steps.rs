@@ -55,25 +55,25 @@ pub(super) fn step_of_last_run<'a>(
         .ok_or_else(|| format!("the plan has no step `{id}`"))
 }
 
-/// Returns a step that is allowed to make progress. While the execution is stopping, only the next compensation
-/// step is.
+/// Returns a step, or fails if the step is not allowed to make progress. While the execution is stopping, only the
+/// next compensation step may make progress.
 pub(super) fn runnable_step<'a>(
     known: &'a mut ExecutionState,
     run: RunId,
     id: &StepId,
 ) -> FoldResult<&'a mut Step> {
-    let stops = known.stop.is_some();
-    let of_run = active_run(known, run)?;
-    let is_undoing = of_run
+    let is_stopping = known.stop.is_some();
+    let current_run = active_run(known, run)?;
+    let is_compensation = current_run
         .steps
         .get(id)
         .is_some_and(|it| it.compensates.is_some());
-    match (stops, is_undoing) {
+    match (is_stopping, is_compensation) {
         (true, false) => Err("a step cannot start while the execution is stopping".to_owned()),
         (false, true) => {
             Err("a compensation step can only run while the execution is stopping".to_owned())
         }
-        (true, true) if of_run.next_compensation() != Some(id) => {
+        (true, true) if current_run.next_compensation() != Some(id) => {
             Err("another step must be compensated first".to_owned())
         }
         (true, true) | (false, false) => step(known, run, id),
@@ -146,8 +146,8 @@ pub(super) fn judged(known: &mut ExecutionState, event: &Arc<StepJudged>) -> Fol
     Ok(())
 }
 
-/// Returns the time until which a verdict allows the step to start. If approval is required first, a new verdict is
-/// requested after the approval.
+/// Returns the time at which a time-dependent verdict expires, or `None` for any other verdict. If the step still
+/// needs approval, the verdict expires immediately, so that a new one is requested after the approval.
 fn verdict_valid_until(run: &Run, event: &StepJudged) -> Option<Timestamp> {
     if !event.facts.are_time_dependent() {
         return None;
@@ -181,8 +181,8 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
     }
 }
 
-/// Applies an approval. It counts if its block is open, it was recorded before the expiry, and the voter is
-/// eligible. Other votes remain in the history but have no effect.
+/// Applies an approval. The vote counts if the approval request (`Block`) is still open, the vote was recorded
+/// before the request expired, and the voter is eligible. Other votes remain in the history but have no effect.
 pub(super) fn approved(
     known: &mut ExecutionState,
     recorded: &RecordedEvent,
@@ -201,11 +201,11 @@ pub(super) fn approved(
         return Ok(());
     };
     let rule = &block.opened.approval;
-    let names_plan = match event.plan_hash {
+    let matches_plan = match event.plan_hash {
         Some(hash) => hash == block.opened.plan_hash,
         None => !rule.plan_hash_required,
     };
-    let names_inputs = event
+    let matches_inputs = event
         .inputs_digest
         .is_none_or(|digest| digest == block.opened.inputs_digest);
     let counts = !block.has_quorum()
@@ -217,8 +217,8 @@ pub(super) fn approved(
             recorded.time(),
         )
         && !is_author
-        && names_plan
-        && names_inputs;
+        && matches_plan
+        && matches_inputs;
     if counts {
         block
             .votes
@@ -290,14 +290,16 @@ pub(super) fn started(
             if step.open_block().is_none() => {}
         _ => return Err("the step is not waiting to start".to_owned()),
     }
-    if let StepState::Started(left) = &step.state {
-        // After a takeover, the outcome of the abandoned call is unknown.
-        let doubt = UnknownOutcome {
+    if let StepState::Started(abandoned) = &step.state {
+        // This attempt takes over from one that another process abandoned, so the outcome of the abandoned call is
+        // unknown.
+        let unknown_outcome = UnknownOutcome {
             since: event.started_at,
             code: CALL_LOST.to_owned(),
             delays_compensation: delays_compensation(event.rules),
         };
-        step.unknown_outcomes.insert(left.number, doubt);
+        step.unknown_outcomes
+            .insert(abandoned.number, unknown_outcome);
     }
     step.held = None;
     step.attempts = event.attempt;
@@ -342,14 +344,15 @@ pub(super) fn accepted(known: &mut ExecutionState, event: &StepAccepted) -> Fold
     Ok(())
 }
 
-/// Records a report. The report itself does not finish the step: the process that drives the execution acts on it.
-/// After a step's last attempt, a failure report resolves that attempt's unknown outcome.
+/// Records an asynchronously reported result. The report itself does not finish the step: the executor does that
+/// when it processes the report. If the step has already failed, a failure report resolves the attempt's unknown
+/// outcome.
 pub(super) fn reported(known: &mut ExecutionState, event: &Arc<StepReported>) -> FoldResult {
     let step = step_of_last_run(known, event.run_id, &event.step_id)?;
-    let is_over = matches!(step.state, StepState::Failed { .. });
+    let has_failed = matches!(step.state, StepState::Failed { .. });
     let counts = match event.outcome {
         ReportedOutcome::Completed => step.accepts_success(),
-        ReportedOutcome::Failed if is_over => step.accepts_failure(event.attempt),
+        ReportedOutcome::Failed if has_failed => step.accepts_failure(event.attempt),
         ReportedOutcome::Failed => step.in_flight(),
     };
     if !counts {
@@ -362,15 +365,15 @@ pub(super) fn reported(known: &mut ExecutionState, event: &Arc<StepReported>) ->
         return Err("the attempt was already reported".to_owned());
     }
     step.report = Some(Arc::clone(event));
-    if is_over && event.outcome == ReportedOutcome::Failed {
+    if has_failed && event.outcome == ReportedOutcome::Failed {
         step.unknown_outcomes.remove(&event.attempt);
         outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;
     }
     Ok(())
 }
 
-/// Applies a success. The first success for a step's key wins, from any attempt. It counts even if a later attempt
-/// has since failed or the run has finished.
+/// Applies a success. The first success for a step's idempotency key wins, from any attempt. It counts even if a
+/// later attempt has since failed or the run has finished.
 pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> FoldResult {
     let version = known.head.version + 1;
     let supplier = output_supplier(known, event);
@@ -386,8 +389,8 @@ pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> Fo
         | StepState::Pending
         | StepState::Proposed { .. }
         | StepState::Failed { .. } => {
-            // Use the time of the report: the effect had happened by then, regardless of when the executor read
-            // it.
+            // Prefer the time of the report, which is closer to the actual effect than the time at which the
+            // executor processed the report.
             let report = step.report.take();
             let reported = report.filter(|report| report.attempt == event.attempt);
             let at = reported.map_or(event.completed_at, |report| report.reported_at);
@@ -439,7 +442,7 @@ fn output_supplier(known: &ExecutionState, event: &StepCompleted) -> Option<Infl
     ))
 }
 
-/// Updates the rollback after a step's outcome becomes known late.
+/// Updates the rollback after a late result or a resolution settles a step's unknown outcome.
 pub(super) fn outcome_became_known(
     known: &mut ExecutionState,
     run: RunId,
@@ -449,7 +452,7 @@ pub(super) fn outcome_became_known(
     if !Rules::recorded(rules).finish_rollbacks() {
         return Ok(());
     }
-    let is_ended = known.is_finished();
+    let is_finished = known.is_finished();
     let run = last_run(known, run)?;
     run.reconsider_compensations();
     let is_done = |step: &Step| step.compensates.is_none() && step.output().is_some();
@@ -457,16 +460,17 @@ pub(super) fn outcome_became_known(
         run.withdraw_compensation_approvals(id);
     }
     let has_output = |step: &Step| step.output().is_some() || step.has_only_earlier_effects();
-    if !is_ended && run.steps.get(id).is_some_and(has_output) {
+    if !is_finished && run.steps.get(id).is_some_and(has_output) {
         run.restore_compensations(id);
     }
-    // While the run is active, the executor records this in a separate event.
+    // If a compensation step completed after the execution finished, mark its target as compensated here. In an
+    // active run, the executor appends `StepCompensated` instead.
     let completed = run
         .steps
         .get(id)
-        .filter(|it| is_ended && it.output().is_some());
-    if let Some(reversed) = completed.and_then(|it| it.compensates.clone()) {
-        run.mark_compensated(&reversed);
+        .filter(|it| is_finished && it.output().is_some());
+    if let Some(compensated_id) = completed.and_then(|it| it.compensates.clone()) {
+        run.mark_compensated(&compensated_id);
     }
     Ok(())
 }
@@ -486,8 +490,8 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
     let is_last = event.next_attempt_at.is_none();
     // Keep a final failure report, so that it cannot be contradicted later.
     step.report = step.report.take().filter(|report| {
-        let is_its = report.attempt == event.attempt;
-        is_last && is_its && report.outcome == ReportedOutcome::Failed
+        let is_same_attempt = report.attempt == event.attempt;
+        is_last && is_same_attempt && report.outcome == ReportedOutcome::Failed
     });
     step.finished_version = version;
     step.failure = Some(Arc::clone(event));
@@ -498,12 +502,12 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
         .unsent
         .then(|| step.awaits_worker_since.unwrap_or(event.failed_at));
     if event.outcome == EffectOutcome::Unknown && !event.unsent {
-        let doubt = UnknownOutcome {
+        let unknown_outcome = UnknownOutcome {
             since: event.failed_at,
             code: event.error_code.clone(),
             delays_compensation: delays_compensation(event.rules),
         };
-        step.unknown_outcomes.insert(event.attempt, doubt);
+        step.unknown_outcomes.insert(event.attempt, unknown_outcome);
     }
     if let Some(at) = event.next_attempt_at {
         if stopping && step.compensates.is_none() {

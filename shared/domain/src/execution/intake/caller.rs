@@ -1,8 +1,8 @@
-//! Deduplication of identical requests, based on the requester's reports.
+//! Deduplication of identical requests.
 //!
-//! A client that repeats a request may have lost the response, or may want the effect again. The difference is
-//! whether it has received the result. The client reports when it has, and until then an identical request joins
-//! the earlier execution.
+//! A client that repeats a request may have lost the response, or may want the action performed again. To
+//! distinguish the two cases, the client reports when it has collected a result. Until that report, an identical
+//! request joins the earlier execution instead of starting a new one.
 
 use contracts::{
     canonical::Digest,
@@ -27,15 +27,16 @@ use crate::{
     record,
 };
 
-/// How long a finished, uncollected execution can be joined. One day covers an overnight approval.
+/// How long an identical request can still join a finished execution whose result was not collected. One day covers
+/// an overnight approval.
 pub const JOIN_WINDOW_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// Some clients open a new session for each poll. Their disconnects must not fill the history, which would
-/// stop the execution.
+/// Disconnects are recorded only while the execution has fewer events than this. Some clients open a new session
+/// for each poll, and their disconnects would otherwise reach the event limit and stop the execution.
 const DISCONNECTS_UNTIL_VERSION: u64 = 1000;
 
-/// Derives the execution ID for the given occurrence of a sender's identical requests. Numbers start at 1 and have
-/// no gaps, so concurrent requests compete for the same ID and the append to the log picks the winner.
+/// Derives the execution ID for the `number`th identical request from a sender. Numbers start at 1 and have no
+/// gaps, so concurrent requests derive the same ID, and only the first append to the log creates the execution.
 pub fn repetition_id(
     workspace: &WorkspaceId,
     sender: &PrincipalId,
@@ -73,8 +74,9 @@ fn is_cancelled_without_effect(known: &ExecutionState) -> bool {
         })
 }
 
-/// Records the requester's state. Appends nothing if the state is unchanged or does not apply, because a report can
-/// always lose a race with the end of the execution or with a retry.
+/// Records whether the requester is waiting, has disconnected or has collected the result. A report that changes
+/// nothing or no longer applies appends no event and is not an error, because the execution may finish or be
+/// retried concurrently.
 pub fn report_caller(
     known: &ExecutionState,
     state: CallerState,
@@ -87,10 +89,10 @@ pub fn report_caller(
             requester.acting_principal().clone(),
         ));
     }
-    let is_news = match state {
+    let is_change = match state {
         CallerState::Disconnected => {
-            let has_room = known.head.version < DISCONNECTS_UNTIL_VERSION;
-            has_room && check_open(known).is_ok() && known.caller == Caller::Waiting
+            let is_below_limit = known.head.version < DISCONNECTS_UNTIL_VERSION;
+            is_below_limit && check_open(known).is_ok() && known.caller == Caller::Waiting
         }
         CallerState::Waiting => check_open(known).is_ok() && known.caller != Caller::Waiting,
         CallerState::Collected => known.is_finished() && known.collected_at().is_none(),
@@ -102,5 +104,5 @@ pub fn report_caller(
         reported_at: now,
         rules: RULES_VERSION,
     };
-    Ok(is_news.then(|| event.into()).into_iter().collect())
+    Ok(is_change.then(|| event.into()).into_iter().collect())
 }

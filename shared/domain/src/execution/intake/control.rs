@@ -29,8 +29,8 @@ enum RunPosition<'a> {
 }
 
 fn locate_run(known: &ExecutionState, run: RunId) -> Result<RunPosition<'_>, Rejection> {
-    let (number, place) = match &known.stage {
-        Stage::Running(under_way) => (under_way.number, RunPosition::Active(under_way)),
+    let (number, position) = match &known.stage {
+        Stage::Running(active) => (active.number, RunPosition::Active(active)),
         Stage::Completed { run_id, .. } => (run_id.number, RunPosition::Last),
         Stage::Failed {
             never_begun: Some(number),
@@ -55,7 +55,7 @@ fn locate_run(known: &ExecutionState, run: RunId) -> Result<RunPosition<'_>, Rej
         return Err(Rejection::RunNotFound(run));
     }
     Ok(if run.number == number {
-        place
+        position
     } else {
         RunPosition::Earlier
     })
@@ -63,9 +63,9 @@ fn locate_run(known: &ExecutionState, run: RunId) -> Result<RunPosition<'_>, Rej
 
 /// Returns the last run, which is the default when a request specifies only the execution.
 pub fn last_run(known: &ExecutionState) -> Result<RunId, Rejection> {
-    let is_over = known.is_finished() || known.stop.is_some();
+    let has_ended = known.is_finished() || known.stop.is_some();
     known.run_id().ok_or_else(|| match known.status() {
-        status if is_over => Rejection::Finished(status),
+        status if has_ended => Rejection::Finished(status),
         status => Rejection::NotRunning(status),
     })
 }
@@ -73,9 +73,9 @@ pub fn last_run(known: &ExecutionState) -> Result<RunId, Rejection> {
 /// Returns the run if it is active and not stopping.
 fn require_active_run(known: &ExecutionState, run: RunId) -> Result<&Run, Rejection> {
     match locate_run(known, run)? {
-        RunPosition::Active(under_way) => {
+        RunPosition::Active(active) => {
             check_open(known)?;
-            Ok(under_way)
+            Ok(active)
         }
         RunPosition::Pending => Err(Rejection::NotRunning(known.status())),
         RunPosition::Last | RunPosition::Earlier | RunPosition::NeverStarted => {
@@ -109,10 +109,10 @@ pub fn pause(
 }
 
 pub fn resume(known: &ExecutionState, run: RunId, by: &Actor, now: Timestamp) -> Decision {
-    let under_way = require_active_run(known, run)?;
-    if !under_way.paused {
+    let active = require_active_run(known, run)?;
+    if !active.paused {
         // If the run was ever paused, it has already been resumed and this request is a duplicate.
-        return if under_way.was_paused {
+        return if active.was_paused {
             Ok(Vec::new())
         } else {
             Err(Rejection::NotPaused(run))
@@ -130,9 +130,9 @@ pub fn resume(known: &ExecutionState, run: RunId, by: &Actor, now: Timestamp) ->
     ])
 }
 
-/// Resumes a failed run from its incomplete steps. A run stopped by a user decision cannot be retried, because that
-/// would bypass the decision. An irreversible step with an unknown outcome is repeated only if the caller confirms
-/// it.
+/// Resumes a failed run from its incomplete steps. A run that a user cancelled or rejected cannot be retried,
+/// because that would bypass the user's decision. An irreversible step with an unknown outcome is repeated only if
+/// the caller confirms it.
 pub fn retry(
     known: &ExecutionState,
     run: RunId,
@@ -141,17 +141,17 @@ pub fn retry(
     reason: Option<&str>,
     now: Timestamp,
 ) -> Decision {
-    let asked = Retry {
+    let request = Retry {
         run,
         confirm,
         by,
         reason,
     };
-    retry_from(known, &asked, None, now)
+    retry_from(known, &request, None, now)
 }
 
-/// Retries the last run as part of a bulk retry, without confirmations. An execution whose caller has collected the
-/// failure is rejected, because the caller may have resubmitted the request.
+/// Retries the last run as part of a bulk retry, without confirmations. Rejects the retry if the original caller
+/// has already collected the failed result, because that caller may have resubmitted the request.
 pub fn retry_in_bulk(
     known: &ExecutionState,
     by: &Actor,
@@ -191,7 +191,7 @@ pub fn retry_from(
         // The retry was already requested and produced a later run.
         RunPosition::Earlier => Ok(Vec::new()),
         RunPosition::Active(_) | RunPosition::Pending => Err(Rejection::NotFailed(known.status())),
-        // The preceding run is still the last one that actually ran.
+        // This run never started, so only the preceding run can be retried.
         RunPosition::NeverStarted => Err(Rejection::RunNotFound(run)),
         RunPosition::Last => {
             let Stage::Failed {
@@ -242,8 +242,8 @@ pub fn retry_from(
     }
 }
 
-/// Returns the compensation steps that a retry of a failed run repeats. The list is empty if the retry resumes the
-/// plan instead, which it does when that is still possible and `from` is not a compensation step.
+/// Returns the compensation steps that a retry of a failed run repeats. Returns an empty list if the retry resumes
+/// the plan instead. A retry resumes the plan if that is still possible and `from` is not a compensation step.
 pub fn retried_compensations(known: &ExecutionState, from: Option<&StepId>) -> Vec<StepId> {
     let Stage::Failed {
         stop,
@@ -265,13 +265,13 @@ pub fn retried_compensations(known: &ExecutionState, from: Option<&StepId>) -> V
 /// Returns the steps that prevent a failed run from resuming: those with an unknown outcome and no resolution.
 pub fn unresolved_steps(known: &ExecutionState, run: RunId) -> Vec<StepId> {
     let last = known.run().filter(|last| last.id(known.id) == run);
-    let is_over = matches!(known.stage, Stage::Failed { .. });
+    let has_ended = matches!(known.stage, Stage::Failed { .. });
     let compensations = retried_compensations(known, None);
     match last
-        .filter(|_| is_over)
+        .filter(|_| has_ended)
         .map(|last| confirmed_steps(known, last, &[], &compensations))
     {
-        Some(Err(Rejection::OutcomeUnknown(open))) => open,
+        Some(Err(Rejection::OutcomeUnknown(unconfirmed))) => unconfirmed,
         Some(Ok(_) | Err(_)) | None => Vec::new(),
     }
 }
@@ -288,25 +288,25 @@ fn confirmed_steps(
     if let Some(unknown) = confirm.iter().find(|id| !run.steps.contains_key(*id)) {
         return Err(Rejection::StepNotFound(unknown.clone()));
     }
-    let in_doubt = steps.iter().filter(|step| {
+    let with_unknown_outcome = steps.iter().filter(|step| {
         let state = run.steps.get(&step.id);
         let is_repeated = compensations.is_empty() || compensations.contains(&step.id);
         is_repeated && state.is_some_and(|state| !state.unknown_outcomes.is_empty())
     });
     let id = run.id(known.id);
-    let (confirmed, open): (Vec<_>, Vec<_>) = in_doubt.partition(|step| {
+    let (confirmed, unconfirmed): (Vec<_>, Vec<_>) = with_unknown_outcome.partition(|step| {
         let state = run.steps.get(&step.id);
         confirm.contains(&step.id) || state.is_some_and(|state| state.is_resolved_to_repeat(id))
     });
-    let open: Vec<_> = open
+    let unconfirmed: Vec<_> = unconfirmed
         .into_iter()
         .filter(|step| run.repeat_needs_confirmation(step, known.rules))
         .map(|step| step.id.clone())
         .collect();
-    if open.is_empty() {
+    if unconfirmed.is_empty() {
         Ok(confirmed.into_iter().map(|step| step.id.clone()).collect())
     } else {
-        Err(Rejection::OutcomeUnknown(open))
+        Err(Rejection::OutcomeUnknown(unconfirmed))
     }
 }
 
@@ -336,7 +336,7 @@ pub fn cancel(
     if known.stop_with_code(FailureCode::Cancelled).is_some() {
         return Ok(Vec::new());
     }
-    // A cancellation is accepted even if the history is full.
+    // Do not use `check_open`: a cancellation is accepted even if the execution has reached its event limit.
     if known.is_finished() || (known.stop.is_some() && !known.may_cancel_stopping(known.rules)) {
         return Err(Rejection::Finished(known.status()));
     }

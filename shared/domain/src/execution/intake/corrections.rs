@@ -56,14 +56,22 @@ pub fn correct(
         return Ok(Vec::new());
     }
     let (run, _) = require_votable_block(known, ballot, now)?;
-    // An earlier attempt may still take effect with its original inputs.
+    // Reject the correction if an earlier attempt has an unknown outcome, because that attempt may still take
+    // effect with its original inputs.
     if state.is_some_and(|state| !state.unknown_outcomes.is_empty()) {
         return Err(Rejection::NotCorrectable(ballot.step.clone()));
     }
     let step = find_plan_step(run, &ballot.step)?;
     validate_inputs(known, step, inputs, catalogue)?;
-    let said = (&ballot.by, reason);
-    Ok(vec![corrected(known, run, &step.id, inputs, said, now)])
+    let author_and_reason = (&ballot.by, reason);
+    Ok(vec![corrected(
+        known,
+        run,
+        &step.id,
+        inputs,
+        author_and_reason,
+        now,
+    )])
 }
 
 /// The changes to apply when a failed run is retried.
@@ -79,12 +87,12 @@ pub struct RetryChanges {
 /// caller confirms it.
 pub fn retry_with_changes(
     known: &ExecutionState,
-    asked: &Retry<'_>,
+    request: &Retry<'_>,
     changes: &RetryChanges,
     catalogue: &Catalogue,
     now: Timestamp,
 ) -> Decision {
-    let mut requested = control::retry_from(known, asked, changes.from.as_ref(), now)?;
+    let mut requested = control::retry_from(known, request, changes.from.as_ref(), now)?;
     let Stage::Failed { run: Some(run), .. } = &known.stage else {
         return Ok(requested);
     };
@@ -92,40 +100,40 @@ pub fn retry_with_changes(
         return Ok(requested);
     }
     let compensations = control::retried_compensations(known, changes.from.as_ref());
-    let again = match &changes.from {
+    let rerun = match &changes.from {
         Some(from) if compensations.is_empty() => finished_steps_from(run, from)?,
         Some(_) | None => BTreeSet::new(),
     };
     if known.rules.keep_inputs_while_unknown() {
-        check_inputs_stable(run, &again)?;
+        check_inputs_stable(run, &rerun)?;
     }
     let facts = &run.evaluated.verdict.facts.steps;
-    let changes_something = |id: &&&StepId| {
+    let has_side_effect = |id: &&&StepId| {
         let is_done = run
             .steps
             .get(**id)
             .is_some_and(|step| step.output().is_some());
         is_done && facts.get(**id).is_none_or(|it| it.effect != Effect::Read)
     };
-    let unconfirmed = again.iter().filter(|id| !asked.confirm.contains(id));
-    let unconfirmed: Vec<StepId> = (unconfirmed.filter(changes_something))
+    let unconfirmed = rerun.iter().filter(|id| !request.confirm.contains(id));
+    let unconfirmed: Vec<StepId> = (unconfirmed.filter(has_side_effect))
         .map(|id| (*id).clone())
         .collect();
     if !unconfirmed.is_empty() {
         return Err(Rejection::AlreadyCompleted(unconfirmed));
     }
-    let mut events: Vec<Event> = (again.iter())
-        .map(|id| reopened(known, run, id, asked.by, now))
+    let mut events: Vec<Event> = (rerun.iter())
+        .map(|id| reopened(known, run, id, request.by, now))
         .collect();
     for (id, inputs) in &changes.inputs {
         let step = find_plan_step(run, id)?;
         let state = run.steps.get(id);
-        let is_over = if compensations.is_empty() {
-            state.is_some_and(|state| state.result().is_some()) && !again.contains(id)
+        let is_finished = if compensations.is_empty() {
+            state.is_some_and(|state| state.result().is_some()) && !rerun.contains(id)
         } else {
             !compensations.contains(id)
         };
-        if is_over || state.is_some_and(|state| !state.unknown_outcomes.is_empty()) {
+        if is_finished || state.is_some_and(|state| !state.unknown_outcomes.is_empty()) {
             return Err(Rejection::NotCorrectable(id.clone()));
         }
         let earlier = state.and_then(|state| state.corrected.as_deref());
@@ -133,19 +141,19 @@ pub fn retry_with_changes(
             continue;
         }
         validate_inputs(known, step, inputs, catalogue)?;
-        let said = (
-            asked.by,
-            asked.reason.unwrap_or("retried with other inputs"),
+        let author_and_reason = (
+            request.by,
+            request.reason.unwrap_or("retried with other inputs"),
         );
-        events.push(corrected(known, run, id, inputs, said, now));
+        events.push(corrected(known, run, id, inputs, author_and_reason, now));
     }
     events.append(&mut requested);
     Ok(events)
 }
 
-/// Checks that no reopened step feeds a write with an unknown outcome, or that write's compensation. The write
-/// would be repeated with different inputs under the same idempotency key, and the compensation might not match
-/// what happened.
+/// Checks that no reopened step supplies inputs to a write with an unknown outcome, or to that write's
+/// compensation. Otherwise the write could be repeated with different inputs under the same idempotency key, and
+/// the compensation might not match what happened.
 fn check_inputs_stable(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
     let (plan, facts) = (
         &run.evaluated.compiled.plan,
@@ -178,7 +186,7 @@ fn check_inputs_stable(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Re
     Ok(())
 }
 
-/// Re-derives one of the reopen events that precede a retry, for replay.
+/// Re-derives, for replay, one of the `StepReopened` events that precede a retry.
 pub fn reopen(
     known: &ExecutionState,
     run: RunId,
@@ -193,13 +201,13 @@ pub fn reopen(
         .flatten()
         .map(|(id, _)| id.clone())
         .collect();
-    let asked = Retry {
+    let request = Retry {
         run,
         confirm: &confirm,
         by,
         reason: None,
     };
-    control::retry_from(known, &asked, None, now)?;
+    control::retry_from(known, &request, None, now)?;
     let last = known.run().ok_or(Rejection::RunNotFound(run))?;
     find_plan_step(last, step)?;
     Ok(reopened(known, last, step, by, now))
@@ -216,7 +224,8 @@ fn finished_steps_from<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a S
     let steps = &run.evaluated.compiled.plan.steps;
     let first = find_plan_step(run, from)?;
     if first.undoes.is_some() {
-        // An unfinished compensation would have been retried instead.
+        // `retried_compensations` handles unfinished compensations. No other compensation step is a valid starting
+        // point.
         return Err(Rejection::StepNotFound(from.clone()));
     }
     let mut found = BTreeSet::from([&first.id]);
@@ -254,19 +263,19 @@ fn validate_inputs(
         code: INVALID_VALUE.to_owned(),
         message,
     };
-    let refused = |findings| Err(Rejection::InputsInvalid(findings));
+    let reject = |findings| Err(Rejection::InputsInvalid(findings));
     let limit = known.rules.sizes().bound_outputs;
     if binding::json_size(inputs) > limit {
         let message = format!("the inputs exceed {limit} bytes");
-        return refused(vec![finding("", message)]);
+        return reject(vec![finding("", message)]);
     }
     let (mut secrets, mut findings) = (Vec::new(), Vec::new());
-    let present = known.effective_for(step).inputs().ok();
+    let current = known.effective_for(step).inputs().ok();
     for bound in binding::find(inputs) {
         if let Ok(Binding::Secret(_)) = bound.binding {
             secrets.push(bound.path);
         } else if !(known.rules.dollar_fields_are_data()
-            && is_data(&bound, inputs, present.as_ref()))
+            && is_data(&bound, inputs, current.as_ref()))
         {
             let message = "bindings are not allowed in a correction: use a literal value";
             findings.push(finding(&bound.path, message.to_owned()));
@@ -281,15 +290,15 @@ fn validate_inputs(
         Some(action) => {
             let secrets: Vec<&str> = secrets.iter().map(String::as_str).collect();
             match compile::inputs::find_violations(&action.input, inputs, &secrets) {
-                Ok(faults) => {
-                    let faults = faults.into_iter();
-                    findings.extend(faults.map(|it| finding(&it.path, it.message)));
+                Ok(violations) => {
+                    let violations = violations.into_iter();
+                    findings.extend(violations.map(|it| finding(&it.path, it.message)));
                 }
                 Err(error) => findings.push(finding("", error.to_string())),
             }
-            if let Some(present) = present.filter(|_| known.rules.reject_misspelled_corrections()) {
-                let misspelt = misspelled::fields(&action.input, &present, inputs).into_iter();
-                findings.extend(misspelt.map(|(path, name)| {
+            if let Some(current) = current.filter(|_| known.rules.reject_misspelled_corrections()) {
+                let typos = misspelled::fields(&action.input, &current, inputs).into_iter();
+                findings.extend(typos.map(|(path, name)| {
                     finding(&path, format!("unknown field: did you mean `{name}`?"))
                 }));
             }
@@ -299,22 +308,23 @@ fn validate_inputs(
         Ok(())
     } else {
         findings.truncate(FINDINGS_MAX);
-        refused(findings)
+        reject(findings)
     }
 }
 
-/// Returns whether an object with a field starting with `$` is plain data. Corrections are never resolved, so a
-/// valid binding is a mistake unless the step's `present` inputs have the same fields at that path.
-fn is_data(bound: &LocatedBinding, inputs: &Value, present: Option<&Value>) -> bool {
+/// Returns whether an object with a field starting with `$` is plain data. Bindings in a correction are never
+/// resolved, so a valid binding is treated as a mistake, unless the step's `current` inputs have the same fields at
+/// that path.
+fn is_data(bound: &LocatedBinding, inputs: &Value, current: Option<&Value>) -> bool {
     let Some(object) = inputs.pointer(&bound.path) else {
         return false;
     };
-    let was_there = || {
-        let before = present?.pointer(&bound.path)?.as_object()?;
+    let existed_before = || {
+        let before = current?.pointer(&bound.path)?.as_object()?;
         let mut names = object.as_object()?.keys();
         Some(names.all(|name| before.contains_key(name)))
     };
-    !binding::contains_secret(object) && (bound.binding.is_err() || was_there() == Some(true))
+    !binding::contains_secret(object) && (bound.binding.is_err() || existed_before() == Some(true))
 }
 
 fn is_same(one: &Value, other: &Value) -> bool {

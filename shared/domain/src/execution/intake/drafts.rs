@@ -30,7 +30,7 @@ impl RequestedPlan {
     fn matches(self, compiled: &PlanCompiled) -> bool {
         match (self, &compiled.source) {
             (Self::Recorded, _) => true,
-            (Self::Of(asked), PlanSource::Draft { draft_id }) => *draft_id == asked,
+            (Self::Of(requested), PlanSource::Draft { draft_id }) => *draft_id == requested,
             (Self::Of(_), PlanSource::Intent | PlanSource::Playbook { .. }) => false,
         }
     }
@@ -42,10 +42,11 @@ pub fn draft_id(execution: ExecutionId, draft: &Value) -> DraftId {
     DraftId::of(uuid_v5(&execution.uuid(), digest.bytes()))
 }
 
-/// Returns whether the planner is about to continue automatically. A draft submitted now is early, not invalid.
+/// Returns whether the planner is about to continue automatically. If so, a draft that cannot be accepted now has
+/// only arrived too early, and may be accepted shortly.
 pub fn planner_will_continue(known: &ExecutionState) -> bool {
-    let is_passing = matches!(known.stage, Stage::Received | Stage::DraftRejected { .. });
-    is_passing && known.stop.is_none()
+    let is_transient = matches!(known.stage, Stage::Received | Stage::DraftRejected { .. });
+    is_transient && known.stop.is_none()
 }
 
 pub fn submit_draft(
@@ -93,17 +94,17 @@ pub fn submit_draft(
 /// Returns the plan, or `None` while the planner is still working on it.
 pub fn plan(
     known: &ExecutionState,
-    asked: RequestedPlan,
+    requested: RequestedPlan,
 ) -> Result<Option<&PlanCompiled>, Rejection> {
     if let Some(compiled) = known.compiled() {
-        return if asked.matches(compiled) {
+        return if requested.matches(compiled) {
             Ok(Some(compiled))
         } else {
             // A different draft was compiled, so this one never will be.
             Err(Rejection::NotAwaitingDraft(known.status()))
         };
     }
-    match (&known.stage, asked) {
+    match (&known.stage, requested) {
         (
             Stage::Rejected {
                 cause, findings, ..
@@ -117,7 +118,7 @@ pub fn plan(
             check_open(known)?;
             Err(Rejection::DraftRequired)
         }
-        // The planner will continue, unless the execution is stopping or has finished.
+        // The planner is still working, so return `None`, unless the execution is stopping or has finished.
         (
             Stage::Received
             | Stage::AwaitingDraft { .. }

@@ -278,7 +278,7 @@ pub(super) fn check_open(known: &ExecutionState) -> Result<(), Rejection> {
     if known.is_finished() || known.stop.is_some() {
         Err(Rejection::Finished(known.status()))
     } else if known.head.version >= known.rules.events_max() {
-        // The history is full, so the executor will stop the execution on its next decision.
+        // The execution has reached its event limit, so the executor will stop it on its next decision.
         Err(Rejection::Finished(Status::Stopping))
     } else {
         Ok(())

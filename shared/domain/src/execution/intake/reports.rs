@@ -1,4 +1,4 @@
-//! External reports of the result of an asynchronous step.
+//! Reports by which a worker or external system delivers the result of an asynchronous step.
 
 use contracts::{
     canonical::Digest,
@@ -36,16 +36,17 @@ pub struct ReportedFailure {
     pub retryable: bool,
 }
 
-/// Decides on a report. A success is accepted for any attempt, and a failure only for the current attempt. After
-/// the last attempt, or after the run has finished, either can still resolve an unknown outcome. Such a report is
-/// recorded but does not resume the execution.
+/// Accepts or rejects a reported result. A success is accepted for any attempt, and a failure only for the current
+/// attempt. After the last attempt, or after the run has finished, a report can still resolve an unknown outcome,
+/// but it does not resume the execution.
 pub fn report(known: &ExecutionState, report: &Report, now: Timestamp) -> Decision {
     let run = match &known.stage {
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => run,
         Stage::Completed { steps, .. } => {
             return Err(reject_late_report(steps.get(&report.step), known, report));
         }
-        // The step is about to run again, and the report can be resent then.
+        // A retry is about to start. Reject the report for now: the caller can resend it once the new run has
+        // started.
         Stage::Verified(VerifiedPlan {
             retried: Some(retried),
             ..
@@ -130,7 +131,7 @@ fn reported_failure(report: &Report) -> Option<&ReportedFailure> {
 fn is_same_report(one: &StepReported, other: &StepReported) -> bool {
     one.attempt == other.attempt
         && one.outcome == other.outcome
-        // An earlier release stored `1.0` for a number that this one reads as 1.
+        // Compare digests, because an earlier release stored `1.0` for a number that this release reads as `1`.
         && facts_digest(&one.output) == facts_digest(&other.output)
         && one.error == other.error
         && one.error_code == other.error_code

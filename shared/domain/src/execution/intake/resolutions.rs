@@ -40,7 +40,7 @@ pub struct ResolutionRequest {
     /// The failed run that the operator reviewed. Defaults to the last run.
     pub run: Option<RunId>,
     pub resolution: Resolution,
-    /// The step's output, if it was done.
+    /// The step's output, if the resolution is `Done`.
     pub output: Option<Value>,
     pub by: Actor,
     pub reason: String,
@@ -52,20 +52,20 @@ pub struct ResolutionRequest {
 /// that requires approval, just as they cannot vote on it.
 pub fn resolve(
     known: &ExecutionState,
-    answer: &ResolutionRequest,
+    request: &ResolutionRequest,
     catalogue: &Catalogue,
     now: Timestamp,
 ) -> Decision {
     let step = known
         .compiled()
-        .and_then(|compiled| compiled.plan.step(&answer.step))
-        .ok_or_else(|| Rejection::StepNotFound(answer.step.clone()))?;
-    if let Some(earlier) = find_existing_resolution(known, answer) {
-        return if is_same_resolution(earlier, answer) {
+        .and_then(|compiled| compiled.plan.step(&request.step))
+        .ok_or_else(|| Rejection::StepNotFound(request.step.clone()))?;
+    if let Some(earlier) = find_existing_resolution(known, request) {
+        return if is_same_resolution(earlier, request) {
             Ok(Vec::new())
         } else {
             Err(Rejection::AlreadyResolved {
-                step: answer.step.clone(),
+                step: request.step.clone(),
                 resolution: earlier.resolution,
                 by: earlier.by.acting_principal().clone(),
                 at: earlier.resolved_at,
@@ -73,37 +73,39 @@ pub fn resolve(
             })
         };
     }
-    let checked = known.check_resolution(&answer.step, answer.resolution, known.rules);
-    if let (Some(named), Stage::Failed { run: Some(run), .. } | Stage::Running(run)) =
-        (answer.run, &known.stage)
+    let checked = known.check_resolution(&request.step, request.resolution, known.rules);
+    if let (Some(requested_run), Stage::Failed { run: Some(run), .. } | Stage::Running(run)) =
+        (request.run, &known.stage)
         && (known.is_finished() || checked.is_ok())
     {
         let last = run.id(known.id);
-        if named.execution != known.id || named.number > last.number {
-            return Err(Rejection::RunNotFound(named));
+        if requested_run.execution != known.id || requested_run.number > last.number {
+            return Err(Rejection::RunNotFound(requested_run));
         }
         if named != last {
-            return Err(Rejection::RunEnded(named));
+            return Err(Rejection::RunEnded(requested_run));
         }
     }
     let run = checked?;
-    let is_requester = answer.by.shares_principal_with(known.requester())
-        || known.effective_for(step).is_author(&answer.by, known.rules);
-    let is_agent = answer.by.kind == ActorType::Agent;
-    if is_agent || (is_requester && asks_people(run, &answer.step)) {
-        return Err(Rejection::NotEligibleToResolve(answer.by.id.clone()));
+    let is_requester = request.by.shares_principal_with(known.requester())
+        || known
+            .effective_for(step)
+            .is_author(&request.by, known.rules);
+    let is_agent = request.by.kind == ActorType::Agent;
+    if is_agent || (is_requester && asks_people(run, &request.step)) {
+        return Err(Rejection::NotEligibleToResolve(request.by.id.clone()));
     }
-    if let Some(output) = answer
+    if let Some(output) = request
         .output
         .as_ref()
-        .filter(|it| !is_omitted(known, &answer.step, it))
+        .filter(|it| !is_omitted(known, &request.step, it))
     {
         let findings = validate_output(known, step, output, catalogue);
         if !findings.is_empty() {
             return Err(Rejection::OutputInvalid(findings));
         }
     }
-    Ok(vec![resolved(known, run, answer, now)])
+    Ok(vec![resolved(known, run, request, now)])
 }
 
 impl ExecutionState {
@@ -151,7 +153,8 @@ impl ExecutionState {
                 return Err(Rejection::NotFailed(self.status()));
             }
         } else if !is_failed_compensation && (!is_unknown || resolution == Resolution::Retry) {
-            // This kind of resolution is useful only if the plan can resume.
+            // Resolving a known failure, or resolving with `Retry`, only serves to resume the plan. Reject the
+            // request if the plan cannot resume.
             if !cause.code.may_retry() {
                 return Err(Rejection::RetryNotPermitted(cause.code));
             }
@@ -167,8 +170,8 @@ impl ExecutionState {
     }
 }
 
-/// Checks that a resolution alone cannot resume the plan. During a rollback it can, unless the execution is
-/// cancelled.
+/// Checks that recording a resolution will not resume the plan. A resolution during a rollback can resume the plan,
+/// so the execution must be cancelled first.
 pub fn check_stays_stopped(known: &ExecutionState) -> Result<(), Rejection> {
     if known.may_cancel_stopping(known.rules) {
         return Err(Rejection::MayResume);
@@ -210,24 +213,25 @@ pub fn resume_after_resolution(
     {
         return Ok(Vec::new());
     }
-    let asked = Retry {
+    let retry = Retry {
         run,
         confirm: &[],
         by,
         reason: Some(reason),
     };
-    match retry_from(known, &asked, from, now) {
+    match retry_from(known, &retry, from, now) {
         Err(
             Rejection::OutcomeUnknown(_)
             | Rejection::RetryNotPermitted(_)
             | Rejection::Compensated(_)
             | Rejection::NothingToCompensate(_),
         ) => Ok(Vec::new()),
-        decided => decided,
+        decision => decision,
     }
 }
 
-/// Returns whether resuming would start effects that nobody requested, after the caller has collected the failure.
+/// Returns whether to leave the retry to the original caller. That is the case if the caller has collected the
+/// failed result, and resuming would run steps that the operator did not ask to repeat.
 fn is_retry_left_to_caller(known: &ExecutionState, run: RunId) -> bool {
     let steps = || known.steps().into_iter().flatten().map(|(_, step)| step);
     let is_done = |step: &Step| {
@@ -245,17 +249,17 @@ fn is_retry_left_to_caller(known: &ExecutionState, run: RunId) -> bool {
 fn resolved(
     known: &ExecutionState,
     run: &Run,
-    answer: &ResolutionRequest,
+    request: &ResolutionRequest,
     now: Timestamp,
 ) -> Event {
     StepResolved {
         execution_id: known.id,
         run_id: run.id(known.id),
-        step_id: answer.step.clone(),
-        resolution: answer.resolution,
-        output: answer.output.clone(),
-        by: answer.by.clone(),
-        reason: answer.reason.clone(),
+        step_id: request.step.clone(),
+        resolution: request.resolution,
+        output: request.output.clone(),
+        by: request.by.clone(),
+        reason: request.reason.clone(),
         resolved_at: now,
         rules: RULES_VERSION,
     }
@@ -266,31 +270,32 @@ fn resolved(
 /// unless the caller specifies the earlier run.
 fn find_existing_resolution<'a>(
     known: &'a ExecutionState,
-    answer: &ResolutionRequest,
+    request: &ResolutionRequest,
 ) -> Option<&'a StepResolved> {
-    let state = known.steps()?.get(&answer.step)?;
+    let state = known.steps()?.get(&request.step)?;
     let earlier = state.resolved.as_deref()?;
-    // A compensation that did not happen can still be done manually afterwards.
+    // A compensation that was resolved as not done can be performed manually later, so allow a second resolution
+    // as `Done`.
     let is_done_since = known.rules.finish_rollbacks()
         && state.compensates.is_some()
         && earlier.resolution != Resolution::Done
-        && answer.resolution == Resolution::Done
-        && answer.run.is_none_or(|run| Some(run) == known.run_id());
+        && request.resolution == Resolution::Done
+        && request.run.is_none_or(|run| Some(run) == known.run_id());
     if is_done_since {
         return None;
     }
-    let is_it = if let Some(run) = answer.run {
+    let is_same_outcome = if let Some(run) = request.run {
         earlier.run_id == run
     } else {
-        let is_open = known.check_resolution(&answer.step, Resolution::NotDone, known.rules);
+        let is_open = known.check_resolution(&request.step, Resolution::NotDone, known.rules);
         is_open.is_err()
     };
-    is_it.then_some(earlier)
+    is_same_outcome.then_some(earlier)
 }
 
-fn is_same_resolution(earlier: &StepResolved, answer: &ResolutionRequest) -> bool {
-    earlier.resolution == answer.resolution
-        && facts_digest(&earlier.output) == facts_digest(&answer.output)
+fn is_same_resolution(earlier: &StepResolved, request: &ResolutionRequest) -> bool {
+    earlier.resolution == request.resolution
+        && facts_digest(&earlier.output) == facts_digest(&request.output)
 }
 
 /// Validates an operator-supplied output, which must match the action's schema like a worker's output.
@@ -305,10 +310,10 @@ fn validate_output(
         code: INVALID_VALUE.to_owned(),
         message,
     };
-    let most = known.rules.sizes().step_memory;
-    if binding::memory_size(output) > most {
+    let limit = known.rules.sizes().step_memory;
+    if binding::memory_size(output) > limit {
         return vec![finding(format!(
-            "the output uses more than {most} bytes of memory"
+            "the output uses more than {limit} bytes of memory"
         ))];
     }
     let skill = catalogue.skill(&known.workspace, &step.uses);
@@ -318,11 +323,11 @@ fn validate_output(
             step.uses
         ))];
     };
-    let faults = findings::validate_document(&action.output, output).into_iter();
-    faults
-        .map(|fault| Finding {
-            path: format!("/output{}", fault.path),
-            ..fault
+    let errors = findings::validate_document(&action.output, output).into_iter();
+    errors
+        .map(|error| Finding {
+            path: format!("/output{}", error.path),
+            ..error
         })
         .collect()
 }
