@@ -8,11 +8,12 @@
 //! * [`chains`]: versions, hashes, times and writers of every aggregate
 //! * [`catalogue`]: skills and policies at each position, and the time of each change
 //! * [`auditor`], [`shared_state`]: the auditor, and the state that executions share
-//! * [`execution`], [`step`]: the model of one execution; [`decision_time`]: how fresh an executor's facts must be
-//! * [`planning`], [`proposals`], [`votes`], [`starts`], [`step_outcomes`], [`resolution`], [`termination`]: the preconditions of
-//!   each event
+//! * [`execution`], [`step`]: the model of one execution; [`decision_time`]: how recent an executor's view of the
+//!   catalog must be
+//! * [`planning`], [`proposals`], [`votes`], [`starts`], [`step_outcomes`], [`resolution`], [`termination`]: the
+//!   preconditions of each event
 //! * [`holds`]: holds at each position, and the steps that wait for them
-//! * [`lists`]: the steps for the items of a list
+//! * [`lists`]: the steps that `forEach` expands to
 //! * [`schedules`]: the runs of each schedule
 //! * [`compensation`]: the rollback of a stopping run
 //! * [`idle`]: the timers that an idle execution needs

@@ -12,15 +12,15 @@ use crate::{
     selection::Check,
 };
 
-/// Whether an event continues its history.
+/// Whether an event is the expected next event of its aggregate.
 pub(super) enum Continuity {
     InOrder,
     OutOfOrder,
-    /// The event belongs elsewhere, so this history is unchanged.
+    /// The event's ID belongs to a different subject, so the event is not applied to this history.
     Misplaced,
 }
 
-/// Checks that the event has the next version. Header errors are reported but do not break the history.
+/// Checks that the event has the next version. Header errors are reported, but the event still counts as in order.
 pub(super) fn check_version(
     findings: &mut Findings,
     check: Check,
@@ -34,8 +34,8 @@ pub(super) fn check_version(
     }
     let expected = head.map_or(1, |head| head.version + 1);
     if found.recorded.version() != expected {
-        let follows = report_out_of_order(findings, found, expected);
-        if matches!(follows, Continuity::OutOfOrder) {
+        let continuity = report_out_of_order(findings, found, expected);
+        if matches!(continuity, Continuity::OutOfOrder) {
             resolve_mismatch(
                 findings,
                 history,
@@ -43,16 +43,16 @@ pub(super) fn check_version(
                 NextEvent::Absent,
             );
         }
-        return follows;
+        return continuity;
     }
     if check == Check::Everything {
         let trace = history.fold.trace();
-        for fault in integrity::check_headers(head, found.recorded, found.raw, trace) {
+        for error in integrity::check_headers(head, found.recorded, found.raw, trace) {
             let HeaderError {
                 kind: what,
                 message,
                 changes,
-            } = fault;
+            } = error;
             findings.add_difference(found.location(), what, message, changes);
         }
     }
@@ -69,14 +69,19 @@ fn report_out_of_order(
     let version = found.recorded.version();
     if !integrity::has_expected_id(found.recorded) {
         if !found.is_reported {
-            let why = "the event's subject was modified: its ID belongs to a different subject";
-            findings.add_difference(found.location(), DifferenceKind::Id, why, Vec::new());
+            let message = "the event's subject was modified: its ID belongs to a different subject";
+            findings.add_difference(found.location(), DifferenceKind::Id, message, Vec::new());
         }
         return Continuity::Misplaced;
     }
     if version < expected {
-        let why = format!("expected version {expected}, found {version}");
-        findings.add_difference(found.location(), DifferenceKind::Version, why, Vec::new());
+        let message = format!("expected version {expected}, found {version}");
+        findings.add_difference(
+            found.location(),
+            DifferenceKind::Version,
+            message,
+            Vec::new(),
+        );
         return Continuity::OutOfOrder;
     }
     let missing = EventLocation {
@@ -84,13 +89,13 @@ fn report_out_of_order(
         event: String::new(),
         ..found.location()
     };
-    let why = if expected + 1 == version {
+    let message = if expected + 1 == version {
         format!("the event is missing: found version {version} instead")
     } else {
         let last = version - 1;
         format!("the events from this version through version {last} are missing")
     };
-    findings.add_difference(missing, DifferenceKind::Version, why, Vec::new());
+    findings.add_difference(missing, DifferenceKind::Version, message, Vec::new());
     Continuity::OutOfOrder
 }
 
@@ -102,10 +107,10 @@ pub(super) fn resolve_mismatch(
     aggregate: &AggregateId,
     next: NextEvent,
 ) -> bool {
-    let Some(doubt) = history.pending_mismatch.take() else {
+    let Some(mismatch) = history.pending_mismatch.take() else {
         return false;
     };
-    let (number, difference) = doubt.resolve(aggregate, next);
+    let (number, difference) = mismatch.resolve(aggregate, next);
     findings.add_difference_at(number, difference);
     true
 }
@@ -114,8 +119,8 @@ pub(super) fn resolve_mismatch(
 /// modified.
 fn check_chain(findings: &mut Findings, history: &mut History, found: &LocatedEvent<'_>) {
     let hash = history.head.as_ref().map(|head| head.hash);
-    let named = found.recorded.attributes.prev_hash;
-    let is_chained = hash == named;
+    let claimed = found.recorded.attributes.prev_hash;
+    let is_chained = hash == claimed;
     let next = if is_chained {
         NextEvent::Chained
     } else {
@@ -131,10 +136,10 @@ fn check_chain(findings: &mut Findings, history: &mut History, found: &LocatedEv
     if let (Some(before), Some(hash)) = (history.last, hash) {
         let number = findings.number();
         let after = EventSummary::new(number, found.position, found.recorded, false);
-        history.pending_mismatch = Some(ChainMismatch::new(before, after, hash, named));
+        history.pending_mismatch = Some(ChainMismatch::new(before, after, hash, claimed));
         return;
     }
-    let changes = vec![blame::hash_mismatch(hash, named)];
+    let changes = vec![blame::hash_mismatch(hash, claimed)];
     findings.add_difference(
         found.location(),
         DifferenceKind::Chain,

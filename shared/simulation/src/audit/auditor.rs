@@ -70,14 +70,16 @@ impl Auditor {
     pub fn on_stored(&mut self, at: Timestamp, position: Position, recorded: &RecordedEvent) {
         *self.events.entry(recorded.event.name()).or_default() += 1;
         self.shared.now = at;
-        let about = recorded.subject.aggregate.execution_id();
-        self.check(at, about, |auditor| auditor.check_event(position, recorded));
+        let execution_id = recorded.subject.aggregate.execution_id();
+        self.check(at, execution_id, |auditor| {
+            auditor.check_event(position, recorded)
+        });
     }
 
-    /// Records that a process received a wake-up, which is an event or a timer. The process may then take over
-    /// attempts that were started under that wake-up.
-    pub fn on_delivered(&mut self, to: Incarnation, wake: EventId) {
-        self.shared.deliveries.insert((to, wake));
+    /// Records that a process received a trigger (an event or a timer). The process may then take over attempts
+    /// that were started by the same trigger.
+    pub fn on_delivered(&mut self, to: Incarnation, trigger: EventId) {
+        self.shared.deliveries.insert((to, trigger));
     }
 
     /// Records that the clock of a process is wrong from now on.
@@ -85,7 +87,8 @@ impl Auditor {
         self.shared.clocks_are_accurate = false;
     }
 
-    /// Records that the broker redelivered messages to other processes although their holder reported progress.
+    /// Records that the broker redelivered messages to other processes although the original recipient was still
+    /// reporting progress on them.
     pub fn on_redelivered(&mut self, at: Timestamp) {
         self.shared.redelivered_at = Some(at);
     }
@@ -93,8 +96,10 @@ impl Auditor {
     /// Checks a request that reached a worker. `at` is the time at which it was sent, because the sender has no
     /// control over network latency.
     pub fn on_dispatched(&mut self, at: Timestamp, dispatch: &Dispatch<'_>) {
-        let about = Some(dispatch.execution);
-        self.check(at, about, |auditor| auditor.check_dispatch(at, dispatch));
+        let execution_id = Some(dispatch.execution);
+        self.check(at, execution_id, |auditor| {
+            auditor.check_dispatch(at, dispatch)
+        });
     }
 
     /// Records that a worker performed the effect of an attempt.
@@ -122,9 +127,9 @@ impl Auditor {
     }
 
     /// Checks a success response to a caller. The log must already contain the change.
-    pub fn on_confirmed(&mut self, at: Timestamp, answered: &Confirmation) {
-        self.check(at, answered.execution(), |auditor| {
-            auditor.check_confirmation(answered)
+    pub fn on_confirmed(&mut self, at: Timestamp, confirmation: &Confirmation) {
+        self.check(at, confirmation.execution(), |auditor| {
+            auditor.check_confirmation(confirmation)
         });
     }
 
@@ -147,9 +152,9 @@ impl Auditor {
     /// Runs the final checks, after the faults have stopped and every execution has had time to finish.
     pub fn finish(&mut self, at: Timestamp) {
         if self.first_violation.is_none()
-            && let Err((about, fault)) = self.check_final_state()
+            && let Err((execution_id, failure)) = self.check_final_state()
         {
-            self.record_violation(at, about, fault);
+            self.record_violation(at, execution_id, failure);
         }
     }
 
@@ -157,14 +162,14 @@ impl Auditor {
     pub(super) fn check(
         &mut self,
         at: Timestamp,
-        about: Option<ExecutionId>,
+        execution_id: Option<ExecutionId>,
         check: impl FnOnce(&mut Self) -> Check,
     ) {
         if self.first_violation.is_some() {
             return;
         }
-        if let Err(fault) = check(self) {
-            self.record_violation(at, about, fault);
+        if let Err(failure) = check(self) {
+            self.record_violation(at, execution_id, failure);
         }
     }
 
@@ -172,9 +177,9 @@ impl Auditor {
         &mut self,
         at: Timestamp,
         execution: Option<ExecutionId>,
-        fault: CheckFailure,
+        failure: CheckFailure,
     ) {
-        let CheckFailure { rule, detail } = fault;
+        let CheckFailure { rule, detail } = failure;
         self.first_violation = Some(Violation {
             rule,
             execution,
@@ -188,7 +193,8 @@ impl Auditor {
         match recorded.subject.aggregate.kind() {
             AggregateKind::Execution => self.check_execution(recorded),
             AggregateKind::Incident => self.check_incident(recorded),
-            // The oracle checks what budgets allow, and replay checks their totals.
+            // Budgets are checked elsewhere: the oracle checks which steps they allow, and replay checks their
+            // totals.
             AggregateKind::Budget => Ok(()),
             AggregateKind::Skill
             | AggregateKind::Policy
@@ -226,8 +232,8 @@ impl Auditor {
         let Event::IncidentRaised(event) = &recorded.event else {
             return Ok(());
         };
-        let about = recorded.subject.aggregate.execution_id();
-        let has_compensations = about
+        let execution_id = recorded.subject.aggregate.execution_id();
+        let has_compensations = execution_id
             .and_then(|id| self.executions.get(&id))
             .is_some_and(|it| it.steps.values().any(|step| step.compensates.is_some()));
         let is_expected = event.code == "COMPENSATION_FAILED" && has_compensations;

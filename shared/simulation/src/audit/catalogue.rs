@@ -53,17 +53,17 @@ struct SkillVersionState {
 }
 
 struct PendingInstallation {
-    /// The minimum catalog position for the response.
+    /// The oldest catalog position that the decision on this installation may use.
     min_catalogue: u64,
     key: SkillKey,
     version: SkillVersion,
-    /// True if the skill was disabled while the request was pending. The later event takes precedence.
+    /// True if the skill was disabled while the request was pending, in which case it is installed as disabled.
     disabled: bool,
     /// The risk tier of each action, as the manifest declares it.
     declared: BTreeMap<ActionName, RiskTier>,
 }
 
-/// The facts on which a start is decided.
+/// The catalog state that decides whether a step may start: the active policy, and whether the skill is enabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Facts {
     pub policy: Option<Digest>,
@@ -76,8 +76,8 @@ impl Catalogue {
     }
 
     /// Returns the last sequence that was definitely stored before a given time.
-    pub fn last_sequence_before(&self, instant: Timestamp) -> u64 {
-        let stored = self.stored_at.partition_point(|(at, _)| *at < instant);
+    pub fn last_sequence_before(&self, time: Timestamp) -> u64 {
+        let stored = self.stored_at.partition_point(|(at, _)| *at < time);
         let last = stored.checked_sub(1).and_then(|at| self.stored_at.get(at));
         last.map_or(0, |(_, sequence)| *sequence)
     }
@@ -118,25 +118,26 @@ impl Catalogue {
             return Ok(RiskTier::Low);
         }
         let global = WorkspaceId::global();
-        let said = [workspace, &global].into_iter().find_map(|owner| {
+        let declared = [workspace, &global].into_iter().find_map(|owner| {
             let of = (owner.clone(), pin.key.clone(), pin.version.clone());
             self.declared.get(&of)?.get(action)
         });
-        said.copied().ok_or_else(|| super::rule::CheckFailure {
+        declared.copied().ok_or_else(|| super::rule::CheckFailure {
             rule: Rule::OtherThanPlanned,
             detail: format!("no installed skill `{pin}` has the action `{action}`"),
         })
     }
 
     /// Returns whether the catalog contains the change that was confirmed to a caller.
-    pub fn has_stored(&self, answered: &Confirmation) -> bool {
-        let stands = |workspace: &WorkspaceId,
-                      key: &SkillKey,
-                      which: &dyn Fn(&SkillVersionState) -> bool| {
-            let versions = self.skills.get(&(workspace.clone(), key.clone()));
-            versions.is_some_and(|versions| versions.iter().any(which))
-        };
-        match answered {
+    pub fn has_stored(&self, confirmation: &Confirmation) -> bool {
+        let has_version =
+            |workspace: &WorkspaceId,
+             key: &SkillKey,
+             predicate: &dyn Fn(&SkillVersionState) -> bool| {
+                let versions = self.skills.get(&(workspace.clone(), key.clone()));
+                versions.is_some_and(|versions| versions.iter().any(predicate))
+            };
+        match confirmation {
             Confirmation::Activated { workspace, hash } => self
                 .policies
                 .get(workspace)
@@ -145,12 +146,12 @@ impl Catalogue {
                 workspace,
                 key,
                 version,
-            } => stands(workspace, key, &|it| it.version == *version),
+            } => has_version(workspace, key, &|it| it.version == *version),
             Confirmation::Disabled {
                 workspace,
                 key,
                 version,
-            } => stands(workspace, key, &|it| it.version == *version && !it.enabled),
+            } => has_version(workspace, key, &|it| it.version == *version && !it.enabled),
             Confirmation::Submitted { .. }
             | Confirmation::Approved { .. }
             | Confirmation::Rejected { .. }
@@ -176,7 +177,7 @@ impl Catalogue {
         }
     }
 
-    /// Returns whether the facts at `sequence` were also current at some time in an interval.
+    /// Returns whether the [`Facts`] at `sequence` were also current at some time between `since` and `until`.
     pub fn is_current_between(
         &self,
         workspace: &WorkspaceId,
@@ -189,27 +190,36 @@ impl Catalogue {
             .any(|sequence| self.facts(workspace, pin, sequence) == decided)
     }
 
-    /// Checks that the position in an event exists and is at least `least`.
-    pub fn check_fresh(&self, named: u64, least: u64, what: impl FnOnce() -> String) -> Check {
+    /// Checks that the catalog position recorded in an event exists and is at least `least`.
+    pub fn check_fresh(
+        &self,
+        specified: u64,
+        least: u64,
+        describe: impl FnOnce() -> String,
+    ) -> Check {
         let end = self.end();
-        ensure(least <= named && named <= end, Rule::StaleFacts, || {
-            format!(
-                "{} specifies catalog position {named}, expected {least} to {end}",
-                what()
-            )
-        })
+        ensure(
+            least <= specified && specified <= end,
+            Rule::StaleFacts,
+            || {
+                format!(
+                    "{} specifies catalog position {specified}, expected {least} to {end}",
+                    describe()
+                )
+            },
+        )
     }
 
     pub fn check_policy(
         &self,
         workspace: &WorkspaceId,
         sequence: u64,
-        named: Option<Digest>,
+        specified: Option<Digest>,
     ) -> Check {
         let active = self.policy(workspace, sequence);
-        ensure(named == active, Rule::OtherPolicy, || {
+        ensure(specified == active, Rule::OtherPolicy, || {
             format!(
-                "a verdict at position {sequence} specifies policy {named:?}, expected {active:?}"
+                "a verdict at position {sequence} specifies policy {specified:?}, expected {active:?}"
             )
         })
     }
@@ -355,16 +365,16 @@ impl Catalogue {
         key: &SkillKey,
         version: Option<&SkillVersion>,
     ) {
-        let named = |it: &SkillVersion| version.is_none_or(|version| version == it);
+        let specified = |it: &SkillVersion| version.is_none_or(|version| version == it);
         for ((owner, _), request) in &mut self.requested {
             request.disabled |=
-                owner == workspace && request.key == *key && named(&request.version);
+                owner == workspace && request.key == *key && specified(&request.version);
         }
         let Some(versions) = self.skills.get_mut(&(workspace.clone(), key.clone())) else {
             return;
         };
         let known: BTreeSet<SkillVersion> = versions.iter().map(|it| it.version.clone()).collect();
-        for version in known.into_iter().filter(|version| named(version)) {
+        for version in known.into_iter().filter(|version| specified(version)) {
             let last = versions.iter().rfind(|it| it.version == version);
             let digest = last.and_then(|last| last.digest);
             versions.push(SkillVersionState {
@@ -387,12 +397,12 @@ fn declared_tiers(manifest: &SkillManifest) -> BTreeMap<ActionName, RiskTier> {
                 Effect::External | Effect::Money => RiskTier::Medium,
                 Effect::Irreversible => RiskTier::High,
             };
-            let said = match action.risk {
+            let declared = match action.risk {
                 DeclaredRisk::Low => RiskTier::Low,
                 DeclaredRisk::Medium => RiskTier::Medium,
                 DeclaredRisk::High => RiskTier::High,
             };
-            (name, of_effect.max(said))
+            (name, of_effect.max(declared))
         })
         .collect()
 }

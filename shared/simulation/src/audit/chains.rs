@@ -34,10 +34,10 @@ impl Chains {
             format!("`{name}` of {aggregate} has version {version}, expected {expected}")
         })?;
         let before = tail.as_ref().map(|tail| tail.hash);
-        let named = recorded.attributes.prev_hash;
-        ensure(named == before, Rule::Chain, || {
+        let claimed = recorded.attributes.prev_hash;
+        ensure(claimed == before, Rule::Chain, || {
             format!(
-                "version {version} of {aggregate} has the previous hash {named:?}, expected {before:?}"
+                "version {version} of {aggregate} has the previous hash {claimed:?}, expected {before:?}"
             )
         })?;
         if let Some(tail) = &tail {

@@ -29,15 +29,15 @@ impl Execution {
     pub(super) fn next_to_compensate(&self) -> Option<&StepId> {
         let started = self.compensating.as_ref().filter(|id| {
             let mut steps = self.steps.values();
-            let undoing = steps.find(|step| step.compensates.as_ref() == Some(id));
-            undoing.is_some_and(|it| !matches!(it.state, State::Failed | State::Skipped))
+            let compensation = steps.find(|step| step.compensates.as_ref() == Some(id));
+            compensation.is_some_and(|it| !matches!(it.state, State::Failed | State::Skipped))
                 && self.steps.get(*id).is_some_and(|it| !it.is_compensated)
         });
-        let open = self.steps.values().filter_map(|undoing| {
-            let id = undoing.compensates.as_ref()?;
+        let open = self.steps.values().filter_map(|compensation| {
+            let id = compensation.compensates.as_ref()?;
             let step = self.steps.get(id)?;
             let was_done = may_have_effect(step);
-            let is_open = !matches!(undoing.state, State::Failed | State::Skipped);
+            let is_open = !matches!(compensation.state, State::Failed | State::Skipped);
             let is_earlier = step.state != State::Completed && step.possible_effects.is_empty();
             let at = if is_earlier {
                 step.earlier_finished_version
@@ -50,16 +50,17 @@ impl Execution {
     }
 
     /// Returns whether a compensation step has an effect left to reverse.
-    pub(super) fn has_effect_to_reverse(&self, undoing: &StepId) -> bool {
-        let undone = self
+    pub(super) fn has_effect_to_reverse(&self, compensation: &StepId) -> bool {
+        let target = self
             .steps
-            .get(undoing)
+            .get(compensation)
             .and_then(|it| self.steps.get(it.compensates.as_ref()?));
-        undone.is_some_and(|it| !it.is_compensated && may_have_effect(it))
+        target.is_some_and(|it| !it.is_compensated && may_have_effect(it))
     }
 
-    /// Withdraws the pending proposals and blocks of compensations that have not started. If the execution has
-    /// finished, a compensation that turns out to have succeeded marks its step as compensated.
+    /// Updates the compensation steps after a late result for step `id`. Pending proposals and approval requests of
+    /// compensations that have not started are withdrawn. If the execution has finished and `id` is a compensation
+    /// that succeeded, the step that it reverses is marked as compensated.
     pub(super) fn withdraw_pending_compensations(&mut self, id: &StepId) {
         let started = &self.compensating;
         for step in self
@@ -77,9 +78,9 @@ impl Execution {
         if self.steps.get(id).is_some_and(is_done) {
             for step in self.steps.values_mut() {
                 let is_other = step.compensates.as_ref().is_some_and(|it| it != id);
-                let is_given_up = matches!(step.state, State::Failed | State::Skipped);
+                let is_abandoned = matches!(step.state, State::Failed | State::Skipped);
                 let is_unused = step.state != State::Completed
-                    && (step.compensates != self.compensating || is_given_up);
+                    && (step.compensates != self.compensating || is_abandoned);
                 if step
                     .block
                     .take_if(|it| is_other && is_unused && it.has_quorum())
@@ -112,12 +113,12 @@ impl Execution {
             .steps
             .get(id)
             .filter(|it| !self.is_unfinished() && it.state == State::Completed);
-        if let Some(undone) = completed
+        if let Some(target) = completed
             .and_then(|it| it.compensates.clone())
             .and_then(|it| self.steps.get_mut(&it))
         {
-            undone.is_compensated = true;
-            undone.possible_effects.clear();
+            target.is_compensated = true;
+            target.possible_effects.clear();
         }
     }
 
@@ -143,24 +144,26 @@ impl Execution {
         Ok(())
     }
 
-    /// Returns whether `undone` is the step to compensate now.
-    pub(super) fn is_next_to_compensate(&self, undone: &StepId) -> bool {
-        let is_at_rest = (self.steps.values())
+    /// Returns whether it is time to compensate the given step: the run is stopping, no regular step is in flight,
+    /// and the step is next in rollback order.
+    pub(super) fn is_next_to_compensate(&self, target: &StepId) -> bool {
+        let is_idle = (self.steps.values())
             .filter(|step| step.compensates.is_none())
             .all(|step| step.in_flight().is_none());
-        self.stop.is_some() && is_at_rest && self.next_to_compensate() == Some(undone)
+        self.stop.is_some() && is_idle && self.next_to_compensate() == Some(target)
     }
 
-    /// Returns whether the step to compensate or another write has an unknown outcome.
+    /// Returns whether `step` is a compensation that runs while an outcome is unknown, either of the step that it
+    /// reverses or of another step that writes.
     pub(super) fn compensates_unknown_outcome(&self, step: &Step) -> bool {
-        let undone = step.compensates.as_ref().and_then(|id| self.steps.get(id));
+        let target = step.compensates.as_ref().and_then(|id| self.steps.get(id));
         let is_unknown_write = |other: &Step| {
             other.compensates != step.compensates
                 && !other.is_read
                 && !other.possible_effects.is_empty()
         };
-        undone.is_some_and(|undone| {
-            !undone.possible_effects.is_empty() || self.steps.values().any(is_unknown_write)
+        target.is_some_and(|target| {
+            !target.possible_effects.is_empty() || self.steps.values().any(is_unknown_write)
         })
     }
 
@@ -168,8 +171,8 @@ impl Execution {
     pub(super) fn check_only_compensations(&self, recorded: &RecordedEvent) -> Check {
         let name = recorded.event.name();
         let steps = steps_of(&recorded.event);
-        let mut undoing = steps.iter().map(|id| self.steps.get(*id));
-        let undoes = undoing.all(|step| step.is_some_and(|step| step.compensates.is_some()));
+        let mut compensation = steps.iter().map(|id| self.steps.get(*id));
+        let undoes = compensation.all(|step| step.is_some_and(|step| step.compensates.is_some()));
         ensure(undoes && !steps.is_empty(), Rule::AfterAStop, || {
             let code = self.stop.map_or("", |code| code.as_str());
             format!(
@@ -181,12 +184,12 @@ impl Execution {
 
     pub(super) fn on_step_compensated(&mut self, event: &StepCompensated) -> Check {
         let id = &event.step_id;
-        let is_turn = self.is_next_to_compensate(id);
+        let is_next = self.is_next_to_compensate(id);
         let mut steps = self.steps.values();
-        let undoing = steps.find(|step| step.compensates.as_ref() == Some(id));
-        let is_done = undoing.is_some_and(|step| step.state == State::Completed);
-        ensure(is_turn && is_done, Rule::UndoneOutOfOrder, || {
-            format!("step `{id}` is recorded as compensated (next in order: {is_turn})")
+        let compensation = steps.find(|step| step.compensates.as_ref() == Some(id));
+        let is_done = compensation.is_some_and(|step| step.state == State::Completed);
+        ensure(is_next && is_done, Rule::UndoneOutOfOrder, || {
+            format!("step `{id}` is recorded as compensated (next in order: {is_next})")
         })?;
         let step = self.step(id)?;
         step.is_compensated = true;
@@ -194,18 +197,19 @@ impl Execution {
         Ok(())
     }
 
-    /// Checks that there is a reason to abandon a compensation.
+    /// Checks that a compensation was skipped for a valid reason, such as an expired approval request, a `blocked`
+    /// verdict or a disabled skill.
     pub(super) fn on_compensation_abandoned(
         &mut self,
         recorded: &RecordedEvent,
         event: &StepSkipped,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         let (id, time) = (&event.step_id, recorded.time());
         let Some(step) = self.steps.get(id) else {
             return Ok(());
         };
-        let is_turn = step
+        let is_next = step
             .compensates
             .as_ref()
             .is_some_and(|it| self.is_next_to_compensate(it));
@@ -213,13 +217,13 @@ impl Execution {
         let verdict = self.verdict_on(id, step);
         let is_blocked = verdict.is_none_or(|it| it.verdict == Verdict::Blocked);
         let workspace = self.aggregate.workspace();
-        let is_gone = event
+        let is_disabled = event
             .catalogue
-            .is_some_and(|at| !books.catalogue.enabled(workspace, &step.uses, at));
-        let has_reason = expired || is_blocked || is_gone || step.is_bound;
-        let holds = is_turn && has_reason && step.state == State::Waiting;
-        ensure(holds, Rule::SkippedWithoutReason, || {
-            format!("compensation step `{id}` was abandoned (next in order: {is_turn})")
+            .is_some_and(|at| !shared.catalogue.enabled(workspace, &step.uses, at));
+        let has_reason = expired || is_blocked || is_disabled || step.is_bound;
+        let is_valid = is_next && has_reason && step.state == State::Waiting;
+        ensure(is_valid, Rule::SkippedWithoutReason, || {
+            format!("compensation step `{id}` was abandoned (next in order: {is_next})")
         })?;
         self.step(id)?.state = State::Skipped;
         Ok(())

@@ -6,7 +6,7 @@ use contracts::{
     ids::{ExecutionId, PlanId, PrincipalId, RunId, SkillKey, SkillVersion, StepId, WorkspaceId},
 };
 
-/// The pauses of a run at the time of a request about it.
+/// A run's pause state and counters at the time a pause or resume was requested.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Pauses {
     pub is_paused: bool,
@@ -26,7 +26,8 @@ pub enum Confirmation {
         step: StepId,
         voter: PrincipalId,
     },
-    /// Also the response if another approver had already rejected the step, because one rejection ends the run.
+    /// A rejection was accepted. The caller also gets this response if another approver had already rejected the
+    /// step, because one rejection ends the run.
     Rejected {
         execution: ExecutionId,
         step: StepId,

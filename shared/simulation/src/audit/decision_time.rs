@@ -1,14 +1,14 @@
-//! The earliest time at which the executor can have made the decision that it stores.
+//! Tracks the earliest time at which the executor can have made the decision that it stores.
 //!
-//! The optimistic concurrency check ensures that a decision is based on a fold of every event before the first one
-//! that it produces. The decision's facts were therefore confirmed after the last of those events was stored, or at
-//! most half a second earlier: `shared/docs/internals/architecture.md`, "The processing loop". Slow appends and pauses between appends do not
-//! affect this, so the rule needs no tolerance for them.
+//! The optimistic concurrency check ensures that a decision has seen every earlier event of the execution. The
+//! executor therefore checked its view of the catalog after the last of those events was stored, or at most half a
+//! second earlier: `shared/docs/internals/architecture.md`, "The processing loop". Slow appends and pauses between
+//! appends do not affect this, so the rule needs no tolerance for them.
 
 use contracts::{event::Service, record::RecordedEvent, time::Timestamp};
 
-/// How long the executor reuses its facts between decisions, in milliseconds. The extra 2 ms cover the rounding of
-/// timestamps to whole milliseconds.
+/// How long the executor reuses its view of the catalog between decisions, in milliseconds. The extra 2 ms cover
+/// the rounding of timestamps to whole milliseconds.
 const FACTS_REUSE_MS: i64 = 500 + 2;
 
 pub(super) struct DecisionTime {
@@ -30,8 +30,8 @@ impl DecisionTime {
     }
 
     pub fn apply(&mut self, recorded: &RecordedEvent, now: Timestamp) {
-        let is_his = recorded.attributes.source == Service::Executor.source();
-        let at = is_his.then(|| recorded.time());
+        let is_from_executor = recorded.attributes.source == Service::Executor.source();
+        let at = is_from_executor.then(|| recorded.time());
         if at.is_none() || at != self.at {
             self.since = self.last;
         }
@@ -39,7 +39,7 @@ impl DecisionTime {
         self.last = now;
     }
 
-    /// Returns the earliest time at which the facts can have been confirmed.
+    /// Returns the earliest time at which the executor can have last checked the catalog.
     pub fn facts_since(&self) -> Timestamp {
         Timestamp::from_millis(self.since.as_millis() - FACTS_REUSE_MS)
     }

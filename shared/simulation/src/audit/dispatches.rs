@@ -15,15 +15,16 @@ use super::{
     step::{Attempt, Step},
 };
 
-/// The maximum age of a start's facts when its request is sent, excluding message latency. After one second, the
-/// executor refreshes them. The extra 2 ms cover the rounding of timestamps to whole milliseconds.
+/// The maximum age of the executor's view of the catalog when it sends a worker request, excluding message latency.
+/// After one second, the executor refreshes that view. The extra 2 ms cover the rounding of timestamps to whole
+/// milliseconds.
 const FACTS_AGE_MS_MAX: u64 = 1000 + 2;
 
-/// The number of messages between such a refresh and the request: the response with the last sequence, the query
-/// for the entries up to it, and the response to that query.
+/// The number of network messages between a catalog refresh and the worker request: the response with the last
+/// sequence, the query for the entries up to that sequence, and the response to that query.
 const MESSAGES_SINCE_FACTS: u64 = 3;
 
-/// The maximum time until a process learns that the broker redelivered its wake-up to another process.
+/// The maximum time until a process learns that the broker redelivered its trigger message to another process.
 const REDELIVERY_DETECTION_MS: u64 = 30_000;
 
 /// A request that was sent to a worker.
@@ -55,9 +56,9 @@ impl Auditor {
         let step = execution.step(id)?;
         let pin = step.uses.clone();
         let attempt = find_attempt(step, id, number)?;
-        let again = attempt.dispatched > 0;
+        let is_repeat = attempt.dispatched > 0;
         attempt.dispatched += 1;
-        if again {
+        if is_repeat {
             // If the worker responds that it is still busy, the sender repeats the request with the same key until
             // the attempt times out. It does not read the log in between.
             return ensure(
@@ -71,45 +72,46 @@ impl Auditor {
                 },
             );
         }
-        // `shared/docs/internals/executor.md`, "The executor": a sender's own `step.started` is stored before it
-        // dispatches, and no other process receives its wake-up while it reports progress to the broker often
-        // enough. If the broker redelivers the wake-up anyway, the sender learns of it from the log. It reads the
-        // log if a second has passed since its decision, and cannot see events that were stored while the response
-        // was in flight.
+        // `shared/docs/internals/executor.md`, "The executor": a sender stores `step.started` before it
+        // dispatches, and no other process receives the trigger message while the sender keeps reporting progress
+        // to the broker. If the broker redelivers the message anyway, the sender finds out from the log. It reads
+        // the log if a second has passed since its decision, and cannot see events that were stored while the
+        // response to that read was in flight.
         let stored_at = attempt.stored_at;
         ensure(sent >= stored_at, Rule::DispatchWithoutStart, || {
             format!("attempt {number} of step `{id}` was sent at {sent} and stored at {stored_at}")
         })?;
-        let given_away = self
+        let was_redelivered = self
             .shared
             .redelivered_at
             .is_some_and(|at| at <= sent && sent <= at.plus_ms(REDELIVERY_DETECTION_MS));
         let unseen_ms = FACTS_AGE_MS_MAX.max(self.message_ms_max);
-        let over = attempt.finished_at.filter(|at| {
+        let superseded_at = attempt.finished_at.filter(|at| {
             let could_know = sent > at.plus_ms(unseen_ms) && !dispatch.was_paused;
-            *at < sent && (could_know || !given_away)
+            *at < sent && (could_know || !was_redelivered)
         });
-        ensure(over.is_none(), Rule::DispatchSuperseded, || {
+        ensure(superseded_at.is_none(), Rule::DispatchSuperseded, || {
             let how = if attempt.was_taken_over {
                 "was taken over"
             } else {
                 "had finished"
             };
-            format!("attempt {number} of step `{id}`, sent at {sent}, {how} at {over:?}")
+            format!("attempt {number} of step `{id}`, sent at {sent}, {how} at {superseded_at:?}")
         })?;
         if attempt.is_takeover || dispatch.was_paused {
-            // The facts were checked when the effect started, and are not checked again.
+            // Skip the freshness check: a takeover continues an effect that was already authorized, and a paused
+            // sender cannot notice catalog changes.
             return Ok(());
         }
         let old_after_ms = FACTS_AGE_MS_MAX + MESSAGES_SINCE_FACTS * self.message_ms_max;
         let since = subtract_ms(sent, old_after_ms);
-        let holds = self.shared.catalogue.is_current_between(
+        let is_current = self.shared.catalogue.is_current_between(
             &workspace,
             &pin,
             attempt.catalogue,
             (since, sent),
         );
-        ensure(holds, Rule::StaleDispatch, || {
+        ensure(is_current, Rule::StaleDispatch, || {
             let decided = self
                 .shared
                 .catalogue
@@ -128,8 +130,8 @@ impl Auditor {
         let Some(execution) = self.executions.get_mut(&id) else {
             return violated(Rule::EffectUnasked, "its execution is not in the log");
         };
-        let books = execution.step(step)?;
-        let Some(attempt) = books.attempts.get_mut(&number) else {
+        let step_state = execution.step(step)?;
+        let Some(attempt) = step_state.attempts.get_mut(&number) else {
             return violated(
                 Rule::EffectUnasked,
                 format!("step `{step}` had no attempt {number}"),
@@ -146,7 +148,7 @@ impl Auditor {
                 "attempt {number} of step `{step}` had already failed with the outcome `not_done`"
             )
         })?;
-        check_single_effect(books, step)
+        check_single_effect(step_state, step)
     }
 
     pub(super) fn check_in_progress(&mut self, key: Digest, number: u32) -> Check {
@@ -161,9 +163,9 @@ impl Auditor {
     }
 }
 
-fn subtract_ms(instant: Timestamp, ms: u64) -> Timestamp {
+fn subtract_ms(time: Timestamp, ms: u64) -> Timestamp {
     let ms = i64::try_from(ms).unwrap_or(i64::MAX);
-    Timestamp::from_millis(instant.as_millis().saturating_sub(ms))
+    Timestamp::from_millis(time.as_millis().saturating_sub(ms))
 }
 
 fn check_matches_plan(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
@@ -181,8 +183,8 @@ fn check_matches_plan(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
             ),
         );
     };
-    let is_its = step.key == Some(dispatch.key) || dispatch.attempt <= step.reopened_after;
-    ensure(is_its, Rule::IdempotencyKey, || {
+    let key_matches = step.key == Some(dispatch.key) || dispatch.attempt <= step.reopened_after;
+    ensure(key_matches, Rule::IdempotencyKey, || {
         format!("step `{id}` was sent with key {}", dispatch.key)
     })?;
     let same_skill = step.uses.key == *dispatch.skill
@@ -204,11 +206,11 @@ fn check_matches_plan(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
 /// Checks that an effect happened only once. Of the attempts that had the effect, only the last may have a known
 /// outcome. Each earlier one must have been taken over, or recorded as unknown, before the next one started.
 fn check_single_effect(step: &Step, id: &StepId) -> Check {
-    let mut had = step
+    let mut with_effect = step
         .attempts
         .iter()
         .filter(|(number, attempt)| **number > step.reopened_after && attempt.effects > 0);
-    let Some((last, attempt)) = had.next_back() else {
+    let Some((last, attempt)) = with_effect.next_back() else {
         return Ok(());
     };
     ensure(attempt.effects == 1, Rule::EffectTwice, || {
@@ -217,7 +219,8 @@ fn check_single_effect(step: &Step, id: &StepId) -> Check {
             attempt.effects
         )
     })?;
-    let known = had.find(|(_, attempt)| attempt.effects > 1 || !attempt.is_outcome_unknown());
+    let known =
+        with_effect.find(|(_, attempt)| attempt.effects > 1 || !attempt.is_outcome_unknown());
     ensure(known.is_none(), Rule::EffectTwice, || {
         let before = known.map(|(number, attempt)| (number, attempt.end));
         format!("attempt {last} of step `{id}` had an effect, and so did {before:?}")

@@ -20,18 +20,18 @@ impl Auditor {
         execution.map_or_else(Pauses::default, |execution| execution.pauses(run.number))
     }
 
-    pub(super) fn check_confirmation(&self, answered: &Confirmation) -> Check {
-        let stored = if let Some(id) = answered.execution() {
+    pub(super) fn check_confirmation(&self, confirmation: &Confirmation) -> Check {
+        let stored = if let Some(id) = confirmation.execution() {
             let execution = self.executions.get(&id);
-            execution.is_some_and(|execution| is_stored(execution, answered))
+            execution.is_some_and(|execution| is_stored(execution, confirmation))
         } else {
             let SharedState {
                 catalogue, holds, ..
             } = &self.shared;
-            catalogue.has_stored(answered) || holds.has_stored(answered)
+            catalogue.has_stored(confirmation) || holds.has_stored(confirmation)
         };
         ensure(stored, Rule::AnsweredUnstored, || {
-            format!("{answered:?} is not in the log")
+            format!("{confirmation:?} is not in the log")
         })
     }
 
@@ -40,21 +40,22 @@ impl Auditor {
         &self,
     ) -> Result<(), (Option<ExecutionId>, super::rule::CheckFailure)> {
         for execution in self.executions.values() {
-            check_finished(execution).map_err(|fault| (Some(execution.id), fault))?;
-            check_reports_recorded(execution).map_err(|fault| (Some(execution.id), fault))?;
+            check_finished(execution).map_err(|failure| (Some(execution.id), failure))?;
+            check_reports_recorded(execution).map_err(|failure| (Some(execution.id), failure))?;
         }
-        self.check_skipped_runs().map_err(|fault| (None, fault))?;
-        let unanswered = self.shared.catalogue.describe_pending();
-        ensure(unanswered.is_none(), Rule::NeverEnded, || {
-            unanswered.unwrap_or_default()
+        self.check_skipped_runs()
+            .map_err(|failure| (None, failure))?;
+        let pending = self.shared.catalogue.describe_pending();
+        ensure(pending.is_none(), Rule::NeverEnded, || {
+            pending.unwrap_or_default()
         })
-        .map_err(|fault| (None, fault))
+        .map_err(|failure| (None, failure))
     }
 }
 
-fn is_stored(execution: &Execution, answered: &Confirmation) -> bool {
+fn is_stored(execution: &Execution, confirmation: &Confirmation) -> bool {
     let step = |id| execution.steps.get(id);
-    match answered {
+    match confirmation {
         Confirmation::Submitted { .. } => true,
         Confirmation::Approved {
             step: id, voter, ..
@@ -74,8 +75,8 @@ fn is_stored(execution: &Execution, answered: &Confirmation) -> bool {
             let observed = execution.stage == Stage::Ended(ExecutionEnd::Completed);
             execution.next_mode.is_some() || execution.runs > 0 || observed
         }
-        // Nothing is stored if the run is already in the requested state. In that case it was in that state at
-        // some time since the request, because a response without an event is based on a read from the leader.
+        // No event is stored if the run is already in the requested state. So accept the response if the run was
+        // in that state at any time since the request, which the service's read from the stream leader guarantees.
         Confirmation::Paused { run, before } => {
             before.is_paused || execution.pauses(run.number).pauses > before.pauses
         }

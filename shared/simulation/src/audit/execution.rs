@@ -51,7 +51,7 @@ pub(super) struct Execution {
     /// The mode of the active run.
     pub run_mode: Mode,
     pub paused: bool,
-    /// The pauses of each paused run, by run number.
+    /// The pause state and counters of each run that was ever paused, by run number.
     pub pauses: BTreeMap<u32, Pauses>,
     /// The numbers of the runs for which a retry was requested.
     pub retries: BTreeSet<u32>,
@@ -70,7 +70,7 @@ pub(super) struct Execution {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// Waiting for the planner. `asked` is the minimum catalog position for the response.
+    /// Waiting for the planner. `asked` is the oldest catalog position that the planner may use.
     Received {
         asked: u64,
     },
@@ -81,7 +81,7 @@ pub(super) enum Stage {
         asked: u64,
     },
     DraftRefused,
-    /// Waiting for the verifier. `asked` is the minimum catalog position for the response.
+    /// Waiting for the verifier. `asked` is the oldest catalog position that the verifier may use.
     Compiled {
         asked: u64,
     },
@@ -110,7 +110,7 @@ pub(super) struct PlanVerdict {
 }
 
 impl Execution {
-    pub fn received(recorded: &RecordedEvent, books: &SharedState) -> Check<Self> {
+    pub fn received(recorded: &RecordedEvent, shared: &SharedState) -> Check<Self> {
         let Event::IntentReceived(event) = &recorded.event else {
             let name = recorded.event.name();
             return violated(
@@ -135,7 +135,7 @@ impl Execution {
             mode: event.mode,
             deadline: event.deadline_at,
             stage: Stage::Received {
-                asked: books.min_catalogue(),
+                asked: shared.min_catalogue(),
             },
             drafts: 0,
             draft: event.draft.clone().unwrap_or_default(),
@@ -154,34 +154,36 @@ impl Execution {
             steps: BTreeMap::new(),
             signals: BTreeMap::new(),
             latest_catalogue: 0,
-            decision_time: DecisionTime::at(books.now),
+            decision_time: DecisionTime::at(shared.now),
         })
     }
 
-    pub fn apply(&mut self, recorded: &RecordedEvent, books: &mut SharedState) -> Check {
-        self.decision_time.apply(recorded, books.now);
+    pub fn apply(&mut self, recorded: &RecordedEvent, shared: &mut SharedState) -> Check {
+        self.decision_time.apply(recorded, shared.now);
         self.check_event_allowed(recorded)?;
         self.check_catalogue_monotonic(recorded)?;
-        self.check_not_held(recorded, books)?;
+        self.check_not_held(recorded, shared)?;
         match &recorded.event {
             Event::DraftRequested(event) => self.on_draft_requested(event),
-            Event::PlanDrafted(event) => self.on_drafted(recorded, event, books),
-            Event::PlanCompiled(event) => self.on_compiled(event, books),
-            Event::PlanRejected(event) => self.on_plan_rejected(recorded, event, books),
-            Event::PlanVerified(event) => self.on_verified(event, books),
-            Event::PlanVerificationRequested(event) => self.on_verification_requested(event, books),
+            Event::PlanDrafted(event) => self.on_drafted(recorded, event, shared),
+            Event::PlanCompiled(event) => self.on_compiled(event, shared),
+            Event::PlanRejected(event) => self.on_plan_rejected(recorded, event, shared),
+            Event::PlanVerified(event) => self.on_verified(event, shared),
+            Event::PlanVerificationRequested(event) => {
+                self.on_verification_requested(event, shared)
+            }
             Event::ExecutionStartRequested(event) => self.on_start_requested(event),
             Event::ExecutionStarted(event) => self.on_started(event),
-            Event::ExecutionHeld(event) => self.on_held(event, books),
-            Event::StepProposed(event) => self.on_step_proposed(recorded.version(), event, books),
-            Event::StepJudged(event) => self.on_step_evaluated(event, books),
-            Event::StepBlocked(event) => self.on_step_blocked(event, books),
-            Event::StepStarted(event) => self.on_step_started(recorded, event, books),
+            Event::ExecutionHeld(event) => self.on_held(event, shared),
+            Event::StepProposed(event) => self.on_step_proposed(recorded.version(), event, shared),
+            Event::StepJudged(event) => self.on_step_evaluated(event, shared),
+            Event::StepBlocked(event) => self.on_step_blocked(event, shared),
+            Event::StepStarted(event) => self.on_step_started(recorded, event, shared),
             Event::StepAccepted(event) => self.on_step_accepted(event),
             Event::StepReported(event) => self.on_step_reported(event),
             Event::StepCompleted(event) => {
                 let is_late = self.step(&event.step_id)?.in_flight().is_none();
-                self.on_step_completed(event, books)?;
+                self.on_step_completed(event, shared)?;
                 if is_late {
                     self.withdraw_pending_compensations(&event.step_id);
                 }
@@ -190,12 +192,12 @@ impl Execution {
             }
             Event::StepResolved(event) => self.on_step_resolved(event, recorded.version()),
             Event::StepFailed(event) => {
-                self.on_step_failed(event, books)?;
+                self.on_step_failed(event, shared)?;
                 self.step(&event.step_id)?.finished_version = recorded.version();
                 Ok(())
             }
             Event::StepSkipped(event) if self.stop.is_some() => {
-                self.on_compensation_abandoned(recorded, event, books)
+                self.on_compensation_abandoned(recorded, event, shared)
             }
             Event::StepSkipped(event) => self.on_step_skipped(&event.step_id),
             Event::StepCompensated(event) => self.on_step_compensated(event),
@@ -218,9 +220,9 @@ impl Execution {
             Event::ExecutionCommented(_) | Event::CallerReported(_) => Ok(()),
             Event::Paused(_) => self.set_paused(true),
             Event::Resumed(_) => self.set_paused(false),
-            Event::ExecutionStopping(event) => self.on_stopping(recorded, event, books),
+            Event::ExecutionStopping(event) => self.on_stopping(recorded, event, shared),
             Event::ExecutionCompleted(event) => self.on_completed(event),
-            Event::ExecutionFailed(event) => self.on_failed(recorded, event, books),
+            Event::ExecutionFailed(event) => self.on_failed(recorded, event, shared),
             Event::RetryRequested(event) => self.on_retry_requested(recorded, event),
             Event::IntentReceived(_)
             | Event::SkillInstallRequested(_)
@@ -243,15 +245,16 @@ impl Execution {
         }
     }
 
-    /// Checks any event against the state of the execution, which may be finished, stopping, paused or past its
-    /// deadline. The event must also refer to the correct run.
+    /// Checks that an event is allowed in the execution's current state, which may be finished, stopping, paused or
+    /// past its deadline. The event must also refer to the correct run.
     fn check_event_allowed(&self, recorded: &RecordedEvent) -> Check {
         let name = recorded.event.name();
         let version = recorded.version();
         let event = &recorded.event;
         if let Stage::Ended(end) = self.stage {
-            // A late result or a person's decision is recorded for the failed run, and changes nothing else.
-            let is_told = matches!(
+            // A failed run still accepts late results and operator actions on its steps. They do not restart the
+            // run.
+            let is_late_update = matches!(
                 event,
                 Event::StepReported(_)
                     | Event::StepCompleted(_)
@@ -260,8 +263,9 @@ impl Execution {
                     | Event::StepReopened(_)
             ) && matches!(end, ExecutionEnd::Failed(_))
                 && run_of(event) == Some(self.run());
-            let permitted =
-                is_told || event.is_collection() || matches!(event, Event::RetryRequested(_));
+            let permitted = is_late_update
+                || event.is_collection()
+                || matches!(event, Event::RetryRequested(_));
             return ensure(permitted, Rule::AfterTheEnd, || {
                 format!("`{name}` at version {version} follows {end:?}")
             });
@@ -278,13 +282,13 @@ impl Execution {
                 | Event::StepFailed(_)
                 | Event::ExecutionFailed(_)
         );
-        // A cancellation keeps a stopping execution from resuming.
+        // A stopping execution can still be cancelled, which prevents a later retry.
         let withdraws = matches!(event, Event::CancelRequested(_))
             && self.stop.is_some_and(FailureCode::may_retry);
         if stops && !ends && !withdraws {
             self.check_only_compensations(recorded)?;
         }
-        let goes_on = matches!(
+        let advances = matches!(
             event,
             Event::ExecutionStarted(_)
                 | Event::ExecutionHeld(_)
@@ -293,27 +297,31 @@ impl Execution {
                 | Event::StepBlocked(_)
         );
         let in_time = self.deadline.is_none_or(|at| recorded.time() < at);
-        ensure(in_time || !goes_on || stops, Rule::AfterTheDeadline, || {
-            let (time, deadline) = (recorded.time(), self.deadline);
-            format!("`{name}` at version {version} is stored at {time}, after {deadline:?}")
-        })?;
+        ensure(
+            in_time || !advances || stops,
+            Rule::AfterTheDeadline,
+            || {
+                let (time, deadline) = (recorded.time(), self.deadline);
+                format!("`{name}` at version {version} is stored at {time}, after {deadline:?}")
+            },
+        )?;
         if self.paused && !stops {
             let takes_over = matches!(event, Event::StepStarted(event) if event.takeover);
-            let begins = matches!(
+            let starts_work = matches!(
                 event,
                 Event::ExecutionHeld(_)
                     | Event::StepStarted(_)
                     | Event::StepProposed(_)
                     | Event::StepBlocked(_)
             ) && !takes_over;
-            ensure(!begins, Rule::WhilePaused, || {
+            ensure(!starts_work, Rule::WhilePaused, || {
                 format!("`{name}` at version {version} is stored while the execution is paused")
             })?;
         }
-        let under_way = self.stage == Stage::Running;
+        let is_running = self.stage == Stage::Running;
         match run_of(event) {
             None => Ok(()),
-            Some(run) => ensure(under_way && run == self.run(), Rule::OtherRun, || {
+            Some(run) => ensure(is_running && run == self.run(), Rule::OtherRun, || {
                 let own = self.run();
                 format!(
                     "`{name}` at version {version} refers to run {run}; {own} is in stage {:?}",
@@ -324,7 +332,7 @@ impl Execution {
     }
 
     fn check_catalogue_monotonic(&mut self, recorded: &RecordedEvent) -> Check {
-        let Some(named) = recorded.event.catalogue_position() else {
+        let Some(position) = recorded.event.catalogue_position() else {
             return Ok(());
         };
         let (name, version, last) = (
@@ -332,10 +340,10 @@ impl Execution {
             recorded.version(),
             self.latest_catalogue,
         );
-        ensure(named >= last, Rule::FactsBackwards, || {
-            format!("`{name}` at version {version} specifies position {named}, after {last}")
+        ensure(position >= last, Rule::FactsBackwards, || {
+            format!("`{name}` at version {version} specifies position {position}, after {last}")
         })?;
-        self.latest_catalogue = named;
+        self.latest_catalogue = position;
         Ok(())
     }
 
@@ -368,17 +376,20 @@ impl Execution {
             })
     }
 
-    /// Returns the current verdict on a step: the response to its last proposal, or else its entry in the plan's
+    /// Returns the current verdict on a step: the verdict on its last proposal, or else its entry in the plan's
     /// verdict.
     pub fn verdict_on<'a>(&'a self, id: &StepId, step: &'a Step) -> Option<&'a StepVerdict> {
-        let judged = step.evaluation.as_ref().map(|judgement| &judgement.verdict);
-        judged.or_else(|| self.verdict.as_ref()?.steps.get(id))
+        let evaluated = step
+            .evaluation
+            .as_ref()
+            .map(|evaluation| &evaluation.verdict);
+        evaluated.or_else(|| self.verdict.as_ref()?.steps.get(id))
     }
 
     /// Returns whether every step that `step` needs is done.
     pub fn are_dependencies_done(&self, step: &Step) -> bool {
-        if let Some(undone) = &step.compensates {
-            return self.is_next_to_compensate(undone);
+        if let Some(target) = &step.compensates {
+            return self.is_next_to_compensate(target);
         }
         (step.needs.iter())
             .chain(&step.after)
@@ -397,9 +408,9 @@ impl Execution {
         if step.compensates.is_some() {
             return false;
         }
-        let misses = |id| self.step_result(id) == Some(StepResult::Skipped);
+        let is_skipped = |id| self.step_result(id) == Some(StepResult::Skipped);
         let is_false = |when| condition::evaluate(when, |id| self.step_result(id)) == Ok(false);
-        step.needs.iter().any(misses) || step.when.as_ref().is_some_and(is_false)
+        step.needs.iter().any(is_skipped) || step.when.as_ref().is_some_and(is_false)
     }
 
     fn on_started(&mut self, event: &ExecutionStarted) -> Check {
@@ -413,14 +424,14 @@ impl Execution {
                 event.run_id, self.stage
             )
         })?;
-        let asked = self
+        let requested_mode = self
             .next_mode
             .or((self.start == Start::Auto).then_some(self.mode));
         let mode = event.mode;
-        let in_mode = asked == Some(mode) && mode >= self.mode && mode != Mode::Observe;
+        let in_mode = requested_mode == Some(mode) && mode >= self.mode && mode != Mode::Observe;
         ensure(in_mode, Rule::StartUnpermitted, || {
             format!(
-                "run {} started in mode {mode:?}, expected {asked:?}",
+                "run {} started in mode {mode:?}, expected {requested_mode:?}",
                 event.run_id
             )
         })?;

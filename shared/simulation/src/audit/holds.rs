@@ -28,7 +28,7 @@ pub(super) struct Holds {
 struct PlacedHold {
     workspace: WorkspaceId,
     scope: HoldScope,
-    /// The positions at which the hold was placed and lifted.
+    /// The catalog positions at which the hold was placed (`from`) and lifted (`until`).
     from: u64,
     until: Option<u64>,
 }
@@ -63,15 +63,15 @@ impl Holds {
     }
 
     /// Returns whether a hold was placed or lifted as confirmed to a caller.
-    pub fn has_stored(&self, answered: &Confirmation) -> bool {
+    pub fn has_stored(&self, confirmation: &Confirmation) -> bool {
         let mut placed = self.placed.iter();
-        match answered {
+        match confirmation {
             Confirmation::Held { workspace, scope } => {
                 placed.any(|it| it.workspace == *workspace && it.scope == *scope)
             }
             Confirmation::Lifted { workspace, scope } => {
-                let is_its = |it: &PlacedHold| it.workspace == *workspace && it.scope == *scope;
-                placed.any(|it| is_its(it) && it.until.is_some())
+                let is_match = |it: &PlacedHold| it.workspace == *workspace && it.scope == *scope;
+                placed.any(|it| is_match(it) && it.until.is_some())
             }
             Confirmation::Submitted { .. }
             | Confirmation::Approved { .. }
@@ -109,10 +109,10 @@ impl Holds {
             HoldScope::Skill(key) => *key == uses.key,
         };
         let placed = self.placed.iter().filter(|it| {
-            let is_over = it.until.is_some_and(|until| until <= sequence);
+            let is_lifted = it.until.is_some_and(|until| until <= sequence);
             (it.workspace == *workspace || it.workspace.is_global())
                 && it.from <= sequence
-                && !is_over
+                && !is_lifted
         });
         let scopes = placed.map(|it| &it.scope);
         scopes.filter(|scope| covers(scope)).collect()
@@ -124,18 +124,19 @@ impl Execution {
         &self,
         step: &Step,
         sequence: u64,
-        books: &'a SharedState,
+        shared: &'a SharedState,
     ) -> Vec<&'a HoldScope> {
         let workspace = self.aggregate.workspace();
-        let holds = &books.holds;
+        let holds = &shared.holds;
         holds.covering(workspace, &self.requester, &step.uses, sequence)
     }
 
-    /// Checks that no hold covers a step that advances. A running attempt may still be taken over.
+    /// Checks that a step is not proposed, blocked or started while a hold covers it. A running attempt may still
+    /// be taken over.
     pub(super) fn check_not_held(
         &mut self,
         recorded: &RecordedEvent,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         #[expect(
             clippy::wildcard_enum_match_arm,
@@ -150,7 +151,7 @@ impl Execution {
         let holds = self
             .steps
             .get(id)
-            .map(|step| self.holds_on(step, sequence, books));
+            .map(|step| self.holds_on(step, sequence, shared));
         let holds = holds.unwrap_or_default();
         ensure(holds.is_empty(), Rule::WhileHeld, || {
             let (name, scope) = (recorded.event.name(), holds.first());
@@ -162,14 +163,14 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn on_held(&mut self, event: &ExecutionHeld, books: &SharedState) -> Check {
+    pub(super) fn on_held(&mut self, event: &ExecutionHeld, shared: &SharedState) -> Check {
         for step in self.steps.values_mut() {
             step.is_held = false;
         }
         for held in &event.held {
             for id in &held.steps {
-                self.check_can_proceed(id, event.catalogue, books)?;
-                self.check_waits_for_hold(id, &held.hold.scope, event.catalogue, books)?;
+                self.check_can_proceed(id, event.catalogue, shared)?;
+                self.check_waits_for_hold(id, &held.hold.scope, event.catalogue, shared)?;
                 self.step(id)?.is_held = true;
             }
         }
@@ -181,12 +182,12 @@ impl Execution {
         id: &StepId,
         scope: &HoldScope,
         sequence: u64,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         let holds = self
             .steps
             .get(id)
-            .map(|step| self.holds_on(step, sequence, books));
+            .map(|step| self.holds_on(step, sequence, shared));
         let is_held = holds.is_some_and(|holds| holds.contains(&scope));
         ensure(is_held, Rule::WhileHeld, || {
             format!("step `{id}` waits for `{scope}`, which does not cover it at {sequence}")

@@ -20,24 +20,24 @@ impl Auditor {
     /// that the execution waits for.
     pub fn check_idle(&mut self, at: Timestamp, execution: ExecutionId, timers: &BTreeSet<String>) {
         self.check(at, Some(execution), |auditor| {
-            let rests = auditor.executions.get(&execution);
-            rests.map_or(Ok(()), |rests| rests.check_timers(timers))
+            let idle = auditor.executions.get(&execution);
+            idle.map_or(Ok(()), |idle| idle.check_timers(timers))
         });
     }
 }
 
 impl Execution {
     fn check_timers(&self, timers: &BTreeSet<String>) -> Check {
-        let waits_for = self.required_timers()?;
-        let missing: Vec<_> = waits_for.difference(timers).cloned().collect();
+        let required = self.required_timers()?;
+        let missing: Vec<_> = required.difference(timers).cloned().collect();
         ensure(missing.is_empty(), Rule::Parked, || {
             format!(
                 "no message is pending and timer `{}` is not armed",
                 missing.join("`, `")
             )
         })?;
-        // A paused execution needs no timer, because it waits for a person.
-        ensure(self.paused || !waits_for.is_empty(), Rule::Parked, || {
+        // A paused execution needs no timer, because it waits for an operator to resume it.
+        ensure(self.paused || !required.is_empty(), Rule::Parked, || {
             format!(
                 "no message is pending and no timer is expected in stage {:?}",
                 self.stage
@@ -47,31 +47,32 @@ impl Execution {
 
     /// Returns the timers that the execution needs.
     fn required_timers(&self) -> Check<BTreeSet<String>> {
-        let mut waits_for = BTreeSet::new();
+        let mut required = BTreeSet::new();
         match self.stage {
             Stage::AwaitingDraft { .. } => {
-                waits_for.insert("draft".to_owned());
+                required.insert("draft".to_owned());
             }
             Stage::Verified if self.awaits_manual_start() => {
-                waits_for.insert("start".to_owned());
+                required.insert("start".to_owned());
             }
             Stage::Running => {
                 for (id, step) in &self.steps {
-                    waits_for.extend(self.required_step_timer(id, step)?);
+                    required.extend(self.required_step_timer(id, step)?);
                 }
             }
-            // Another service must act next, and no message triggers it. The empty set makes the check fail.
+            // Another service must act next, but no pending message will trigger it, so the execution is stuck.
+            // Return no timers, which makes the check fail.
             Stage::Received { .. }
             | Stage::Drafted { .. }
             | Stage::DraftRefused
             | Stage::Compiled { .. }
             | Stage::Verified
-            | Stage::Ended(_) => return Ok(waits_for),
+            | Stage::Ended(_) => return Ok(required),
         }
         if self.deadline.is_some() && self.stop.is_none() {
-            waits_for.insert("deadline".to_owned());
+            required.insert("deadline".to_owned());
         }
-        Ok(waits_for)
+        Ok(required)
     }
 
     fn awaits_manual_start(&self) -> bool {
@@ -87,12 +88,13 @@ impl Execution {
         let is_paused = self.paused && self.stop.is_none();
         match step.state {
             State::Started(_) if step.is_wait() && !stops => Ok(Some(format!("elapsed-{id}"))),
-            // A process that is working on the attempt holds a message. Without one, a timer must fail the attempt
-            // when it times out.
+            // A process that is working on the attempt would have an unacknowledged message. There is none, so a
+            // timer must fail the attempt when it times out.
             State::Started(number) => Ok(Some(format!("left-{id}-{number}"))),
             State::Accepted(_) => Ok(Some(format!("accepted-{id}"))),
             State::Waiting if stops => Ok(None),
-            // A paused execution needs this timer too: approvers can still vote, so the block can still expire.
+            // A paused execution needs this timer too: approvers can still vote, so the approval request can still
+            // expire.
             State::Waiting if step.open_block().is_some() => Ok(Some(format!("approval-{id}"))),
             State::Waiting if is_paused => Ok(None),
             // Lifting the hold fires this timer.

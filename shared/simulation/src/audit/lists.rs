@@ -1,4 +1,4 @@
-//! Checks for the steps that a list expands to. Other rules ensure that each step has one effect.
+//! Checks for the steps that `forEach` expands to. Other rules ensure that each step has its effect only once.
 
 use contracts::plan::PlanStep;
 use serde_json::Value;
@@ -21,14 +21,14 @@ pub(super) fn check(draft: &Value, planned: &[PlanStep]) -> Check {
             .iter()
             .filter(|step| step.undoes.is_none() && step.id.as_str().starts_with(&prefix));
         for (index, item) in items.iter().filter_map(Value::as_str).enumerate() {
-            let takers = own
+            let matching = own
                 .clone()
                 .filter(|step| step.with.to_string().contains(item));
-            let takers: Vec<_> = takers.map(|step| step.id.as_str()).collect();
+            let matching: Vec<_> = matching.map(|step| step.id.as_str()).collect();
             ensure(
-                takers == [format!("{prefix}{index}")],
+                matching == [format!("{prefix}{index}")],
                 Rule::ItemOnce,
-                || format!("item `{item}` of `{list}` has the steps {takers:?}"),
+                || format!("item `{item}` of `{list}` has the steps {matching:?}"),
             )?;
         }
     }
