@@ -47,26 +47,26 @@ impl Execution {
         &mut self,
         recorded: &RecordedEvent,
         event: &PlanDrafted,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         let Stage::AwaitingDraft { .. } = self.stage else {
             return self.out_of_order(recorded);
         };
         self.draft = event.draft.clone();
         self.stage = Stage::Drafted {
-            asked: books.min_catalogue(),
+            asked: shared.min_catalogue(),
         };
         Ok(())
     }
 
-    pub(super) fn on_compiled(&mut self, event: &PlanCompiled, books: &SharedState) -> Check {
+    pub(super) fn on_compiled(&mut self, event: &PlanCompiled, shared: &SharedState) -> Check {
         let (Stage::Received { asked } | Stage::Drafted { asked }) = self.stage else {
             return violated(
                 Rule::OutOfTurn,
                 format!("a plan was compiled in stage {:?}", self.stage),
             );
         };
-        books
+        shared
             .catalogue
             .check_fresh(event.catalogue, asked, || "`plan.compiled`".to_owned())?;
         let hash = event.deterministic_hash;
@@ -87,7 +87,7 @@ impl Execution {
         lists::check(&self.draft, &event.plan.steps)?;
         let workspace = self.aggregate.workspace();
         for step in &event.plan.steps {
-            let enabled = books
+            let enabled = shared
                 .catalogue
                 .enabled(workspace, &step.uses, event.catalogue);
             ensure(enabled, Rule::SkillDisabled, || {
@@ -103,7 +103,7 @@ impl Execution {
             hash,
         });
         self.stage = Stage::Compiled {
-            asked: books.min_catalogue(),
+            asked: shared.min_catalogue(),
         };
         Ok(())
     }
@@ -113,20 +113,20 @@ impl Execution {
         &mut self,
         recorded: &RecordedEvent,
         event: &PlanRejected,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         match (self.stage, event.cause) {
             (Stage::Received { asked } | Stage::Drafted { asked }, RejectionCause::Compile) => {
-                let named = event.catalogue.unwrap_or(0);
-                let what = || "`plan.rejected`".to_owned();
-                books.catalogue.check_fresh(named, asked, what)?;
+                let sequence = event.catalogue.unwrap_or(0);
+                let describe = || "`plan.rejected`".to_owned();
+                shared.catalogue.check_fresh(sequence, asked, describe)?;
             }
             (Stage::AwaitingDraft { expires_at }, RejectionCause::DraftTimeout) => {
                 let time = recorded.time();
                 ensure(time >= expires_at, Rule::Reason, || {
                     format!("the draft request expired at {time}, before {expires_at}")
                 })?;
-                books.check_due(Some(expires_at))?;
+                shared.check_due(Some(expires_at))?;
             }
             (Stage::Verified, RejectionCause::Policy) => {
                 let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
@@ -144,7 +144,7 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn on_verified(&mut self, event: &PlanVerified, books: &SharedState) -> Check {
+    pub(super) fn on_verified(&mut self, event: &PlanVerified, shared: &SharedState) -> Check {
         let Stage::Compiled { asked } = self.stage else {
             return violated(
                 Rule::OutOfTurn,
@@ -155,10 +155,10 @@ impl Execution {
         ensure(plan == Some(event.plan_id), Rule::OutOfTurn, || {
             format!("plan {} was evaluated, expected {plan:?}", event.plan_id)
         })?;
-        books
+        shared
             .catalogue
             .check_fresh(event.catalogue, asked, || "`plan.verified`".to_owned())?;
-        books.catalogue.check_policy(
+        shared.catalogue.check_policy(
             self.aggregate.workspace(),
             event.catalogue,
             event.policy_version,
@@ -166,18 +166,18 @@ impl Execution {
         for (id, verdict) in &event.steps {
             let workspace = self.aggregate.workspace();
             if let Some(step) = self.steps.get(id) {
-                let catalogue = &books.catalogue;
-                let least = catalogue.declared_tier(workspace, &step.uses, &step.action)?;
-                check_minimum_tier(verdict, least)?;
+                let catalogue = &shared.catalogue;
+                let minimum_tier = catalogue.declared_tier(workspace, &step.uses, &step.action)?;
+                check_minimum_tier(verdict, minimum_tier)?;
             }
         }
         let strictest = event.steps.values().map(|step| step.verdict).max();
         let riskiest = event.steps.values().map(|step| step.tier).max();
-        let as_strict = event.steps.keys().eq(self.steps.keys())
+        let matches_strictest = event.steps.keys().eq(self.steps.keys())
             && Some(event.verdict) == strictest
             && Some(event.risk_tier) == riskiest
             && event.requires_approval == (event.verdict == Verdict::Assist);
-        ensure(as_strict, Rule::VerdictNotStrictest, || {
+        ensure(matches_strictest, Rule::VerdictNotStrictest, || {
             format!(
                 "the plan is {:?} at tier {:?} and its steps are {strictest:?} at {riskiest:?}",
                 event.verdict, event.risk_tier
@@ -200,12 +200,12 @@ impl Execution {
     pub(super) fn on_verification_requested(
         &mut self,
         event: &PlanVerificationRequested,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         let plan = self.plan.as_ref().map(|plan| plan.id);
-        let waits = self.stage == Stage::Verified && self.next_mode.is_none();
+        let is_awaiting_start = self.stage == Stage::Verified && self.next_mode.is_none();
         ensure(
-            waits && plan == Some(event.plan_id),
+            is_awaiting_start && plan == Some(event.plan_id),
             Rule::OutOfTurn,
             || {
                 format!(
@@ -216,7 +216,7 @@ impl Execution {
         )?;
         self.verdict = None;
         self.stage = Stage::Compiled {
-            asked: books.min_catalogue(),
+            asked: shared.min_catalogue(),
         };
         Ok(())
     }
@@ -224,14 +224,14 @@ impl Execution {
     pub(super) fn on_start_requested(&mut self, event: &ExecutionStartRequested) -> Check {
         let plan = self.plan.as_ref().map(|plan| plan.id);
         let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
-        let by_hand = self.stage == Stage::Verified
+        let is_manual_start = self.stage == Stage::Verified
             && self.start == Start::Manual
             && self.mode != Mode::Observe
             && self.next_mode.is_none()
             && plan == Some(event.plan_id)
             && verdict != Some(Verdict::Blocked);
         ensure(
-            by_hand && event.mode >= self.mode,
+            is_manual_start && event.mode >= self.mode,
             Rule::StartUnpermitted,
             || {
                 format!(
@@ -246,14 +246,15 @@ impl Execution {
     }
 }
 
-/// Checks a verdict against `least`, the risk tier that the publisher of the skill declares.
-pub(super) fn check_minimum_tier(verdict: &StepVerdict, least: RiskTier) -> Check {
+/// Checks that a high-risk step is not autonomous, and that its tier is at least the one that the skill's publisher
+/// declares.
+pub(super) fn check_minimum_tier(verdict: &StepVerdict, minimum_tier: RiskTier) -> Check {
     let tier = verdict.tier;
-    let alone = verdict.verdict == Verdict::Autonomous && tier >= RiskTier::High;
-    ensure(!alone, Rule::HighAlone, || {
+    let is_autonomous_high_risk = verdict.verdict == Verdict::Autonomous && tier >= RiskTier::High;
+    ensure(!is_autonomous_high_risk, Rule::HighAlone, || {
         format!("a step of tier {tier:?} was evaluated as autonomous")
     })?;
-    ensure(tier >= least, Rule::TierTooLow, || {
-        format!("a step that declares {least:?} was evaluated as {tier:?}")
+    ensure(tier >= minimum_tier, Rule::TierTooLow, || {
+        format!("a step that declares {minimum_tier:?} was evaluated as {tier:?}")
     })
 }

@@ -25,9 +25,9 @@ impl Execution {
         &mut self,
         version: u64,
         event: &StepProposed,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
-        self.check_can_proceed(&event.step_id, event.catalogue, books)?;
+        self.check_can_proceed(&event.step_id, event.catalogue, shared)?;
         let digest = value_digest(&event.inputs);
         ensure(
             digest == event.inputs_digest,
@@ -45,26 +45,27 @@ impl Execution {
         self.step(&event.step_id)?.proposal = Some(Proposal {
             version,
             inputs_digest: digest,
-            min_catalogue: books.min_catalogue(),
+            min_catalogue: shared.min_catalogue(),
         });
         Ok(())
     }
 
-    /// Checks that a step is waiting, that its dependencies are done, and that the facts of the decision are fresh.
+    /// Checks that a step is waiting, that its dependencies are done, and that the decision used a sufficiently
+    /// recent catalog.
     pub(super) fn check_can_proceed(
         &mut self,
         id: &StepId,
         catalogue: u64,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
-        let least = books
+        let minimum = shared
             .catalogue
             .last_sequence_before(self.decision_time.facts_since());
-        let what = || format!("the decision on step `{id}`");
-        books.catalogue.check_fresh(catalogue, least, what)?;
+        let describe = || format!("the decision on step `{id}`");
+        shared.catalogue.check_fresh(catalogue, minimum, describe)?;
         let step = self.step(id)?;
-        let (waits, state) = (step.is_waiting(), step.state);
-        ensure(waits, Rule::OutOfTurn, || {
+        let (is_pending, state) = (step.is_waiting(), step.state);
+        ensure(is_pending, Rule::OutOfTurn, || {
             format!("step `{id}` is proposed or blocked while it is not waiting: {state:?}")
         })?;
         let step = self.steps.get(id);
@@ -72,40 +73,40 @@ impl Execution {
         ensure(ready, Rule::StartUnready, || {
             format!("step `{id}` is proposed, blocked or held before its dependencies are done")
         })?;
-        let needless = step.is_some_and(|step| self.must_skip(step));
-        ensure(!needless, Rule::StartNeedless, || {
+        let is_skippable = step.is_some_and(|step| self.must_skip(step));
+        ensure(!is_skippable, Rule::StartNeedless, || {
             format!("step `{id}` is proposed, blocked or held")
         })
     }
 
-    pub(super) fn on_step_evaluated(&mut self, event: &StepJudged, books: &SharedState) -> Check {
+    pub(super) fn on_step_evaluated(&mut self, event: &StepJudged, shared: &SharedState) -> Check {
         let workspace = self.aggregate.workspace().clone();
         let id = &event.step_id;
         let step = self.step(id)?;
         let Some(proposal) = step.proposal.take() else {
             return violated(Rule::JudgedUnasked, format!("step `{id}` was not proposed"));
         };
-        let answers =
+        let matches_proposal =
             event.answers == proposal.version && event.inputs_digest == proposal.inputs_digest;
-        ensure(answers, Rule::JudgedUnasked, || {
+        ensure(matches_proposal, Rule::JudgedUnasked, || {
             format!(
                 "the verdict answers version {} of step `{id}`, expected {} with inputs {}",
                 event.answers, proposal.version, proposal.inputs_digest
             )
         })?;
-        books
+        shared
             .catalogue
             .check_fresh(event.catalogue, proposal.min_catalogue, || {
                 format!("`execution.step.judged` on step `{id}`")
             })?;
         let policy = event.policy_version;
-        books
+        shared
             .catalogue
             .check_policy(&workspace, event.catalogue, policy)?;
-        let least = books
+        let minimum = shared
             .catalogue
             .declared_tier(&workspace, &step.uses, &step.action)?;
-        check_minimum_tier(&event.verdict, least)?;
+        check_minimum_tier(&event.verdict, minimum)?;
         let step = self.step(id)?;
         step.evaluation = Some(StepEvaluation {
             inputs_digest: event.inputs_digest,
@@ -115,9 +116,9 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn on_step_blocked(&mut self, event: &StepBlocked, books: &SharedState) -> Check {
+    pub(super) fn on_step_blocked(&mut self, event: &StepBlocked, shared: &SharedState) -> Check {
         let id = &event.step_id;
-        self.check_can_proceed(id, event.catalogue, books)?;
+        self.check_can_proceed(id, event.catalogue, shared)?;
         let plan_hash = self.plan.as_ref().map(|plan| plan.hash);
         ensure(
             plan_hash == Some(event.plan_hash),
@@ -129,7 +130,7 @@ impl Execution {
                 )
             },
         )?;
-        self.check_evaluated(id, event.inputs_digest, event.catalogue, books)?;
+        self.check_evaluated(id, event.inputs_digest, event.catalogue, shared)?;
         let step = self.steps.get(id);
         let Some(verdict) = step.and_then(|step| self.verdict_on(id, step)) else {
             return violated(
@@ -137,12 +138,12 @@ impl Execution {
                 format!("step `{id}` is blocked without a verdict"),
             );
         };
-        // A compensation, or a step that required approval before, can be blocked even if policy does not require
-        // it.
-        let in_doubt = step.is_some_and(|step| {
+        // Approval may be requested even if policy does not require it: for a compensation, a step that required
+        // approval before, or a step with an outdated correction.
+        let may_require_approval = step.is_some_and(|step| {
             step.was_blocked || step.is_correction_outdated || step.compensates.is_some()
         });
-        self.check_approval_request(event, verdict, in_doubt)?;
+        self.check_approval_request(event, verdict, may_require_approval)?;
         let tier = verdict.tier;
         self.step(id)?.was_blocked = true;
         let block = Block {
@@ -164,20 +165,28 @@ impl Execution {
         &self,
         event: &StepBlocked,
         verdict: &StepVerdict,
-        in_doubt: bool,
+        may_require_approval: bool,
     ) -> Check {
         let (id, rule, tier) = (&event.step_id, &event.approval, verdict.tier);
-        let asks = match verdict.verdict {
+        let allows_request = match verdict.verdict {
             Verdict::Assist => true,
-            Verdict::Autonomous => self.run_mode == Mode::Assist || in_doubt,
+            Verdict::Autonomous => self.run_mode == Mode::Assist || may_require_approval,
             Verdict::Blocked => false,
         };
-        let same = verdict.approval.as_ref().is_none_or(|asked| asked == rule);
-        let enough = rule.quorum > 0 && !rule.eligible.is_empty();
-        let sees_plan = rule.plan_hash_required || tier < RiskTier::High;
-        let so_long = event.expires_at == event.blocked_at.plus_ms(rule.expires_after_ms);
+        let same = verdict
+            .approval
+            .as_ref()
+            .is_none_or(|required| required == rule);
+        let has_approvers = rule.quorum > 0 && !rule.eligible.is_empty();
+        let has_required_plan_hash = rule.plan_hash_required || tier < RiskTier::High;
+        let has_expected_expiry =
+            event.expires_at == event.blocked_at.plus_ms(rule.expires_after_ms);
         ensure(
-            asks && same && enough && sees_plan && so_long,
+            allows_request
+                && same
+                && has_approvers
+                && has_required_plan_hash
+                && has_expected_expiry,
             Rule::BlockUnlikeVerdict,
             || {
                 format!(

@@ -33,14 +33,14 @@ impl Execution {
         ensure(is_permitted, Rule::ResolvedUnpermitted, || {
             format!("step `{id}` was resolved in stage {:?}", self.stage)
         })?;
-        let asks_people = self.steps.get(id).is_some_and(|step| {
+        let requires_approval = self.steps.get(id).is_some_and(|step| {
             let verdict = self.verdict_on(id, step);
             verdict.is_none_or(|it| it.verdict != Verdict::Autonomous || it.tier >= RiskTier::High)
                 || self.run_mode == Mode::Assist
         });
         let is_requester = event.by.shares_principal_with(&self.requester);
-        let may_say = event.by.kind != ActorType::Agent && !(asks_people && is_requester);
-        ensure(may_say, Rule::ResolvedUnpermitted, || {
+        let may_resolve = event.by.kind != ActorType::Agent && !(requires_approval && is_requester);
+        ensure(may_resolve, Rule::ResolvedUnpermitted, || {
             format!("`{}` resolved step `{id}`", event.by.id)
         })?;
         let step = self.step(id)?;
@@ -69,7 +69,7 @@ impl Execution {
                 step.unknown_outcomes.clear();
                 step.possible_effects.clear();
             }
-            // The retry that follows lists the step.
+            // Nothing changes until the following `RetryRequested` event, which lists the step as confirmed.
             Resolution::Retry => {}
         }
         let was_done = event.resolution == Resolution::Done && step.compensates.is_none();
@@ -98,11 +98,13 @@ impl Execution {
         let id = &event.step_id;
         let has_ended = !self.is_unfinished();
         let step = self.step(id)?;
-        let is_to_come = !step.is_done() && step.possible_effects.is_empty();
-        let is_awaited = has_ended || step.open_block().is_some();
-        ensure(is_to_come && is_awaited, Rule::ResolvedUnpermitted, || {
-            format!("step `{id}` was corrected in state {:?}", step.state)
-        })?;
+        let is_pending = !step.is_done() && step.possible_effects.is_empty();
+        let is_correctable = has_ended || step.open_block().is_some();
+        ensure(
+            is_pending && is_correctable,
+            Rule::ResolvedUnpermitted,
+            || format!("step `{id}` was corrected in state {:?}", step.state),
+        )?;
         step.block = None;
         step.keeps_approval = step.was_blocked;
         step.corrected = Some(event.inputs.clone());

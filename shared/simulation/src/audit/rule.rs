@@ -21,12 +21,13 @@ pub enum Rule {
     /// `shared/docs/internals/executions.md`, "The execution state machine": the states of an execution and its steps. At most five drafts are accepted.
     #[error("every event must be valid in the current state")]
     OutOfTurn,
-    /// `shared/docs/internals/executions.md`, "The execution state machine": only a retry may follow a final event, and only for some codes.
-    /// `shared/docs/concepts/failures.md`, "Unknown outcomes": a report that arrives after the
-    /// execution has finished is still recorded.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": only a retry may follow a final event,
+    /// and only for some failure codes. `shared/docs/concepts/failures.md`, "Unknown outcomes": a result that is
+    /// reported after the execution has finished is still recorded.
     #[error("only late results and permitted retries may follow the end of an execution")]
     AfterTheEnd,
-    /// `shared/docs/internals/executions.md`, "The execution state machine": a stopping execution starts neither another step nor a takeover.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": a stopping execution neither starts
+    /// another step nor takes over an attempt.
     #[error("a stopping execution must not start new work")]
     AfterAStop,
     /// `shared/docs/internals/executions.md`, "Compensation": steps are compensated one at a time, and only if they were performed.
@@ -35,10 +36,11 @@ pub enum Rule {
     /// `shared/docs/internals/executions.md`, "Compensation": a run finishes when nothing is left to compensate.
     #[error("a run must complete or abandon its compensations before it fails")]
     NotUndone,
-    /// A paused run starts no steps. A running attempt may still be taken over.
+    /// A paused run starts no steps. Another executor process may still take over a running attempt.
     #[error("a paused run must not start new work")]
     WhilePaused,
-    /// A step that a hold covers is not started, proposed or blocked. Only covered steps wait for the hold.
+    /// While a hold covers a step, the step is not started, proposed for evaluation or submitted for approval.
+    /// Other steps do not wait for the hold.
     #[error("a step must wait for a hold if and only if the hold covers it")]
     WhileHeld,
     /// `shared/docs/guides/budgets.md`, "Set budgets".
@@ -67,7 +69,7 @@ pub enum Rule {
     /// the hash.
     #[error("a plan must match its recorded hash and ID")]
     PlanHash,
-    /// A run needs a verdict other than blocked, and a mode at least as strict as the intent's.
+    /// A run requires a plan verdict other than `blocked`, and a mode at least as strict as the intent's.
     #[error("a run may start only with a verdict that permits it, in the requested mode")]
     StartUnpermitted,
     /// Attempt numbers keep increasing across the runs of an execution.
@@ -76,7 +78,8 @@ pub enum Rule {
     /// A step has one attempt at a time, and starts after the steps that it needs.
     #[error("a step may start only when it has no running attempt and its dependencies are done")]
     StartUnready,
-    /// `shared/docs/internals/executions.md`, "The execution state machine": the condition is evaluated before the step is proposed or blocked.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": a step's condition is evaluated before
+    /// the step is proposed for evaluation or submitted for approval.
     #[error("a step must be skipped if its condition is false or a step that it needs was skipped")]
     StartNeedless,
     /// `shared/docs/internals/executions.md`, "The execution state machine": there are two reasons to skip a step.
@@ -88,17 +91,17 @@ pub enum Rule {
     /// backoff.
     #[error("a step must not be retried before the time that its failure recorded")]
     StartEarly,
-    /// `shared/docs/internals/executor.md`, "The executor": `step.started` refers to the wake-up that caused it. Otherwise
-    /// no other process could take the attempt over. Checked only if deliveries are reported to
+    /// `shared/docs/internals/executor.md`, "The executor": `step.started` refers to the message that triggered it,
+    /// whose redelivery lets another process take over the attempt. Checked only if deliveries are reported to
     /// [`super::Auditor::delivered`].
     #[error("an attempt must refer to a wake-up that its owner received")]
     StartUncaused,
     /// `shared/docs/internals/executor.md`, "The executor": only a running attempt can be taken over.
     #[error("only a running attempt that a process owns may be taken over")]
     TakeoverOfNothing,
-    /// `shared/docs/internals/executor.md`, "The executor": a process may take an attempt over if it received any delivery
-    /// of the wake-up in the attempt's `causationid`. Checked only if deliveries are reported to
-    /// [`super::Auditor::delivered`].
+    /// `shared/docs/internals/executor.md`, "The executor": a process may take over an attempt if it received any
+    /// delivery of the triggering message, which the attempt's `causationid` identifies. Checked only if deliveries
+    /// are reported to [`super::Auditor::delivered`].
     #[error(
         "only a process that received an attempt's wake-up may take it over from another process"
     )]
@@ -117,7 +120,8 @@ pub enum Rule {
     /// if its verdict is based on a different policy.
     #[error("a step may start only with a verdict on its inputs under the active policy")]
     Unjudged,
-    /// `shared/docs/internals/executions.md`, "The execution state machine": only the response to the last proposal counts.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": only the verdict on a step's latest
+    /// proposal counts.
     #[error("a step's verdict must match its last proposal and that proposal's inputs")]
     JudgedUnasked,
     /// Policy decides whether the step may run automatically, and whether it may run with approval. A step is
@@ -137,15 +141,15 @@ pub enum Rule {
     /// A plan has the verdict of its strictest step.
     #[error("a plan must have the verdict of its strictest step")]
     VerdictNotStrictest,
-    /// A block specifies the approvers, inputs and expiry that the step's verdict requires.
+    /// An approval request (a block) specifies the approvers, inputs and expiry that the step's verdict requires.
     #[error("a block must match the requirements of the verdict")]
     BlockUnlikeVerdict,
-    /// `shared/docs/internals/executions.md`, "The execution state machine": when a vote counts. This is decided under the optimistic concurrency check,
-    /// so a race cannot store an invalid vote.
+    /// `shared/docs/internals/executions.md`, "The execution state machine" defines which votes are valid. Votes
+    /// are validated under the optimistic concurrency check, so a race cannot store an invalid vote.
     #[error("only valid votes may be stored")]
     VoteCannotCount,
-    /// `shared/docs/internals/executions.md`, "The execution state machine": the first success that is stored for a step's key counts, and no other
-    /// result may follow it.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": the first success that is stored for a
+    /// step's idempotency key counts, and no other result may follow it.
     #[error("a step must complete at most once, and must not fail afterward")]
     OneEnd,
     /// `shared/docs/concepts/failures.md`, "Unknown outcomes": after an unknown outcome, the call is
@@ -161,10 +165,12 @@ pub enum Rule {
         "only a permitted person may resolve a step, and only if it failed or has an unknown outcome"
     )]
     ResolvedUnpermitted,
-    /// `shared/docs/internals/executions.md`, "The execution state machine": the execution continues without calling the worker again.
+    /// `shared/docs/internals/executions.md`, "The execution state machine": after a person resolves a step as
+    /// done, the execution continues without calling the worker again.
     #[error("a step that was resolved as done must not run again")]
     DoneByWord,
-    /// `shared/docs/reference/plans.md`, "Signals": a step receives the first signal with its name.
+    /// `shared/docs/reference/plans.md`, "Signals": a `core.signal` step receives the first signal with the name
+    /// that it waits for.
     #[error("a signal must count once, and a step that waits for it must output that signal")]
     Signal,
     /// Every effect is recorded, however late it is reported.
@@ -192,23 +198,24 @@ pub enum Rule {
         "an execution may finish only when no attempt is running, and complete only when all steps are done"
     )]
     EndedUnderWay,
-    /// `shared/docs/internals/architecture.md`, "The processing loop": facts are confirmed after the message was received, or at
-    /// most half a second before the decision.
+    /// `shared/docs/internals/architecture.md`, "The processing loop": the catalog is confirmed to be current after
+    /// the triggering message was received, or at most half a second before the decision.
     #[error("decisions must use a fresh catalog")]
     StaleFacts,
-    /// A decision uses facts at least as new as those that the history refers to. With older facts, the executor
-    /// would request a verdict under a policy that the verifier has replaced, and would repeat the request for as
-    /// long as it reuses those facts.
+    /// A decision uses a catalog at least as new as those that the execution's earlier events used. With an older
+    /// catalog, the executor would request a verdict under a policy that the verifier has replaced, and would
+    /// repeat the request until it refreshes its catalog.
     #[error("a decision must not use an older catalog than earlier events did")]
     FactsBackwards,
-    /// `shared/docs/internals/architecture.md`, "The processing loop": the event contains the position of the facts that it is based on.
+    /// `shared/docs/internals/architecture.md`, "The processing loop": a verdict event contains the catalog
+    /// position that it is based on.
     #[error("a verdict must specify the policy and trust that were active at its catalog position")]
     OtherPolicy,
     /// A plan is compiled only with skills that can run.
     #[error("plans may be compiled, and steps started, only with enabled skills")]
     SkillDisabled,
-    /// `shared/docs/internals/architecture.md`, "The processing loop": when a step is dispatched, the facts of its start are still current, or
-    /// were a moment ago.
+    /// `shared/docs/internals/architecture.md`, "The processing loop": when a step is dispatched, the policy and
+    /// skill that it was started with are still current, or changed only a moment earlier.
     #[error("a step must not be dispatched on a stale policy or skill")]
     StaleDispatch,
     /// `shared/docs/internals/architecture.md`, "Invariants": a process dispatches only after its own
@@ -241,7 +248,7 @@ pub enum Rule {
     /// `shared/docs/internals/executions.md`, "The execution state machine": an accepted cancellation determines the final status.
     #[error("a cancelled execution must finish as cancelled")]
     CancelLost,
-    /// `shared/docs/internals/architecture.md`, "Invariants": nothing is parked silently.
+    /// `shared/docs/internals/architecture.md`, "Invariants": no execution stalls without being reported.
     #[error("everything must finish after the faults have stopped")]
     NeverEnded,
     /// `shared/docs/internals/executions.md`, "The execution state machine": a deadline applies in every state that is not final.
@@ -250,17 +257,18 @@ pub enum Rule {
     /// An attempt whose `timeoutAt` has passed fails, and is not taken over.
     #[error("an attempt may be taken over only before it times out")]
     TakeoverTooLate,
-    /// Applies only while all clocks are correct.
+    /// No timeout or expiry takes effect early. Checked only while all clocks are correct.
     #[error("nothing may expire before it is due")]
     GivenUpEarly,
-    /// `shared/docs/internals/architecture.md`, "Invariants": a waiting execution always has a future wake-up.
+    /// `shared/docs/internals/architecture.md`, "Invariants": a waiting execution always has a pending message or
+    /// timer that will resume it.
     #[error("a waiting execution must have a pending message or the timers that it waits for")]
     Parked,
-    /// `shared/docs/internals/executor.md`, "The executor": the process that drives an execution writes
-    /// nothing while another has its turn.
+    /// `shared/docs/internals/executor.md`, "The executor": the process that runs an execution pauses its writes
+    /// while another writer has priority, so that API requests are not starved by write conflicts.
     #[error("a request must get its turn, however fast the execution's steps are")]
     KeptOut,
-    /// The time limit starts when the faults have stopped.
+    /// The system must become idle within a time limit, which starts when fault injection stops.
     #[error("the system must become idle in time after the faults have stopped")]
     Stuck,
     /// `shared/docs/reference/plans.md`, "Lists": each item has its own step.
@@ -299,7 +307,7 @@ pub enum Rule {
 pub struct Violation {
     pub rule: Rule,
     pub execution: Option<ExecutionId>,
-    /// The details, with versions and values.
+    /// A description of the violation, including the versions and values involved.
     pub detail: String,
     pub at: Timestamp,
 }

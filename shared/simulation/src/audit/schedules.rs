@@ -19,14 +19,15 @@ use super::{
 
 const MINUTE_MS: i64 = 60_000;
 
-/// The code of the incident that reports runs that were too late to catch up.
+/// The code of the incident that reports scheduled runs that were missed and are too old to catch up.
 const MISSED: &str = "SCHEDULE_MISSED";
 
 #[derive(Default)]
 pub(super) struct Schedules {
     /// All definitions, including replaced and disabled ones.
     definitions: Vec<Definition>,
-    /// True once the whole system was paused for too long to catch up on every run.
+    /// True once the simulation has paused the whole system for so long that some scheduled runs cannot be caught
+    /// up.
     may_miss: bool,
 }
 
@@ -51,11 +52,11 @@ impl Schedules {
     pub fn apply(&mut self, recorded: &RecordedEvent) {
         let schedule = &recorded.subject.aggregate;
         if let Event::ScheduleCreated(_) | Event::ScheduleDisabled(_) = &recorded.event {
-            let its = self
+            let definitions = self
                 .definitions
                 .iter_mut()
                 .filter(|it| it.schedule == *schedule);
-            its.for_each(|it| it.is_retired = true);
+            definitions.for_each(|it| it.is_retired = true);
         }
         if let Event::ScheduleCreated(event) = &recorded.event {
             self.definitions.push(Definition {
@@ -84,8 +85,8 @@ impl Auditor {
         code == MISSED && self.may_miss()
     }
 
-    /// Returns whether catching up depends on the clock of a process. Two processes that receive the same timer may
-    /// then continue with different runs.
+    /// Returns whether scheduled runs may be missed, after a long pause or with inaccurate clocks. Catching up then
+    /// depends on each process's clock, so two processes that receive the same timer may start different runs.
     fn may_miss(&self) -> bool {
         self.shared.schedules.may_miss || !self.shared.clocks_are_accurate
     }
@@ -110,9 +111,9 @@ impl Auditor {
         let Some(definition) = definitions.find(|it| Some(it.event) == cause) else {
             return violated(Rule::ScheduledOnce, format!("no schedule defines {run:?}"));
         };
-        let is_time =
+        let is_scheduled_time =
             run.at > definition.created_at && run.at.as_millis().rem_euclid(MINUTE_MS) == 0;
-        ensure(is_time, Rule::ScheduledOnce, || {
+        ensure(is_scheduled_time, Rule::ScheduledOnce, || {
             format!("{} is not a scheduled time", run.at)
         })?;
         let (execution, after) = (event.execution_id, run.after);
@@ -165,18 +166,19 @@ impl Auditor {
             let before = it.created_at.as_millis().div_euclid(MINUTE_MS);
             let last = now.as_millis().div_euclid(MINUTE_MS);
             let mut times = (before + 1..=last).map(|it| Timestamp::from_millis(it * MINUTE_MS));
-            // A missed run waits for the previous run if that one was submitted after the missed run's time.
+            // With `Overlap::Skip`, a scheduled time may have no run yet if the latest run was submitted after
+            // that time: catching up waits for that run to finish.
             let last = it
                 .runs
                 .values()
                 .next_back()
                 .filter(|_| it.overlap == Overlap::Skip);
             let waits = |time: &Timestamp| last.is_some_and(|run| run.received_at >= *time);
-            let forgotten = times
+            let missing = times
                 .find(|time| !it.runs.contains_key(time))
                 .filter(|time| !waits(time));
-            ensure(forgotten.is_none(), Rule::ScheduleForgets, || {
-                format!("{forgotten:?} has no run")
+            ensure(missing.is_none(), Rule::ScheduleForgets, || {
+                format!("{missing:?} has no run")
             })?;
         }
         Ok(())
@@ -184,17 +186,17 @@ impl Auditor {
 
     /// Checks that skipped runs never started.
     pub(super) fn check_skipped_runs(&self) -> Check {
-        let left_out = self
+        let skipped = self
             .shared
             .schedules
             .runs()
             .filter(|it| it.skipped_for.is_some());
-        let mut executions = left_out.filter_map(|it| self.executions.get(&it.execution));
-        let begun = executions.find(|it| it.runs > 0);
-        ensure(begun.is_none(), Rule::OneAtATime, || {
+        let mut executions = skipped.filter_map(|it| self.executions.get(&it.execution));
+        let started = executions.find(|it| it.runs > 0);
+        ensure(started.is_none(), Rule::OneAtATime, || {
             format!(
                 "{:?} started although it was skipped",
-                begun.map(|it| it.id)
+                started.map(|it| it.id)
             )
         })
     }

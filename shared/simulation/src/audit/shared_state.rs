@@ -17,30 +17,31 @@ use super::{
 };
 
 pub(super) struct SharedState {
-    /// The true time at which the latest event was stored.
+    /// The simulation's reference time, without clock skew, at which the latest event was stored.
     pub now: Timestamp,
     pub catalogue: Catalogue,
     pub holds: Holds,
     pub schedules: Schedules,
     /// The step to which each idempotency key belongs.
     pub keys: BTreeMap<Digest, (ExecutionId, StepId)>,
-    /// The wake-ups that each process has received.
+    /// The event IDs of the triggering messages that each process has received.
     pub deliveries: BTreeSet<(Incarnation, EventId)>,
-    /// False once the clock of any process was stepped.
+    /// False once the simulation has made the clock of any process jump.
     pub clocks_are_accurate: bool,
     /// The last time at which the broker redelivered messages that a process was still working on.
     pub redelivered_at: Option<Timestamp>,
 }
 
 impl SharedState {
-    /// Returns the minimum catalog position for the response to an event that is stored now. Entries with the
-    /// current timestamp are excluded, because a confirmation that started at the same time may have missed them.
+    /// Returns the oldest catalog position that a decision may use in response to an event stored now. Catalog
+    /// events with the current timestamp are excluded, because a freshness check that started at the same time may
+    /// have missed them.
     pub fn min_catalogue(&self) -> u64 {
         self.catalogue.last_sequence_before(self.now)
     }
 
-    /// Checks that something that was treated as expired was really due. Services evaluate expiry by recorded
-    /// times. If all clocks are correct, the true time must also have reached the deadline.
+    /// Checks that a timeout or expiry did not take effect before `due`. Services evaluate expiry by recorded
+    /// times, so if all clocks are correct, the simulation's reference time must also have reached `due`.
     pub fn check_due(&self, due: Option<Timestamp>) -> Check {
         let early = due.filter(|due| self.clocks_are_accurate && self.now < *due);
         ensure(early.is_none(), Rule::GivenUpEarly, || {
@@ -61,11 +62,11 @@ impl SharedState {
         })
     }
 
-    /// Returns whether a process received a wake-up. Always true if no deliveries are reported at
-    /// all.
-    pub fn has_received(&self, who: Incarnation, wake: Option<EventId>) -> bool {
-        let received = |wake| self.deliveries.contains(&(who, wake));
-        self.deliveries.is_empty() || wake.is_some_and(received)
+    /// Returns whether a process received the message with the given event ID. Always true if the simulation
+    /// reports no deliveries at all.
+    pub fn has_received(&self, process: Incarnation, trigger: Option<EventId>) -> bool {
+        let received = |trigger| self.deliveries.contains(&(process, trigger));
+        self.deliveries.is_empty() || trigger.is_some_and(received)
     }
 
     /// Returns the step to which an idempotency key belongs.

@@ -23,14 +23,16 @@ impl Execution {
         &mut self,
         recorded: &RecordedEvent,
         event: &StepStarted,
-        books: &mut SharedState,
+        shared: &mut SharedState,
     ) -> Check {
         let id = &event.step_id;
-        let seen = books
+        let min_sequence = shared
             .catalogue
             .last_sequence_before(self.decision_time.facts_since());
-        let what = || format!("attempt {} of step `{id}`", event.attempt);
-        books.catalogue.check_fresh(event.catalogue, seen, what)?;
+        let describe = || format!("attempt {} of step `{id}`", event.attempt);
+        shared
+            .catalogue
+            .check_fresh(event.catalogue, min_sequence, describe)?;
         let Some(step) = self.steps.get(id) else {
             return violated(
                 Rule::OtherThanPlanned,
@@ -65,24 +67,24 @@ impl Execution {
             },
         )?;
         if event.takeover {
-            check_takeover(step, event, books)?;
+            check_takeover(step, event, shared)?;
         } else {
             self.check_ready(step, event)?;
-            self.check_evaluated(id, event.inputs_digest, event.catalogue, books)?;
+            self.check_evaluated(id, event.inputs_digest, event.catalogue, shared)?;
             self.check_permitted(step, event)?;
         }
-        let wake = recorded.attributes.causation;
+        let trigger = recorded.attributes.causation;
         ensure(
-            books.has_received(event.owner, wake),
+            shared.has_received(event.owner, trigger),
             Rule::StartUncaused,
             || {
                 format!(
-                    "attempt {} of step `{id}` refers to {wake:?}",
+                    "attempt {} of step `{id}` refers to {trigger:?}",
                     event.attempt
                 )
             },
         )?;
-        books.check_unique_key(self.id, event)?;
+        shared.check_unique_key(self.id, event)?;
         let step = self.step(id)?;
         ensure(
             step.key.is_none_or(|key| key == event.idempotency_key)
@@ -94,7 +96,7 @@ impl Execution {
         if let Some(before) = step.attempts.get_mut(&last)
             && event.takeover
         {
-            before.mark_taken_over(books.now);
+            before.mark_taken_over(shared.now);
             step.unknown_outcomes.insert(last);
             step.possible_effects.insert(last);
         }
@@ -102,9 +104,9 @@ impl Execution {
             !step.needs_repeat_decision || step.unknown_outcomes.is_empty(),
             Rule::RepeatedInDoubt,
             || {
-                let doubts = &step.unknown_outcomes;
+                let unknown_attempts = &step.unknown_outcomes;
                 format!(
-                    "attempt {} of step `{id}` follows {doubts:?} without such a decision",
+                    "attempt {} of step `{id}` follows {unknown_attempts:?} without such a decision",
                     event.attempt
                 )
             },
@@ -113,7 +115,7 @@ impl Execution {
             step.tries += 1;
         }
         step.state = State::Started(event.attempt);
-        let attempt = Attempt::started(event, wake, books.now);
+        let attempt = Attempt::started(event, trigger, shared.now);
         step.attempts.insert(event.attempt, attempt);
         self.compensating = step
             .compensates
@@ -141,14 +143,14 @@ impl Execution {
     }
 
     /// Checks that the skill is enabled and that a verdict covers these inputs. The verdict must be based on the
-    /// policy that was active at `catalogue`, the position in the start or block event. If the plan's verdict does
-    /// not cover the inputs, the step must have its own verdict.
+    /// policy that was active at `catalogue`, the catalog position in the `StepStarted` or `StepBlocked` event. If
+    /// the plan's verdict does not cover the inputs, the step must have its own verdict.
     pub(super) fn check_evaluated(
         &self,
         id: &StepId,
         inputs_digest: Digest,
         catalogue: u64,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         let Some(step) = self.steps.get(id) else {
             return violated(
@@ -156,7 +158,7 @@ impl Execution {
                 format!("the plan has no step `{id}`"),
             );
         };
-        let facts = books
+        let facts = shared
             .catalogue
             .facts(self.aggregate.workspace(), &step.uses, catalogue);
         ensure(facts.enabled, Rule::SkillDisabled, || {
@@ -167,8 +169,11 @@ impl Execution {
         })?;
         self.check_inputs(step, id, inputs_digest)?;
         let plan = self.verdict.as_ref();
-        let (policy, inputs_known) = if let Some(judgement) = &step.evaluation {
-            (judgement.policy, judgement.inputs_digest == inputs_digest)
+        let (policy, inputs_known) = if let Some(step_evaluation) = &step.evaluation {
+            (
+                step_evaluation.policy,
+                step_evaluation.inputs_digest == inputs_digest,
+            )
         } else {
             let planned = plan.and_then(|plan| plan.steps.get(id));
             let dynamic = planned.is_none_or(|planned| planned.dynamic);
@@ -191,22 +196,22 @@ impl Execution {
 
     /// Checks that a step has the planned inputs, with bindings resolved to the outputs of other steps.
     pub(super) fn check_inputs(&self, step: &Step, id: &StepId, found: Digest) -> Check {
-        let nothing = step.compensates.is_some().then_some(StepResult::Skipped);
+        let fallback = step.compensates.is_some().then_some(StepResult::Skipped);
         let reversed = step.compensates.as_ref().and_then(|it| self.steps.get(it));
         let reopened = reversed.filter(|it| {
             it.state != State::Completed
                 && it.possible_effects.is_empty()
                 && !it.earlier_outputs.is_empty()
         });
-        let given = |id: &StepId| match reopened {
+        let result_of = |id: &StepId| match reopened {
             Some(it) => it
                 .earlier_outputs
                 .get(id)
                 .map(StepResult::Output)
-                .or(nothing),
-            None => self.step_result(id).or(nothing),
+                .or(fallback),
+            None => self.step_result(id).or(fallback),
         };
-        let planned = binding::resolve(&step.with, given).ok();
+        let planned = binding::resolve(&step.with, result_of).ok();
         let planned = step.corrected.clone().or(planned);
         let planned = planned.map(|inputs| value_digest(&inputs));
         ensure(planned == Some(found), Rule::OtherThanPlanned, || {
@@ -220,20 +225,20 @@ impl Execution {
         let Some(verdict) = self.verdict_on(id, step) else {
             return violated(Rule::Unjudged, format!("step `{id}` has no verdict"));
         };
-        let refused = verdict.verdict == Verdict::Blocked || verdict.tier >= RiskTier::Blocked;
-        ensure(!refused, Rule::StartBlocked, || {
+        let is_denied = verdict.verdict == Verdict::Blocked || verdict.tier >= RiskTier::Blocked;
+        ensure(!is_denied, Rule::StartBlocked, || {
             format!(
                 "step `{id}` was started with the verdict {:?}, tier {:?}",
                 verdict.verdict, verdict.tier
             )
         })?;
-        let by_people = verdict.verdict == Verdict::Assist
+        let requires_approval = verdict.verdict == Verdict::Assist
             || verdict.tier >= RiskTier::High
             || self.run_mode == Mode::Assist
             || step.keeps_approval
             || step.is_correction_outdated
             || self.compensates_unknown_outcome(step);
-        if !by_people {
+        if !requires_approval {
             return Ok(());
         }
         let Some(block) = &step.block else {
@@ -263,7 +268,7 @@ impl Execution {
     }
 }
 
-fn check_takeover(step: &Step, event: &StepStarted, books: &SharedState) -> Check {
+fn check_takeover(step: &Step, event: &StepStarted, shared: &SharedState) -> Check {
     let id = &event.step_id;
     let before = match step.state {
         State::Started(number) if !step.is_wait() => step.attempts.get(&number),
@@ -305,7 +310,7 @@ fn check_takeover(step: &Step, event: &StepStarted, books: &SharedState) -> Chec
         });
     }
     ensure(
-        books.has_received(event.owner, before.wake),
+        shared.has_received(event.owner, before.wake),
         Rule::TakeoverByForeignWake,
         || {
             format!(

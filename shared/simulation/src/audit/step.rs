@@ -24,22 +24,24 @@ pub(super) struct Step {
     pub when: Option<Condition>,
     /// The inputs that a person supplied to replace the planned ones.
     pub corrected: Option<Value>,
-    /// True if a step that it reads or reverses was reopened after the correction.
+    /// True if a step whose output this step uses, or that this step compensates, was reopened after the inputs
+    /// were corrected.
     pub is_correction_outdated: bool,
-    /// The last attempt before the step was reopened.
+    /// The number of the last attempt before the step was reopened.
     pub reopened_after: u32,
     /// The step that this one compensates.
     pub compensates: Option<StepId>,
     pub is_compensated: bool,
     pub is_read: bool,
-    /// True if the step was corrected after it had waited for approval.
+    /// True if the step still requires approval, because it was corrected or retried after approval had been
+    /// requested.
     pub keeps_approval: bool,
     /// The outputs of all steps when this one was reopened.
     pub earlier_outputs: BTreeMap<contracts::ids::StepId, Value>,
     pub was_blocked: bool,
     /// The version of the event that finished the last attempt.
     pub finished_version: u64,
-    /// The value of `over_at` when the step was last reopened after completing.
+    /// The value of `finished_version` when the step was last reopened after completing.
     pub earlier_finished_version: u64,
     /// The attempts that may have had an effect, regardless of later decisions.
     pub possible_effects: BTreeSet<u32>,
@@ -54,7 +56,7 @@ pub(super) struct Step {
     pub needs_repeat_decision: bool,
     /// The attempts with an unknown outcome that nobody has decided to repeat.
     pub unknown_outcomes: BTreeSet<u32>,
-    /// The time since which no worker has been available.
+    /// The time since which no worker has been available for this step.
     pub awaits_worker_since: Option<Timestamp>,
     pub timeout_ms: u64,
     pub state: State,
@@ -65,19 +67,20 @@ pub(super) struct Step {
     pub key: Option<Digest>,
     /// The idempotency keys from before the step was reopened.
     pub old_keys: BTreeSet<Digest>,
-    /// The proposal that is waiting for its verdict.
+    /// The request for a policy evaluation that is waiting for its verdict.
     pub proposal: Option<Proposal>,
     pub evaluation: Option<StepEvaluation>,
-    /// The latest block.
+    /// The latest approval request.
     pub block: Option<Block>,
-    /// Everyone who approved in any block. If a person voted on behalf of another, both are listed.
+    /// Everyone who approved in any of the step's approval requests. If a person voted on behalf of another, both
+    /// are listed.
     pub voters: BTreeSet<PrincipalId>,
     pub was_rejected: bool,
     /// True if the step is waiting for a hold to be lifted.
     pub is_held: bool,
     /// The earliest time for the next try, as recorded by the last failure.
     pub not_before: Option<Timestamp>,
-    /// The runs after which the step was resolved.
+    /// The numbers of the runs after which a person resolved the step.
     pub resolved_after: BTreeSet<u32>,
     /// True if a person resolved the step as done.
     pub is_resolved_as_done: bool,
@@ -107,7 +110,7 @@ pub(super) struct Attempt {
     pub stored_at: Timestamp,
     pub timeout_at: Timestamp,
     pub inputs_digest: Digest,
-    /// The catalog position of the facts on which the attempt was started.
+    /// The catalog position that the decision to start the attempt was based on.
     pub catalogue: u64,
     pub was_taken_over: bool,
     pub end: Option<AttemptEnd>,
@@ -115,7 +118,8 @@ pub(super) struct Attempt {
     pub was_unknown: bool,
     /// The time at which the attempt was taken over or finished, whichever happened first.
     pub finished_at: Option<Timestamp>,
-    /// The number of requests to the worker. The next two fields count its busy responses and its effects.
+    /// The number of requests to the worker. `in_progress` counts the worker's busy responses, and `effects` the
+    /// effects that it performed.
     pub dispatched: u32,
     pub in_progress: u32,
     pub effects: u32,
@@ -130,7 +134,7 @@ pub(super) enum AttemptEnd {
 pub(super) struct Proposal {
     pub version: u64,
     pub inputs_digest: Digest,
-    /// The minimum catalog position for the verdict.
+    /// The oldest catalog position that the verdict may be based on.
     pub min_catalogue: u64,
 }
 
@@ -145,7 +149,7 @@ pub(super) struct Block {
     pub rule: ApprovalRule,
     pub plan_hash: Digest,
     pub inputs_digest: Digest,
-    /// The risk tier in the verdict for which the block was opened.
+    /// The risk tier in the verdict that led to this approval request.
     pub tier: RiskTier,
     pub expires_at: Timestamp,
     /// The approvers whose votes count.
@@ -216,7 +220,7 @@ impl Step {
         }
     }
 
-    /// Returns the block that is waiting for votes.
+    /// Returns the approval request that is still waiting for votes, if any.
     pub fn open_block(&self) -> Option<&Block> {
         let waits = self.state == State::Waiting && self.proposal.is_none();
         self.block

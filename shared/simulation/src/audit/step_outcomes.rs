@@ -68,9 +68,9 @@ impl Execution {
             format!("step `{id}` was skipped in state {state:?}")
         })?;
         let step = self.steps.get(id);
-        let is_needless =
+        let is_skippable =
             step.is_some_and(|step| self.are_dependencies_done(step) && self.must_skip(step));
-        ensure(is_needless, Rule::SkippedWithoutReason, || {
+        ensure(is_skippable, Rule::SkippedWithoutReason, || {
             format!("step `{id}` was skipped without a reason")
         })?;
         let step = self.step(id)?;
@@ -82,7 +82,7 @@ impl Execution {
     pub(super) fn on_step_completed(
         &mut self,
         event: &StepCompleted,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         let (id, number) = (&event.step_id, event.attempt);
         self.check_signal_output(event)?;
@@ -104,7 +104,7 @@ impl Execution {
             },
         )?;
         let done = !step.is_worker_step() || step.attempts.values().any(|it| it.effects > 0);
-        find_attempt(step, id, number)?.finish(AttemptEnd::Completed, books.now);
+        find_attempt(step, id, number)?.finish(AttemptEnd::Completed, shared.now);
         ensure(done, Rule::CompletedWithoutEffect, || {
             format!("step `{id}` completed although no worker performed it")
         })?;
@@ -127,10 +127,10 @@ impl Execution {
     /// Checks that a signal step outputs the signal that was received.
     fn check_signal_output(&self, event: &StepCompleted) -> Check {
         let id = &event.step_id;
-        let is_gate = self.steps.get(id).is_some_and(Step::is_signal_wait);
+        let waits_for_signal = self.steps.get(id).is_some_and(Step::is_signal_wait);
         let signal = self.received_signal(id);
-        let is_it = signal.is_some_and(|data| event.output.get("data") == Some(data));
-        ensure(!is_gate || is_it, Rule::Signal, || {
+        let matches_signal = signal.is_some_and(|data| event.output.get("data") == Some(data));
+        ensure(!waits_for_signal || matches_signal, Rule::Signal, || {
             format!(
                 "step `{id}` output {} after receiving {signal:?}",
                 event.output
@@ -138,7 +138,7 @@ impl Execution {
         })
     }
 
-    pub(super) fn on_step_failed(&mut self, event: &StepFailed, books: &SharedState) -> Check {
+    pub(super) fn on_step_failed(&mut self, event: &StepFailed, shared: &SharedState) -> Check {
         let stops = self.stop.is_some();
         let (id, number) = (&event.step_id, event.attempt);
         let is_missed = event.error_code == "NO_SIGNAL" && self.received_signal(id).is_some();
@@ -148,23 +148,27 @@ impl Execution {
         let step = self.step(id)?;
         // Compensation steps are retried even while the execution is stopping.
         let is_stopping = stops && step.compensates.is_none();
-        let under_way = step.in_flight();
+        let running_attempt = step.in_flight();
         let ended = find_attempt(step, id, number)?;
         if event.error_code == "TIMEOUT" {
-            books.check_due(Some(ended.timeout_at))?;
+            shared.check_due(Some(ended.timeout_at))?;
         }
-        ended.finish(AttemptEnd::Failed(event.outcome), books.now);
+        ended.finish(AttemptEnd::Failed(event.outcome), shared.now);
         ensure(!ended.has_unexpected_effect(), Rule::DoneAfterAll, || {
             format!(
                 "attempt {number} of step `{id}` failed with the outcome `not_done` although a worker performed it"
             )
         })?;
-        ensure(under_way == Some(number), Rule::SupersededFailure, || {
-            format!(
-                "attempt {number} of step `{id}` failed while the current attempt is {under_way:?}"
-            )
-        })?;
-        let mut is_awaited = false;
+        ensure(
+            running_attempt == Some(number),
+            Rule::SupersededFailure,
+            || {
+                format!(
+                    "attempt {number} of step `{id}` failed while the current attempt is {running_attempt:?}"
+                )
+            },
+        )?;
+        let mut is_awaiting_worker = false;
         let pause = event
             .unavailable
             .and_then(|it| it.retry_after_ms)
@@ -172,14 +176,15 @@ impl Execution {
         if event.unsent {
             step.tries = step.tries.saturating_sub(1);
             let since = *step.awaits_worker_since.get_or_insert(event.failed_at);
-            let most = match event.unavailable {
+            let max_ms = match event.unavailable {
                 Some(tool) => tool.wait_ms.unwrap_or(step.timeout_ms),
                 None => step.timeout_ms.max(WORKER_WAIT_MS),
             };
-            is_awaited = event.failed_at.since_ms(since) + pause < most;
+            is_awaiting_worker = event.failed_at.since_ms(since) + pause < max_ms;
         } else {
             step.awaits_worker_since = None;
-            // Such an attempt was never sent, so it does not count as a try either.
+            // An attempt that failed with `FACTS_CHANGED` was never sent to a worker, so it does not count as a
+            // try either.
             let was_withdrawn = event.error_code == "FACTS_CHANGED";
             step.tries = step.tries.saturating_sub(was_withdrawn.into());
         }
@@ -188,28 +193,29 @@ impl Execution {
             step.unknown_outcomes.insert(number);
             step.possible_effects.insert(number);
         }
-        let tried_again = event.next_attempt_at.is_some();
-        let left = if event.unsent {
-            is_awaited
+        let is_retried = event.next_attempt_at.is_some();
+        let can_retry = if event.unsent {
+            is_awaiting_worker
         } else {
             step.tries < step.retry.max_attempts
         };
-        let asks = is_unknown && step.needs_repeat_decision;
-        let again = (event.retryable || event.unsent) && !is_stopping && left && !asks;
-        ensure(tried_again == again, Rule::Tries, || {
+        let requires_decision = is_unknown && step.needs_repeat_decision;
+        let should_retry =
+            (event.retryable || event.unsent) && !is_stopping && can_retry && !requires_decision;
+        ensure(is_retried == should_retry, Rule::Tries, || {
             format!(
-                "after {} of {} tries of step `{id}`, `{}` (retryable: {}) is retried: {tried_again}",
+                "after {} of {} tries of step `{id}`, `{}` (retryable: {}) is retried: {is_retried}",
                 step.tries, step.retry.max_attempts, event.error_code, event.retryable
             )
         })?;
         if let Some(at) = event.next_attempt_at {
-            let (least, most) = if event.unsent {
+            let (min_ms, max_ms) = if event.unsent {
                 (pause, WORKER_POLL_MS_MAX.max(pause))
             } else {
                 (0, step.retry.backoff_ms_max)
             };
-            let latest = event.failed_at.plus_ms(most);
-            let backs_off = event.failed_at.plus_ms(least) <= at && at <= latest;
+            let latest = event.failed_at.plus_ms(max_ms);
+            let backs_off = event.failed_at.plus_ms(min_ms) <= at && at <= latest;
             ensure(backs_off, Rule::Tries, || {
                 let failed_at = event.failed_at;
                 format!("step `{id}` failed at {failed_at} and is retried at {at}")
@@ -217,12 +223,12 @@ impl Execution {
         }
         step.not_before = event.next_attempt_at;
         step.is_reported = false;
-        step.state = if tried_again {
+        step.state = if is_retried {
             State::Waiting
         } else {
             State::Failed
         };
-        if !tried_again && !stops {
+        if !is_retried && !stops {
             self.stop = Some(FailureCode::StepFailed);
         }
         Ok(())

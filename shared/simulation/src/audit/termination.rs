@@ -36,11 +36,11 @@ impl Execution {
         &mut self,
         recorded: &RecordedEvent,
         event: &ExecutionStopping,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
-        let of_run = self.stage == Stage::Running && event.run_id == Some(self.run());
+        let is_active_run = self.stage == Stage::Running && event.run_id == Some(self.run());
         let has_cause = self.is_in_flight() || self.next_to_compensate().is_some();
-        ensure(of_run && has_cause, Rule::OutOfTurn, || {
+        ensure(is_active_run && has_cause, Rule::OutOfTurn, || {
             format!(
                 "it stopped in stage {:?}, for run {:?}",
                 self.stage, event.run_id
@@ -52,7 +52,7 @@ impl Execution {
             catalogue: event.catalogue,
             time: recorded.time(),
         };
-        self.check_stop_reason(&reason, books)?;
+        self.check_stop_reason(&reason, shared)?;
         self.stop = Some(event.code);
         Ok(())
     }
@@ -97,7 +97,7 @@ impl Execution {
         &mut self,
         recorded: &RecordedEvent,
         event: &ExecutionFailed,
-        books: &SharedState,
+        shared: &SharedState,
     ) -> Check {
         let running = self.stage == Stage::Running;
         let run = running.then(|| self.run());
@@ -132,7 +132,7 @@ impl Execution {
                 catalogue: event.catalogue,
                 time: recorded.time(),
             };
-            self.check_stop_reason(&reason, books)?;
+            self.check_stop_reason(&reason, shared)?;
         }
         self.stage = Stage::Ended(ExecutionEnd::Failed(code));
         Ok(())
@@ -143,19 +143,21 @@ impl Execution {
     }
 
     /// Checks that the stored events justify the reason for which the executor stops an execution.
-    fn check_stop_reason(&self, reason: &StopReason<'_>, books: &SharedState) -> Check {
-        if let Some(named) = reason.catalogue {
-            let least = books
+    fn check_stop_reason(&self, reason: &StopReason<'_>, shared: &SharedState) -> Check {
+        if let Some(stop_catalogue) = reason.catalogue {
+            let min_sequence = shared
                 .catalogue
                 .last_sequence_before(self.decision_time.facts_since());
-            let what = || format!("a stop with {}", reason.code.as_str());
-            books.catalogue.check_fresh(named, least, what)?;
+            let describe = || format!("a stop with {}", reason.code.as_str());
+            shared
+                .catalogue
+                .check_fresh(stop_catalogue, min_sequence, describe)?;
         }
         let id = reason.step;
         let step = id.and_then(|id| self.steps.get(id));
-        let holds = match reason.code {
-            // The first two are decisions by people, whose own event stops the execution. No simulated history
-            // reaches the size limit.
+        let is_justified = match reason.code {
+            // The executor never gives these reasons here. A cancellation or rejection stops the execution with
+            // its own event, and no simulated history reaches the size limit.
             FailureCode::Cancelled | FailureCode::ApprovalRejected | FailureCode::HistoryFull => {
                 false
             }
@@ -172,10 +174,10 @@ impl Execution {
             FailureCode::SkillUnavailable => {
                 step.zip(reason.catalogue).is_some_and(|(step, sequence)| {
                     let workspace = self.aggregate.workspace();
-                    !books.catalogue.enabled(workspace, &step.uses, sequence)
+                    !shared.catalogue.enabled(workspace, &step.uses, sequence)
                 })
             }
-            // A reported result is recorded before the deadline takes effect.
+            // The deadline must not stop the execution while a reported result is still waiting to be recorded.
             FailureCode::DeadlineExceeded => {
                 let is_reported = self.steps.values().any(|step| step.is_reported);
                 !is_reported && self.deadlines().any(|due| reason.time >= due)
@@ -193,8 +195,8 @@ impl Execution {
             | FailureCode::SkillUnavailable
             | FailureCode::HistoryFull => None,
         };
-        books.check_due(due)?;
-        ensure(holds, Rule::Reason, || {
+        shared.check_due(due)?;
+        ensure(is_justified, Rule::Reason, || {
             let (code, time) = (reason.code.as_str(), reason.time);
             let step = id.map(StepId::as_str).unwrap_or_default();
             format!("no event justifies stopping with {code} at {time}, step `{step}`")
@@ -202,10 +204,10 @@ impl Execution {
     }
 
     fn deadlines(&self) -> impl Iterator<Item = Timestamp> {
-        let by_hand = self.stage == Stage::Verified
+        let awaits_manual_start = self.stage == Stage::Verified
             && self.start == Start::Manual
             && self.next_mode.is_none();
-        let verdict = self.verdict.as_ref().filter(|_| by_hand);
+        let verdict = self.verdict.as_ref().filter(|_| awaits_manual_start);
         let start = verdict.map(|verdict| verdict.verified_at.plus_ms(START_EXPIRES_AFTER_MS));
         self.deadline.into_iter().chain(start)
     }
@@ -225,12 +227,12 @@ impl Execution {
         } else {
             false
         };
-        let mut undoing = self
+        let mut compensation_steps = self
             .steps
             .values()
             .filter(|step| step.compensates.is_some());
-        let goes_on = undoing.all(|step| step.attempts.is_empty());
-        ensure(permitted && goes_on, Rule::AfterTheEnd, || {
+        let has_no_rollback = compensation_steps.all(|step| step.attempts.is_empty());
+        ensure(permitted && has_no_rollback, Rule::AfterTheEnd, || {
             format!("a retry follows {:?} after {} runs", self.stage, self.runs)
         })?;
         for (id, step) in &mut self.steps {

@@ -1,5 +1,5 @@
-//! Checks for votes. An invalid vote is never stored, because intake decides on the version that immediately
-//! precedes the vote.
+//! Checks for votes. An invalid vote is never stored, because intake validates each vote against the execution's
+//! state immediately before it.
 
 use contracts::{
     canonical::Digest,
@@ -26,7 +26,7 @@ struct Vote<'a> {
     by: &'a Actor,
     plan_hash: Option<Digest>,
     inputs_digest: Option<Digest>,
-    /// The recorded time of the vote, which determines whether the block had expired.
+    /// The recorded time of the vote, which determines whether the approval request had expired.
     at: Timestamp,
 }
 
@@ -44,8 +44,8 @@ impl Execution {
             inputs_digest: event.inputs_digest,
             at: recorded.time(),
         })?;
-        let seen = event.plan_hash.is_some() || !block.rule.plan_hash_required;
-        ensure(seen, Rule::VoteCannotCount, || {
+        let has_required_hash = event.plan_hash.is_some() || !block.rule.plan_hash_required;
+        ensure(has_required_hash, Rule::VoteCannotCount, || {
             format!(
                 "`{}` omitted the plan hash that this block requires",
                 event.by.id
@@ -82,7 +82,8 @@ impl Execution {
         let step = self.step(&event.step_id)?;
         step.was_rejected = true;
         if step.compensates.is_some() {
-            // The step's effect remains, and the other steps are still compensated.
+            // Rejecting a compensation skips only that compensation. The original effect remains, and the other
+            // steps are still compensated.
             step.state = State::Skipped;
             return Ok(());
         }
@@ -90,7 +91,7 @@ impl Execution {
         Ok(())
     }
 
-    /// Checks that a vote counts, and returns the open block that it is for.
+    /// Checks that a vote is valid, and returns the open approval request that it answers.
     fn check_vote(&self, vote: &Vote<'_>) -> Check<&Block> {
         let open = self.steps.get(vote.step).and_then(|step| step.open_block());
         let Some(block) = open.filter(|block| block.id == vote.block) else {
@@ -132,19 +133,22 @@ impl Execution {
     /// Returns whether a voter is a person who is eligible at this time, by grant or by name, and is not the
     /// requester.
     fn may_vote(&self, voter: &Actor, block: &Block, at: Timestamp) -> bool {
-        let (whole, left) = (block.rule.expires_after_ms, block.expires_at.since_ms(at));
+        let (lifetime_ms, remaining_ms) =
+            (block.rule.expires_after_ms, block.expires_at.since_ms(at));
         let deputies = block.rule.deputies.iter().filter(|it| {
             it.from.is_none_or(|from| from <= at)
                 && it.until.is_none_or(|until| at < until)
                 && it
                     .after_percent
-                    .is_none_or(|share| left * 100 <= whole * u64::from(100 - share))
+                    .is_none_or(|share| remaining_ms * 100 <= lifetime_ms * u64::from(100 - share))
         });
         let mut voters = deputies.map(|it| &it.who).chain(&block.rule.eligible);
-        let named = voters.any(|eligible| match eligible {
+        let is_eligible = voters.any(|eligible| match eligible {
             Eligible::Grant(grant) => voter.grants.contains(grant),
             Eligible::Principal(id) => voter.id == *id,
         });
-        named && voter.kind != ActorType::Agent && !voter.shares_principal_with(&self.requester)
+        is_eligible
+            && voter.kind != ActorType::Agent
+            && !voter.shares_principal_with(&self.requester)
     }
 }
