@@ -20,8 +20,8 @@ use super::directory::Directory;
 /// The publisher that a new control plane trusts.
 pub const PUBLISHER: &str = "development";
 
-/// Activates the default bundle if none is active. An active bundle is kept, except that missing publishers are
-/// added to its trust.
+/// Activates the default bundle if none is active. An active bundle is kept, but any publishers in `trust` that it
+/// lacks are added to its trusted keys.
 pub async fn policy(
     directory: &Directory,
     context: &Context,
@@ -71,7 +71,7 @@ pub async fn policy(
     Ok(())
 }
 
-/// Adds a publisher's key to the bundle's trust. Returns true if the trust changed.
+/// Adds a publisher's key to the keys that the bundle trusts. Returns true if the bundle changed.
 fn add_trusted_key(
     bundle: &mut Bundle,
     publisher: &str,

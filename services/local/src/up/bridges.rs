@@ -40,7 +40,7 @@ pub struct ConnectionSettings<'a> {
 pub async fn start(
     files: &[PathBuf],
     directory: &Directory,
-    place: &ConnectionSettings<'_>,
+    settings: &ConnectionSettings<'_>,
     children: &mut Children,
     screen: Screen,
 ) -> Result<(), Failure> {
@@ -49,35 +49,39 @@ pub async fn start(
         let is_mcp = skills
             .iter()
             .any(|skill| matches!(skill.tools, Tools::Mcp(_)));
-        let unfit = |error| Failure::Usage(format!("cannot read `{}`: {error}", path.display()));
-        let mut words = vec![
+        let read_error =
+            |error| Failure::Usage(format!("cannot read `{}`: {error}", path.display()));
+        let mut arguments = vec![
             "bridge".to_owned(),
             if is_mcp { "mcp" } else { "http" }.to_owned(),
-            fs::canonicalize(path).map_err(unfit)?.display().to_string(),
-            format!("--nats-url={}", place.nats_url),
-            format!("--workspace={}", place.workspace),
+            fs::canonicalize(path)
+                .map_err(read_error)?
+                .display()
+                .to_string(),
+            format!("--nats-url={}", settings.nats_url),
+            format!("--workspace={}", settings.workspace),
         ];
-        if let Some(passwords) = place.passwords {
-            words.push(format!("--nats-user={WORKER}"));
-            words.push(format!(
+        if let Some(passwords) = settings.passwords {
+            arguments.push(format!("--nats-user={WORKER}"));
+            arguments.push(format!(
                 "--nats-password-file={}",
                 passwords.file(WORKER).display()
             ));
         }
-        words.extend(place.nats_tls.cli_args());
+        arguments.extend(settings.nats_tls.cli_args());
         let name = format!("bridge-{}", index + 1);
         let program = child::current_executable()?;
-        let recipe = ChildSpec {
+        let spec = ChildSpec {
             log: directory.log(&name),
             name,
             readiness: ReadinessCheck::Logged(READY),
             command: Box::new(move || {
                 let mut command = Command::new(&program);
-                command.args(&words);
+                command.args(&arguments);
                 command
             }),
         };
-        children.start_other(recipe).ready().await?;
+        children.start_other(spec).ready().await?;
         let skills: Vec<String> = skills
             .iter()
             .map(|it| format!("{}@{}", it.key, it.version))

@@ -33,8 +33,8 @@ pub fn current_executable() -> anyhow::Result<PathBuf> {
         return Ok(running.to_owned());
     }
     // A sandboxed process may not have `/proc`.
-    let typed = || env::args_os().next().map(PathBuf::from);
-    let program = env::current_exe().ok().or_else(typed);
+    let argv0 = || env::args_os().next().map(PathBuf::from);
+    let program = env::current_exe().ok().or_else(argv0);
     program.context("cannot determine the path of this executable")
 }
 
@@ -67,7 +67,8 @@ const TAIL_LINES: usize = 12;
 pub struct ChildSpec {
     pub name: String,
     pub log: PathBuf,
-    /// Called before each start, because an address may have become known since the last one.
+    /// Builds the command. Called before each start, so that a restarted child can reuse the address of its
+    /// previous run.
     pub command: Box<dyn Fn() -> Command + Send + Sync>,
     pub readiness: ReadinessCheck,
 }
@@ -97,7 +98,7 @@ enum Stage {
     Exited,
 }
 
-/// All supervised children. Brokers are tracked separately because they start first and stop last.
+/// All supervised child processes. Brokers are tracked separately because they start first and stop last.
 pub struct Children {
     screen: Screen,
     force_stop: CancellationToken,
@@ -112,10 +113,10 @@ pub struct Children {
 }
 
 impl Children {
-    pub fn new(screen: Screen, hurry: CancellationToken) -> Self {
+    pub fn new(screen: Screen, force_token: CancellationToken) -> Self {
         Self {
             screen,
-            force_stop: hurry,
+            force_stop: force_token,
             startup_complete: CancellationToken::new(),
             brokers: Vec::new(),
             others: Vec::new(),
@@ -132,13 +133,13 @@ impl Children {
         self.brokers.is_empty() && self.others.is_empty()
     }
 
-    pub fn start_broker(&mut self, recipe: ChildSpec) -> &Child {
-        let child = self.start(recipe);
+    pub fn start_broker(&mut self, spec: ChildSpec) -> &Child {
+        let child = self.start(spec);
         push_child(&mut self.brokers, child)
     }
 
-    pub fn start_other(&mut self, recipe: ChildSpec) -> &Child {
-        let child = self.start(recipe);
+    pub fn start_other(&mut self, spec: ChildSpec) -> &Child {
+        let child = self.start(spec);
         push_child(&mut self.others, child)
     }
 
@@ -183,8 +184,8 @@ impl Children {
         }
     }
 
-    fn start(&self, recipe: ChildSpec) -> Child {
-        let (announce, life) = watch::channel(RunState {
+    fn start(&self, spec: ChildSpec) -> Child {
+        let (sender, run_state) = watch::channel(RunState {
             stage: Stage::Starting,
             log_offset: 0,
         });
@@ -194,15 +195,15 @@ impl Children {
             stop: stop.clone(),
             force_stop: self.force_stop.clone(),
             startup_complete: self.startup_complete.clone(),
-            state_sender: announce,
+            state_sender: sender,
         };
         Child {
-            name: recipe.name.clone(),
-            log: recipe.log.clone(),
+            name: spec.name.clone(),
+            log: spec.log.clone(),
             screen: self.screen,
-            state: life,
+            state: run_state,
             stop,
-            task: tokio::spawn(watcher.supervise(recipe)),
+            task: tokio::spawn(watcher.supervise(spec)),
         }
     }
 }
@@ -221,22 +222,22 @@ impl Child {
     }
 
     pub fn watch_restarts(&self) -> RestartWatcher {
-        let mut life = self.state.clone();
-        life.mark_unchanged();
-        RestartWatcher(life)
+        let mut run_state = self.state.clone();
+        run_state.mark_unchanged();
+        RestartWatcher(run_state)
     }
 
     /// Waits until the child is ready. Fails if the child exits first or the wait times out.
     pub async fn ready(&self) -> Result<(), Failure> {
-        let mut life = self.state.clone();
-        let why = tokio::select! {
-            life = life.wait_for(|life| life.stage != Stage::Starting) => match life {
-                Ok(life) if life.stage == Stage::Ready => return Ok(()),
+        let mut run_state = self.state.clone();
+        let reason = tokio::select! {
+            run_state = run_state.wait_for(|run_state| run_state.stage != Stage::Starting) => match run_state {
+                Ok(run_state) if run_state.stage == Stage::Ready => return Ok(()),
                 Ok(_) | Err(_) => "exited before it was ready".to_owned(),
             },
             () = self.startup_timeout() => format!("was not ready after {} s", READY_TIMEOUT.as_secs()),
         };
-        Err(self.failure(&why))
+        Err(self.failure(&reason))
     }
 
     async fn startup_timeout(&self) {
@@ -250,10 +251,10 @@ impl Child {
         sleep(READY_TIMEOUT.saturating_sub(SLOW_START_WARNING_AFTER)).await;
     }
 
-    fn failure(&self, why: &str) -> Failure {
+    fn failure(&self, reason: &str) -> Failure {
         let log_from = self.state.borrow().log_offset;
         Failure::Unsuccessful(format!(
-            "`{}` {why}; last lines of {}:\n{}",
+            "`{}` {reason}; last lines of {}:\n{}",
             self.name,
             self.log.display(),
             tail(&self.log, log_from)
@@ -270,7 +271,7 @@ impl RestartWatcher {
         self.0.changed().await.is_ok()
             && self
                 .0
-                .wait_for(|life| life.stage == Stage::Ready)
+                .wait_for(|run_state| run_state.stage == Stage::Ready)
                 .await
                 .is_ok()
     }
@@ -285,19 +286,19 @@ struct Supervisor {
 }
 
 impl Supervisor {
-    async fn supervise(self, recipe: ChildSpec) {
+    async fn supervise(self, spec: ChildSpec) {
         let mut wait = RESTART_DELAY_MIN;
         let mut down_since = None;
         loop {
-            let begun = Instant::now();
-            let log_from = fs::metadata(&recipe.log).map_or(0, |log| log.len());
+            let started_at = Instant::now();
+            let log_from = fs::metadata(&spec.log).map_or(0, |log| log.len());
             self.state_sender.send_replace(RunState {
                 stage: Stage::Starting,
                 log_offset: log_from,
             });
-            let end = match spawn(&recipe) {
+            let end = match spawn(&spec) {
                 Ok(mut process) => {
-                    let ready = self.report_when_ready(&recipe, log_from, &mut down_since);
+                    let ready = self.report_when_ready(&spec, log_from, &mut down_since);
                     tokio::select! {
                         end = process.wait() => describe_exit(end),
                         never = ready => match never {},
@@ -307,19 +308,19 @@ impl Supervisor {
                 Err(error) => format!("failed to start: {error}"),
             };
             self.state_sender
-                .send_modify(|life| life.stage = Stage::Exited);
+                .send_modify(|run_state| run_state.stage = Stage::Exited);
             if !self.startup_complete.is_cancelled() {
                 return;
             }
             down_since.get_or_insert_with(Instant::now);
-            if begun.elapsed() > BACKOFF_RESET_AFTER {
+            if started_at.elapsed() > BACKOFF_RESET_AFTER {
                 wait = RESTART_DELAY_MIN;
             }
             let text = format!(
                 "`{}` exited ({end}), restarting in {} ms; see {}",
-                recipe.name,
+                spec.name,
                 wait.as_millis(),
-                recipe.log.display()
+                spec.log.display()
             );
             self.screen.note("restart", &text);
             tokio::select! {
@@ -330,24 +331,24 @@ impl Supervisor {
         }
     }
 
-    /// Reports when the child becomes ready. Never returns.
+    /// Polls the readiness check, marks the child as ready once the check passes, and then waits forever.
     async fn report_when_ready(
         &self,
-        recipe: &ChildSpec,
+        spec: &ChildSpec,
         log_from: u64,
         down_since: &mut Option<Instant>,
     ) -> Infallible {
         let mut wait = POLL_INTERVAL_MIN;
-        while !recipe.readiness.is_ready(&recipe.log, log_from).await {
+        while !spec.readiness.is_ready(&spec.log, log_from).await {
             sleep(wait).await;
             wait = (wait * 2).min(POLL_INTERVAL_MAX);
         }
         self.state_sender
-            .send_modify(|life| life.stage = Stage::Ready);
+            .send_modify(|run_state| run_state.stage = Stage::Ready);
         if let Some(since) = down_since.take() {
             let text = format!(
                 "`{}` is ready again, {} ms after it exited",
-                recipe.name,
+                spec.name,
                 since.elapsed().as_millis()
             );
             self.screen.note("ready", &text);
@@ -372,13 +373,13 @@ fn describe_exit(end: io::Result<ExitStatus>) -> String {
     end.map_or_else(|error| error.to_string(), |status| status.to_string())
 }
 
-fn spawn(recipe: &ChildSpec) -> io::Result<tokio::process::Child> {
+fn spawn(spec: &ChildSpec) -> io::Result<tokio::process::Child> {
     let log = File::options()
         .create(true)
         .append(true)
         .mode(0o600)
-        .open(&recipe.log)?;
-    let mut command = (recipe.command)();
+        .open(&spec.log)?;
+    let mut command = (spec.command)();
     command
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)
@@ -391,8 +392,9 @@ fn spawn(recipe: &ChildSpec) -> io::Result<tokio::process::Child> {
     command.spawn()
 }
 
-/// Kills the child when this process dies, so that kill -9 leaves no orphans. Works only on Linux. The signal is
-/// tied to the thread that starts the child: see `main`.
+/// Makes the kernel kill the child when this process dies, so that `kill -9` leaves no orphans. Works only on
+/// Linux. The signal is sent when the thread that spawned the child exits, which is why `main` uses a
+/// single-threaded runtime.
 #[expect(unsafe_code, reason = "the death signal is set between fork and exec")]
 pub fn die_with_parent(command: &mut Command) {
     #[cfg(target_os = "linux")]

@@ -84,7 +84,7 @@ fn first_format() -> u32 {
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Failure> {
         Self::prepare(path).map_err(|failure| match failure {
-            // A file system error.
+            // `Failure::Other` is a file system error here, so suggest another directory.
             Failure::Other(error) => Failure::Unsuccessful(format!(
                 "{error:#}\nspecify a writable directory with `--data`"
             )),
@@ -105,7 +105,7 @@ impl Directory {
         check_usable(&root)?;
         let lock = lock(&root.join(LOCK))?;
         let directory = Self { root, _lock: lock };
-        for part in [
+        for subdirectory in [
             directory.secrets(),
             directory.keys(),
             directory.logs(),
@@ -113,12 +113,12 @@ impl Directory {
             directory.run(),
             directory.examples(),
         ] {
-            make_private(&part)?;
+            make_private(&subdirectory)?;
         }
         // Stale addresses from an earlier run would be mistaken for this run's.
         remove_addresses(&directory.run()).context("cannot clear `run`")?;
         fs::write(directory.example(), EXAMPLE).context("cannot write the example")?;
-        // The directory contains secrets and may be inside a Git checkout.
+        // Add a `.gitignore`, because the directory contains secrets and may be inside a Git checkout.
         match File::create_new(directory.root.join(".gitignore")) {
             Ok(mut file) => file
                 .write_all(b"*\n")
@@ -147,7 +147,7 @@ impl Directory {
         self.secrets().join("checkpoints.pem")
     }
 
-    /// Returns the path of the key that seals browser sessions.
+    /// Returns the path of the key that protects browser sessions.
     pub fn session_key(&self) -> PathBuf {
         self.secrets().join("sessions.key")
     }
@@ -314,9 +314,9 @@ fn check_usable(root: &Path) -> Result<(), Failure> {
             root.display()
         )));
     }
-    if let Some(stranger) = find_foreign_file(root).with_context(unusable)? {
+    if let Some(foreign_file) = find_foreign_file(root).with_context(unusable)? {
         return Err(Failure::Usage(format!(
-            "`{}` contains unrelated files, such as `{stranger}`: specify a new or empty directory with `--data`",
+            "`{}` contains unrelated files, such as `{foreign_file}`: specify a new or empty directory with `--data`",
             root.display()
         )));
     }
@@ -331,7 +331,7 @@ fn is_newer(root: &Path) -> bool {
         format: u32,
     }
     let settings = fs::read(root.join(SETTINGS)).unwrap_or_default();
-    serde_json::from_slice::<Made>(&settings).is_ok_and(|made| made.format > FORMAT)
+    serde_json::from_slice::<Made>(&settings).is_ok_and(|stored| stored.format > FORMAT)
 }
 
 /// Finds a file that does not belong to a control plane. Returns `None` if the directory is empty or is a control
@@ -346,9 +346,9 @@ fn find_foreign_file(root: &Path) -> io::Result<Option<String>> {
         names.push(entry?.file_name().to_string_lossy().into_owned());
     }
     names.sort();
-    let is_begun = fs::read_to_string(root.join(LOCK))
+    let was_started = fs::read_to_string(root.join(LOCK))
         .is_ok_and(|holder| holder.bytes().all(|byte| byte.is_ascii_digit()));
-    let is_known = |name: &str| is_begun && BEFORE_SETTINGS.contains(&name);
+    let is_known = |name: &str| was_started && BEFORE_SETTINGS.contains(&name);
     Ok(names.into_iter().find(|name| !is_known(name)))
 }
 
@@ -383,11 +383,11 @@ fn lock(path: &Path) -> Result<File, Failure> {
         .with_context(|| format!("cannot open `{}`", path.display()))?;
     match file.try_lock() {
         Ok(()) => {
-            let told = file
+            let written = file
                 .set_len(0)
                 .and_then(|()| file.rewind())
                 .and_then(|()| write!(file, "{}", std::process::id()));
-            told.with_context(|| format!("cannot write `{}`", path.display()))?;
+            written.with_context(|| format!("cannot write `{}`", path.display()))?;
             Ok(file)
         }
         Err(TryLockError::WouldBlock) => {

@@ -2,8 +2,8 @@
 //! the service that handles it, and streams the response back, including live feeds. It makes no decisions and does
 //! not authenticate callers. It forwards only paths that belong to the API or the browser console.
 //!
-//! Only the gateway knows the codes in sign-in links. It exchanges a code for a local user's token, which the
-//! projector then checks like any other.
+//! The gateway also stores the one-time codes of sign-in links. It exchanges a code for a local user's token, which
+//! the projector then validates like any other token.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -55,7 +55,8 @@ use tokio_util::sync::CancellationToken;
 /// 1,024 open files per process.
 const CONNECTIONS_MAX: usize = 440;
 
-/// The timeout for the start of a response. The slowest command reports that it is pending after 10 s.
+/// How long to wait for a service's response headers. Even the slowest command responds after 10 s, by reporting
+/// that it is still pending.
 const RESPONSE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The timeout for each service's readiness check.
@@ -95,8 +96,8 @@ impl Upstreams {
     /// Creates the MCP endpoint, which calls the services like any other client. `url` is the gateway's URL.
     pub fn mcp_endpoint(&self, url: &str) -> Result<McpEndpoint, Failure> {
         let [commands, queries] = [self.intake, self.projector].map(|it| format!("http://{it}"));
-        let bare = TokenClient::new(api::client()?, commands, queries);
-        McpEndpoint::new(bare, url, Vec::new())
+        let token_client = TokenClient::new(api::client()?, commands, queries);
+        McpEndpoint::new(token_client, url, Vec::new())
     }
 }
 
@@ -114,8 +115,8 @@ pub async fn serve(
     codes: Codes,
     listener: TcpListener,
     tls: Option<Arc<Tls>>,
-    behind: Upstreams,
-    agents: McpEndpoint,
+    backends: Upstreams,
+    mcp_endpoint: McpEndpoint,
     stop: CancellationToken,
 ) {
     let mut connector = HttpConnector::new();
@@ -126,7 +127,7 @@ pub async fn serve(
         .pool_max_idle_per_host(0)
         .build(connector);
     let gateway = Gateway {
-        upstreams: behind,
+        upstreams: backends,
         codes,
         is_encrypted: tls.is_some(),
         client,
@@ -139,7 +140,7 @@ pub async fn serve(
         .route("/readyz", get(ready))
         .fallback(forward)
         .with_state(gateway)
-        .merge(agents.routes(stop.clone()));
+        .merge(mcp_endpoint.routes(stop.clone()));
     let bounds = ConnectionLimits {
         connections_max: CONNECTIONS_MAX,
         ..ConnectionLimits::default()
@@ -148,12 +149,12 @@ pub async fn serve(
 }
 
 async fn forward(State(gateway): State<Gateway>, request: Request) -> Response {
-    let refusing = RejectionContext::of(&request);
+    let rejection_context = RejectionContext::of(&request);
     let path = request.uri().path();
     if path == routing::SESSION && request.method() == Method::POST {
         return match gateway.sign_in(request).await {
             Ok(response) => response,
-            Err(refused) => refusing.annotate_response(refused.into_response()),
+            Err(rejection) => rejection_context.annotate_response(rejection.into_response()),
         };
     }
     let address = match routing::request_kind(request.method().as_str(), path) {
@@ -162,17 +163,20 @@ async fn forward(State(gateway): State<Gateway>, request: Request) -> Response {
         None if routing::is_console_path(path) => gateway.upstreams.projector,
         None => {
             let (method, uri) = (request.method().clone(), request.uri().clone());
-            return refusing.annotate_response(fallback(method, uri).await.into_response());
+            return rejection_context
+                .annotate_response(fallback(method, uri).await.into_response());
         }
     };
     if let Some(length) = oversized_length(&request) {
-        return refusing.annotate_response(
+        return rejection_context.annotate_response(
             HttpRejection::from(discard(request, length).await).into_response(),
         );
     }
     match gateway.proxy(request, address).await {
         Ok(response) => response,
-        Err(problem) => refusing.annotate_response(HttpRejection::from(problem).into_response()),
+        Err(problem) => {
+            rejection_context.annotate_response(HttpRejection::from(problem).into_response())
+        }
     }
 }
 
@@ -196,24 +200,24 @@ async fn discard(request: Request, length: usize) -> Problem {
 }
 
 impl Gateway {
-    /// Forwards a sign-in to the projector, exchanging a code for its token if there is one. The code is consumed
-    /// only if the projector responds without a server error.
+    /// Forwards a sign-in request to the projector. If the request contains a one-time code, the code is replaced
+    /// with the user's token. The code stays valid if the projector is unreachable or returns a server error.
     async fn sign_in(&self, request: Request) -> Result<Response, HttpRejection> {
         let (request, code) = self.codes.redeem(request).await?;
-        let answered = self.proxy(request, self.upstreams.projector).await;
-        let has_failed = answered
+        let result = self.proxy(request, self.upstreams.projector).await;
+        let has_failed = result
             .as_ref()
             .map_or(true, |response| response.status().is_server_error());
         if let Some(code) = code.filter(|_| has_failed) {
             self.codes.insert(code);
         }
-        Ok(answered?)
+        Ok(result?)
     }
 
     async fn proxy(&self, mut request: Request, to: SocketAddr) -> Result<Response, Problem> {
-        let unavailable = |why: &str| {
+        let unavailable = |cause: &str| {
             let advice = Code::ServiceUnavailable.advice();
-            Problem::new(Code::ServiceUnavailable, format!("{why}: {advice}"))
+            Problem::new(Code::ServiceUnavailable, format!("{cause}: {advice}"))
         };
         *request.uri_mut() = upstream_uri(to, request.uri().path_and_query())
             .ok_or_else(|| unavailable("the service's address is invalid"))?;
@@ -222,8 +226,8 @@ impl Gateway {
         if self.is_encrypted {
             headers.insert(FORWARDED_PROTO.clone(), HeaderValue::from_static("https"));
         }
-        let answer = timeout(RESPONSE_TIMEOUT, self.client.request(request));
-        let response = answer
+        let pending = timeout(RESPONSE_TIMEOUT, self.client.request(request));
+        let response = pending
             .await
             .map_err(|_| unavailable("the service did not respond in time"))?
             .map_err(|_| unavailable("the service is unreachable or closed the connection"))?;
@@ -236,8 +240,8 @@ impl Gateway {
     async fn not_ready_reason(&self, service: SocketAddr) -> Option<Value> {
         let path = PathAndQuery::from_static("/readyz");
         let request = Request::get(upstream_uri(service, Some(&path))?).body(Body::empty());
-        let answered = timeout(READY_TIMEOUT, self.client.request(request.ok()?)).await;
-        match answered {
+        let result = timeout(READY_TIMEOUT, self.client.request(request.ok()?)).await;
+        match result {
             Ok(Ok(response)) if response.status().is_success() => None,
             Ok(Ok(_)) => Some("the service reports that it is not ready".into()),
             Ok(Err(_)) => Some("the service is unreachable".into()),
@@ -246,7 +250,7 @@ impl Gateway {
     }
 }
 
-/// Reports ready only if both services are, because both are needed to serve all requests.
+/// Reports ready only if both intake and the projector are ready, because each serves part of the API.
 async fn ready(State(gateway): State<Gateway>) -> (StatusCode, Json<Value>) {
     let Upstreams { intake, projector } = gateway.upstreams;
     let (intake, projector) = tokio::join!(

@@ -32,7 +32,7 @@ pub fn load_or_create(
             .with_context(|| format!("cannot parse `{}`", file.display()))?,
         Err(_) => BTreeMap::new(),
     };
-    let known = identities.len();
+    let existing_count = identities.len();
     for role in DEFAULT_ROLES {
         if !identities.contains_key(role.as_str()) {
             let identity = Identity {
@@ -43,12 +43,12 @@ pub fn load_or_create(
             identities.insert(role.to_string(), identity);
         }
     }
-    if identities.len() > known {
+    if identities.len() > existing_count {
         let bytes = serde_json::to_vec_pretty(&identities).map_err(anyhow::Error::new)?;
         write_private(&file, &bytes)
             .with_context(|| format!("cannot write `{}`", file.display()))?;
     }
-    if identities.len() > known || !directory.principals().exists() {
+    if identities.len() > existing_count || !directory.principals().exists() {
         write_principals(directory, workspace, &identities)?;
     }
     Ok(identities)
@@ -74,13 +74,13 @@ fn write_principals(
     };
     let mut document =
         Document::read_unexpanded(&directory.principals()).map_err(anyhow::Error::new)?;
-    let is_ours = |held: &Credential| {
-        held.workspace == *workspace
+    let is_ours = |entry: &Credential| {
+        entry.workspace == *workspace
             && DEFAULT_ROLES
                 .iter()
-                .any(|role| role.as_str() == held.id.as_str())
+                .any(|role| role.as_str() == entry.id.as_str())
     };
-    document.principals.retain(|held| !is_ours(held));
+    document.principals.retain(|entry| !is_ours(entry));
     document
         .principals
         .extend(DEFAULT_ROLES.into_iter().filter_map(credential));

@@ -42,13 +42,14 @@ impl ReadinessCheck {
                 let Ok(address) = fs::read_to_string(address) else {
                     return false;
                 };
-                let answer = http.get(format!("http://{address}/readyz")).send().await;
-                answer.is_ok_and(|answer| answer.status().is_success())
+                let response = http.get(format!("http://{address}/readyz")).send().await;
+                response.is_ok_and(|response| response.status().is_success())
             }
             Self::Broker { run } => sends_greeting(run).await,
             Self::Clustered { run } => {
-                let leads = |log: String| LEADER_LOG_LINES.iter().any(|text| log.contains(text));
-                sends_greeting(run).await && log_since(log, log_from).is_ok_and(leads)
+                let has_leader =
+                    |log: String| LEADER_LOG_LINES.iter().any(|text| log.contains(text));
+                sends_greeting(run).await && log_since(log, log_from).is_ok_and(has_leader)
             }
             Self::Logged(text) => log_since(log, log_from).is_ok_and(|log| log.contains(text)),
         }
@@ -77,9 +78,9 @@ async fn sends_greeting(run: &Path) -> bool {
 
 /// Returns the address of a broker that is ready.
 pub fn broker_address(run: &Path) -> Result<String, Failure> {
-    let unnamed =
+    let not_found =
         || Failure::Unsuccessful(format!("no broker address found in `{}`", run.display()));
-    address(run).ok_or_else(unnamed)
+    address(run).ok_or_else(not_found)
 }
 
 /// Reads the address that the server writes once it is listening. The file name contains the server's process ID,

@@ -50,20 +50,20 @@ pub struct ServiceAddresses {
 
 /// Starts all services, waits until each is ready, and returns their addresses.
 pub async fn start(
-    wanted: &ServiceSettings<'_>,
+    settings: &ServiceSettings<'_>,
     children: &mut Children,
 ) -> Result<ServiceAddresses, Failure> {
     let mut waits = Vec::new();
     let http = api::client()?;
     let program = child::current_executable()?;
-    let is_wanted = |service: &Service| *service != Service::Notifier || wanted.notices.is_some();
+    let is_wanted = |service: &Service| *service != Service::Notifier || settings.notices.is_some();
     for service in Service::ALL.into_iter().filter(is_wanted) {
-        let file = address_file(wanted.directory, service);
-        children.start_other(child_spec(wanted, service, program.clone(), http.clone()));
+        let file = address_file(settings.directory, service);
+        children.start_other(child_spec(settings, service, program.clone(), http.clone()));
         waits.push((service, file));
     }
     let mut all = BTreeMap::new();
-    let mut behind = Upstreams {
+    let mut backends = Upstreams {
         intake: ANY_ADDRESS,
         projector: ANY_ADDRESS,
     };
@@ -81,14 +81,14 @@ pub async fn start(
             .with_context(|| format!("`{}` does not contain a valid address", file.display()))?;
         all.insert(service, address);
         match service {
-            Service::Intake => behind.intake = address,
-            Service::Projector => behind.projector = address,
+            Service::Intake => backends.intake = address,
+            Service::Projector => backends.projector = address,
             Service::Planner | Service::Verifier | Service::Executor | Service::Notifier => {}
         }
     }
-    write_targets(wanted.directory, &all)?;
+    write_targets(settings.directory, &all)?;
     Ok(ServiceAddresses {
-        upstreams: behind,
+        upstreams: backends,
         all,
     })
 }
@@ -107,17 +107,17 @@ fn write_targets(directory: &Directory, all: &BTreeMap<Service, SocketAddr>) -> 
 }
 
 fn child_spec(
-    wanted: &ServiceSettings<'_>,
+    settings: &ServiceSettings<'_>,
     service: Service,
     program: PathBuf,
     http: reqwest::Client,
 ) -> ChildSpec {
     let mut env: Vec<(&'static str, String)> = vec![
-        (names::NATS_URL, wanted.nats_url.to_owned()),
-        (names::STREAMS, wanted.streams.get().to_string()),
-        (names::DURABILITY, wanted.durability.as_str().to_owned()),
+        (names::NATS_URL, settings.nats_url.to_owned()),
+        (names::STREAMS, settings.streams.get().to_string()),
+        (names::DURABILITY, settings.durability.as_str().to_owned()),
     ];
-    if let Some(passwords) = wanted.passwords {
+    if let Some(passwords) = settings.passwords {
         env.push((names::NATS_USER, service.to_string()));
         env.push((
             names::NATS_PASSWORD_FILE,
@@ -128,7 +128,7 @@ fn child_spec(
         ca_file,
         cert_file,
         key_file,
-    } = wanted.nats_tls;
+    } = settings.nats_tls;
     for (name, file) in [
         (names::NATS_CA_FILE, ca_file),
         (names::NATS_CERT_FILE, cert_file),
@@ -136,10 +136,10 @@ fn child_spec(
     ] {
         env.extend(file.as_ref().map(|file| (name, file.display().to_string())));
     }
-    let directory = wanted.directory;
-    // The NATS API trusts the broker's authentication. `up` configures the users of its own broker, but only the
-    // operator of an external broker knows whether its users can be trusted.
-    let nats_api = if wanted.has_principal_users {
+    let directory = settings.directory;
+    // Enable the NATS API only on a broker whose users `up` configured. That API relies on the broker's
+    // authentication, and only the operator of an external broker knows whether its users can be trusted.
+    let nats_api = if settings.has_principal_users {
         "on"
     } else {
         "off"
@@ -162,15 +162,15 @@ fn child_spec(
             let key = directory.checkpoint_key().display().to_string();
             env.push((names::CHECKPOINT_KEY_FILE, key));
             env.push((names::CHECKPOINT_NAME, Checkpoints::default().name));
-            let password = wanted.passwords.map(|known| known.file(archive::USER));
+            let password = settings.passwords.map(|known| known.file(archive::USER));
             env.extend(
                 password.map(|file| (names::ARCHIVER_PASSWORD_FILE, file.display().to_string())),
             );
         }
         Service::Notifier => {
-            let file = wanted.notices.map(|file| file.display().to_string());
+            let file = settings.notices.map(|file| file.display().to_string());
             env.extend(file.map(|file| (names::NOTICES_FILE, file)));
-            env.push((names::CONSOLE_URL, wanted.console_url.to_owned()));
+            env.push((names::CONSOLE_URL, settings.console_url.to_owned()));
         }
         Service::Planner | Service::Verifier | Service::Executor => {}
     }
@@ -190,7 +190,7 @@ fn child_spec(
             let listen =
                 fs::read_to_string(&address_file).unwrap_or_else(|_| ANY_ADDRESS.to_string());
             command
-                // These settings belong to the gateway, which terminates TLS before forwarding requests.
+                // Do not pass the TLS settings to the service: the gateway terminates TLS and forwards plain HTTP.
                 .env_remove(names::TLS_CERT_FILE)
                 .env_remove(names::TLS_KEY_FILE)
                 .env_remove(names::TLS_CLIENT_CA_FILE)

@@ -56,7 +56,7 @@ impl<'a> LocalSetup<'a> {
         let settings = Settings::load_or_create(directory, args)?;
         check_destinations(settings.notices.as_deref())?;
         screen.note("data", &directory.root().display().to_string());
-        // The services inherit these settings.
+        // The services inherit the tracing settings from this process's environment, so report the settings here.
         let traces = edge::config::traces();
         for ignored in &traces.ignored {
             screen.note("traces", ignored);
@@ -66,7 +66,7 @@ impl<'a> LocalSetup<'a> {
             screen.note("traces", &text);
         }
         let listener = listener(directory, args.listen, screen).await?;
-        let people = identities::load_or_create(directory, &settings.workspace)?;
+        let local_identities = identities::load_or_create(directory, &settings.workspace)?;
         let principals = Document::read(&directory.principals()).map_err(anyhow::Error::new)?;
         Ok(Self {
             directory,
@@ -76,7 +76,7 @@ impl<'a> LocalSetup<'a> {
             nats_tls,
             tls: encryption,
             listener,
-            identities: people,
+            identities: local_identities,
             principals,
         })
     }
@@ -106,7 +106,7 @@ fn broker_tls_files(args: &Args) -> Result<NatsTls, Failure> {
 /// Listens on the requested address, or else on the previous one.
 async fn listener(
     directory: &Directory,
-    asked: Option<SocketAddr>,
+    requested: Option<SocketAddr>,
     screen: Screen,
 ) -> Result<TcpListener, Failure> {
     let unusable = |address, error| {
@@ -114,7 +114,7 @@ async fn listener(
             "cannot listen on {address}: {error}\nspecify another address with `--listen`"
         ))
     };
-    let (ip, usual) = match asked {
+    let (ip, usual) = match requested {
         Some(named) if named.port() != 0 => {
             let bound = TcpListener::bind(named).await;
             let bound = bound.map_err(|error| unusable(named.to_string(), error.to_string()))?;

@@ -1,9 +1,9 @@
 //! Keeps the broker's batch staging area in memory.
 //!
-//! A single server writes each atomic batch to a staging directory before committing it, which costs three fsyncs
-//! in addition to the log's. The copy is used only to finish a partially written batch after a crash. Such a batch
-//! was never acknowledged, and the log never relies on atomicity. The directory can therefore be a symbolic link to
-//! a memory file system.
+//! A standalone nats-server writes each atomic batch to a staging directory before committing it, which costs three
+//! fsyncs in addition to the log's. The staged copy is used only to finish a partially written batch after a crash.
+//! Such a batch was never acknowledged, and the log never relies on atomicity. The directory can therefore be a
+//! symbolic link to a memory file system.
 //!
 //! Without the link, or if that file system is missing or full, appends are slower but equally safe.
 
@@ -50,7 +50,7 @@ impl Staging {
         };
         let (mut starts, screen) = (broker.watch_restarts(), children.screen());
         children.start_task(|stop| async move {
-            // The broker removes the links whenever it starts.
+            // The broker removes the links whenever it starts, so recreate them after each restart.
             loop {
                 if let Err(error) = self.link(&memory.path) {
                     screen.note(
@@ -70,7 +70,8 @@ impl Staging {
     fn link(&self, memory: &Path) -> io::Result<()> {
         self.unlink();
         self.0.iter().try_for_each(|folder| {
-            // A service may have appended already and created the directory. It is empty between batches.
+            // The broker creates this directory on the first append, which may already have happened. The
+            // directory is empty between batches, so it can be replaced.
             let _ = fs::remove_dir(folder);
             symlink(memory, folder)
         })
@@ -85,8 +86,8 @@ impl Staging {
 
 /// A private directory on the memory file system.
 struct MemoryDirectory {
-    /// A path through the open handle. It avoids the directory's name, which another user could take if the
-    /// directory were cleaned up.
+    /// The path `/proc/<pid>/fd/<n>` of the open directory. Using the directory's name would be unsafe: if the
+    /// directory were deleted, another user could recreate it.
     path: PathBuf,
     _handle: File,
     _directory: TempDir,
