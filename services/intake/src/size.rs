@@ -19,9 +19,11 @@ pub(crate) fn large_reader(operation: OperationName) -> Option<Reader> {
     operation.entry().large_values.map(|_| Reader::LARGE_INPUT)
 }
 
-/// Applies the input size limit to step values, and the standard limits to everything else.
+/// Checks the request's size. Each step input or output may use up to `INPUT_BYTES_MAX`. The standard limits apply
+/// to the rest of the request.
 pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> Result<(), Problem> {
-    // Other fields are strings, which must not receive a tagged number.
+    // The parser represents a very long number as a tagged string. Reject one in any top-level field except
+    // `output`, where it would be mistaken for a string.
     let is_number = |value: &Value| value.as_str().and_then(decimal::digits).is_some();
     if let Some((name, _)) =
         (request.iter()).find(|(name, value)| *name != "output" && is_number(value))
@@ -64,18 +66,19 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
 
 #[derive(Default)]
 struct RequestSize {
-    /// True if step values may contain bindings, which count as structure.
+    /// True if step inputs may contain bindings, which count toward the standard limits.
     has_bindings: bool,
-    /// The size of the structure as compact JSON. Each number counts as one byte.
+    /// The size of the request as compact JSON, excluding step data. Each number counts as one byte.
     bytes: usize,
-    /// The number of values in the structure.
+    /// The number of JSON values in the request, excluding step data.
     values: usize,
-    /// The size of the largest step value.
+    /// The size in bytes of the largest step input or output.
     largest: usize,
 }
 
 impl RequestSize {
-    /// Measures a value. `path` leads from it to its step values, if it contains any.
+    /// Adds a value to the totals. `path` is the relative path to the step data inside the value, if it contains
+    /// any.
     fn value(&mut self, value: &Value, path: Option<&[&str]>) {
         if path.is_some_and(<[_]>::is_empty) {
             self.largest = self.largest.max(json_size(value));

@@ -47,17 +47,18 @@ pub(crate) async fn install(
         lowering_reason: input.lowering_reason,
         by: call.actor().clone(),
     };
-    let faulty = validate_manifest(&install.manifest).await?;
+    let manifest_error = validate_manifest(&install.manifest).await?;
     let done = call
         .commit::<Skill, _>(&aggregate, |history, now| {
             let (events, _) = skill::request_install(history.state(), &install, now)
                 .map_err(IntoProblem::problem)?;
-            // A skill installed before this check existed may be reinstalled, because its content is unchanged.
+            // Reject an invalid manifest only for a new version. A version that was installed before this check
+            // existed may be reinstalled, because its content is unchanged.
             let is_new = !history
                 .state()
                 .installed
                 .contains_key(install.version.as_str());
-            match &faulty {
+            match &manifest_error {
                 Some(problem) if is_new && !events.is_empty() => Err(problem.clone()),
                 Some(_) | None => Ok(events),
             }
@@ -90,8 +91,8 @@ async fn validate_manifest(manifest: &SkillManifest) -> Result<Option<Problem>, 
         return Ok(None);
     }
     let manifest = manifest.clone();
-    let faults = run_blocking(move || review::full_review(&manifest).errors).await?;
-    let findings = within_manifest(faults);
+    let errors = run_blocking(move || review::full_review(&manifest).errors).await?;
+    let findings = within_manifest(errors);
     let detail = invalid(findings.clone()).detail;
     Ok(Some(
         Problem::new(Code::ManifestInvalid, detail).with_findings(findings),
@@ -109,13 +110,15 @@ async fn add_manifest_paths(
 }
 
 fn within_manifest(findings: Vec<Finding>) -> Vec<Finding> {
-    let findings = findings.into_iter().map(|found| match found.path.as_str() {
-        "" => found,
-        path => Finding {
-            path: format!("/manifest{path}"),
-            ..found
-        },
-    });
+    let findings = findings
+        .into_iter()
+        .map(|finding_item| match finding_item.path.as_str() {
+            "" => finding_item,
+            path => Finding {
+                path: format!("/manifest{path}"),
+                ..finding_item
+            },
+        });
     findings.collect()
 }
 
@@ -202,8 +205,8 @@ pub(crate) async fn disable(
         .await?;
     let installed = done.history.state().installed.iter();
     let disabled_at = installed
-        .filter(|(installed, _)| version.is_none_or(|named| named.as_str() == *installed))
-        .filter_map(|(_, standing)| disabled_at(standing))
+        .filter(|(installed, _)| version.is_none_or(|requested| requested.as_str() == *installed))
+        .filter_map(|(_, installation)| disabled_at(installation))
         .max();
     Ok(DisableOutput {
         skill_key: input.skill_key,
@@ -219,8 +222,8 @@ pub(crate) async fn disable(
     })
 }
 
-fn disabled_at(standing: &CurrentInstallation) -> Option<Timestamp> {
-    standing
+fn disabled_at(installation: &CurrentInstallation) -> Option<Timestamp> {
+    installation
         .disabled
         .as_ref()
         .map(|disabled| disabled.disabled_at)

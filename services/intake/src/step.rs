@@ -31,11 +31,11 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         by: call.actor().clone(),
         result: parse_result(input)?,
     };
-    let done = commit_on_existing(call, execution_id, |known, now| {
+    let committed = commit_on_existing(call, execution_id, |known, now| {
         intake::report(known, &report, now)
     })
     .await?;
-    let reported_at = done.history.last(|event| {
+    let reported_at = committed.history.last(|event| {
         let Event::StepReported(reported) = event else {
             return None;
         };
@@ -44,26 +44,26 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
     Ok(ReportOutput {
         execution_id,
         step_id,
-        status: status(&done.history),
+        status: status(&committed.history),
         reported_at: reported_at.ok_or_else(missing_event_error)?,
-        position: Some(done.history.position()),
+        position: Some(committed.history.position()),
     })
 }
 
 /// Parses the reported result. A success must not contain failure fields, and vice versa.
 fn parse_result(input: ReportInput) -> Result<Result<Value, ReportedFailure>, Problem> {
     let mut findings: Vec<Finding> = Vec::new();
-    let mut odd = |is_there: bool, path: &str, why: &str| {
-        if is_there {
+    let mut reject_field = |is_present: bool, path: &str, why: &str| {
+        if is_present {
             findings.push(finding(path.to_owned(), UNKNOWN_MEMBER, why.to_owned()));
         }
     };
     let result = match input.outcome {
         ReportedOutcome::Completed => {
             let why = "not allowed for a completed step";
-            odd(input.error_code.is_some(), "/errorCode", why);
-            odd(input.error.is_some(), "/error", why);
-            odd(input.retryable.is_some(), "/retryable", why);
+            reject_field(input.error_code.is_some(), "/errorCode", why);
+            reject_field(input.error.is_some(), "/error", why);
+            reject_field(input.retryable.is_some(), "/retryable", why);
             let path = "/output".to_owned();
             if input.output.is_none() {
                 let why =
@@ -75,7 +75,7 @@ fn parse_result(input: ReportInput) -> Result<Result<Value, ReportedFailure>, Pr
         }
         ReportedOutcome::Failed => {
             let why = "not allowed for a failed step";
-            odd(input.output.is_some(), "/output", why);
+            reject_field(input.output.is_some(), "/output", why);
             Err(ReportedFailure {
                 code: input.error_code.map(|code| truncate(&code, CODE_CHARS_MAX)),
                 message: input.error.map(|error| truncate(&error, MESSAGE_CHARS_MAX)),

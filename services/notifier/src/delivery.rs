@@ -31,41 +31,41 @@ impl Outbox {
         &self,
         host: &Host,
         aggregate: &AggregateId,
-        letter: &QueuedMessage,
+        message: &QueuedMessage,
         received: Instant,
     ) -> Result<(), ProcessingError> {
-        let name = &letter.destination;
-        let all = self.destinations.current();
-        let Some(known) = all.get(name) else {
+        let name = &message.destination;
+        let destinations = self.destinations.current();
+        let Some(known) = destinations.get(name) else {
             return self
-                .handle_unknown_destination(host, aggregate, letter, received)
+                .handle_unknown_destination(host, aggregate, message, received)
                 .await;
         };
-        let place = match self.health.acquire(name) {
-            Ok(place) => place,
-            Err(wait) => return arm(host, aggregate, letter, wait).await,
+        let slot = match self.health.acquire(name) {
+            Ok(slot) => slot,
+            Err(wait) => return arm(host, aggregate, message, wait).await,
         };
         let history = history(host, aggregate).await?;
-        let event = event_at_version(&history, letter.version)?;
+        let event = event_at_version(&history, message.version)?;
         let catalogue = host.catalogue.catalogue_since(received).await?;
         let notices = catalogue.notices(aggregate.workspace());
         let now = host.now();
         let console = self.console.as_ref();
-        let notice = notice::compose(letter.trigger, event, &history, console, now);
-        let Some(notice) = notice.filter(|_| is_subscribed(notices, letter)) else {
+        let notice = notice::compose(message.trigger, event, &history, console, now);
+        let Some(notice) = notice.filter(|_| is_subscribed(notices, message)) else {
             self.count(host, name, NoticeOutcome::Outdated);
             return Ok(());
         };
         let notice = Notice {
-            id: notice::id(event, letter.trigger, name.as_str()),
+            id: notice::id(event, message.trigger, name.as_str()),
             ..notice
         };
-        let before = notices.and_then(|notices| notices.destinations.get(name));
-        let Err(error) = send(known, &notice, letter.pending, now).await else {
+        let previous = notices.and_then(|notices| notices.destinations.get(name));
+        let Err(error) = send(known, &notice, message.pending, now).await else {
             failpoint::reach("notifier.sent");
-            place.record_success();
+            slot.record_success();
             self.count(host, name, NoticeOutcome::Sent);
-            if before.is_some_and(|before| before.state != DestinationState::Ready) {
+            if previous.is_some_and(|previous| previous.state != DestinationState::Ready) {
                 store_status(
                     host,
                     event,
@@ -76,23 +76,24 @@ impl Outbox {
             return Ok(());
         };
         let (is_failing, retry) = if let SendError::Recipients { pending, .. } = error {
-            // The server works, so other messages are not delayed.
-            place.record_success();
+            // Only some recipients failed. The server works, so do not delay other messages.
+            slot.record_success();
             let retry = QueuedMessage {
                 pending,
-                ..letter.clone()
+                ..message.clone()
             };
             (true, pending.is_some().then_some(retry))
         } else {
-            (place.record_failure(), Some(letter.clone()))
+            (slot.record_failure(), Some(message.clone()))
         };
         let delay = error.retry_after().unwrap_or_default();
-        place.pause(delay);
-        drop(place);
+        slot.pause(delay);
+        drop(slot);
         self.count(host, name, NoticeOutcome::Failed);
         let reason = error.for_log();
         tracing::warn!(destination = %name, id = %notice.id, reason, "notification delivery failed");
-        if is_failing && before.is_none_or(|before| before.state != DestinationState::Failing) {
+        if is_failing && previous.is_none_or(|previous| previous.state != DestinationState::Failing)
+        {
             store_status(
                 host,
                 event,
@@ -101,8 +102,8 @@ impl Outbox {
             .await;
         }
         match retry {
-            Some(letter) => {
-                self.schedule_retry(host, event, &letter, &notice.title, delay)
+            Some(message) => {
+                self.schedule_retry(host, event, &message, &notice.title, delay)
                     .await
             }
             None => Ok(()),
@@ -114,18 +115,18 @@ impl Outbox {
         &self,
         host: &Host,
         aggregate: &AggregateId,
-        letter: &QueuedMessage,
+        message: &QueuedMessage,
         received: Instant,
     ) -> Result<(), ProcessingError> {
         let catalogue = host.catalogue.catalogue_since(received).await?;
         let notices = catalogue.notices(aggregate.workspace());
-        if !is_subscribed(notices, letter) {
-            self.count(host, &letter.destination, NoticeOutcome::Outdated);
+        if !is_subscribed(notices, message) {
+            self.count(host, &message.destination, NoticeOutcome::Outdated);
             return Ok(());
         }
         let history = history(host, aggregate).await?;
-        let event = event_at_version(&history, letter.version)?;
-        let name = &letter.destination;
+        let event = event_at_version(&history, message.version)?;
+        let name = &message.destination;
         let known = notices.and_then(|notices| notices.destinations.get(name));
         if known.is_none_or(|known| known.state != DestinationState::Unknown) {
             store_status(
@@ -136,8 +137,8 @@ impl Outbox {
             .await;
         }
         self.count(host, name, NoticeOutcome::Failed);
-        let title = letter.trigger.as_str();
-        self.schedule_retry(host, event, letter, title, Duration::ZERO)
+        let title = message.trigger.as_str();
+        self.schedule_retry(host, event, message, title, Duration::ZERO)
             .await
     }
 
@@ -146,44 +147,45 @@ impl Outbox {
         &self,
         host: &Host,
         event: &RecordedEvent,
-        letter: &QueuedMessage,
+        message: &QueuedMessage,
         title: &str,
         delay_min: Duration,
     ) -> Result<(), ProcessingError> {
-        let name = &letter.destination;
+        let name = &message.destination;
         let now = host.now();
-        // A reminder or an escalation may be due days after its event.
-        let still_waits =
+        // Keep retrying while the approval is open, because a reminder or an escalation may be due days after its
+        // event.
+        let is_approval_open =
             matches!(&event.event, Event::StepBlocked(blocked) if now < blocked.expires_at);
-        if now.since_ms(event.time()) > RETRY_PERIOD_MS && !still_waits {
+        if now.since_ms(event.time()) > RETRY_PERIOD_MS && !is_approval_open {
             tracing::error!(destination = %name, title, "dropping a notification: the retry period has elapsed");
             self.count(host, name, NoticeOutcome::Dropped);
             return Ok(());
         }
-        let again = QueuedMessage {
-            attempts: letter.attempts + 1,
-            ..letter.clone()
+        let retry = QueuedMessage {
+            attempts: message.attempts + 1,
+            ..message.clone()
         };
         arm(
             host,
             &event.subject.aggregate,
-            &again,
-            backoff_delay(again.attempts).max(delay_min),
+            &retry,
+            backoff_delay(retry.attempts).max(delay_min),
         )
         .await
     }
 }
 
 /// Returns false if the rules have changed and the destination is no longer subscribed.
-fn is_subscribed(notices: Option<&Notices>, letter: &QueuedMessage) -> bool {
-    notices.is_some_and(|notices| notices.is_subscribed(letter.trigger, &letter.destination))
+fn is_subscribed(notices: Option<&Notices>, message: &QueuedMessage) -> bool {
+    notices.is_some_and(|notices| notices.is_subscribed(message.trigger, &message.destination))
 }
 
 /// Stores the status of a destination. A failure is only logged, because it must not cause this message to be sent
 /// again. The next message updates the status.
-async fn store_status(host: &Host, event: &RecordedEvent, stands: Destination) {
+async fn store_status(host: &Host, event: &RecordedEvent, status: Destination) {
     let workspace = event.subject.aggregate.workspace();
-    let stored = report::store(host, workspace, None, Some(event.id()), &[stands]).await;
+    let stored = report::store(host, workspace, None, Some(event.id()), &[status]).await;
     if let Err(trouble) = stored {
         tracing::warn!(reason = %trouble, "failed to store the destination status");
     }

@@ -150,9 +150,14 @@ impl ValidatedDestination {
 }
 
 impl Endpoint {
-    fn new(mut url: Setting, mut tls: Tls, private: bool, folder: &Path) -> Result<Self, String> {
-        url.resolve_path(folder);
-        tls.resolve_paths(folder);
+    fn new(
+        mut url: Setting,
+        mut tls: Tls,
+        private: bool,
+        directory: &Path,
+    ) -> Result<Self, String> {
+        url.resolve_path(directory);
+        tls.resolve_paths(directory);
         let mut paths = tls.paths();
         if let Setting::File(secret) = &url {
             paths.push(secret.file.clone());
@@ -186,26 +191,26 @@ impl Endpoint {
 }
 
 fn read(path: &Path) -> Result<DestinationMap, InvalidFile> {
-    let shown = || path.display().to_string();
+    let display_path = || path.display().to_string();
     let file = file::read(path).map_err(|source| InvalidFile::Unreadable {
-        path: shown(),
+        path: display_path(),
         source,
     })?;
     let mut json = serde_json::Deserializer::from_str(&file.json);
     let document: Document =
         serde_path_to_error::deserialize(&mut json).map_err(|error| InvalidFile::Malformed {
-            path: shown(),
+            path: display_path(),
             at: error.path().to_string(),
             source: error.into_inner(),
         })?;
-    let folder = path.parent().unwrap_or(Path::new("."));
+    let directory = path.parent().unwrap_or(Path::new("."));
     let destinations = document.destinations.into_iter();
     destinations
         .map(
-            |(name, written)| match validate_destination(written, folder) {
-                Ok(known) => Ok((name, Arc::new(known))),
+            |(name, settings)| match validate_destination(settings, directory) {
+                Ok(destination) => Ok((name, Arc::new(destination))),
                 Err(reason) => Err(InvalidFile::InvalidDestination {
-                    path: shown(),
+                    path: display_path(),
                     name,
                     reason,
                 }),
@@ -215,7 +220,10 @@ fn read(path: &Path) -> Result<DestinationMap, InvalidFile> {
 }
 
 /// Validates a destination and checks that its secrets are readable.
-fn validate_destination(written: Written, folder: &Path) -> Result<ValidatedDestination, String> {
+fn validate_destination(
+    written: Written,
+    directory: &Path,
+) -> Result<ValidatedDestination, String> {
     match written {
         Written::Webhook {
             url,
@@ -223,8 +231,8 @@ fn validate_destination(written: Written, folder: &Path) -> Result<ValidatedDest
             tls,
             private,
         } => {
-            let endpoint = Endpoint::new(Setting::Text(url), tls, private, folder)?;
-            let secret_file = folder.join(secret_file);
+            let endpoint = Endpoint::new(Setting::Text(url), tls, private, directory)?;
+            let secret_file = directory.join(secret_file);
             let text = secret::read(&secret_file).map_err(|error| error.to_string())?;
             webhook::keys(&text).map_err(|error| error.to_string())?;
             Ok(ValidatedDestination::Webhook(Webhook {
@@ -241,10 +249,10 @@ fn validate_destination(written: Written, folder: &Path) -> Result<ValidatedDest
                 file: url_file,
                 prefix: String::new(),
             });
-            Endpoint::new(url, tls, private, folder).map(ValidatedDestination::Slack)
+            Endpoint::new(url, tls, private, directory).map(ValidatedDestination::Slack)
         }
         Written::Mail(settings) => Ok(ValidatedDestination::Mail(Box::new(Mail::new(
-            settings, folder,
+            settings, directory,
         )?))),
     }
 }

@@ -1,8 +1,8 @@
 //! Per-process health tracking for destinations.
 //!
 //! When a destination fails, all of its messages back off exponentially, so thousands of queued messages cost
-//! little during an outage. A concurrency limit keeps an unresponsive destination from occupying more than a few
-//! slots.
+//! little during an outage. A concurrency limit keeps an unresponsive destination from tying up more than a few of
+//! the notifier's concurrent deliveries.
 
 use std::{
     collections::HashMap,
@@ -16,7 +16,7 @@ use tokio::time::Instant;
 /// The maximum number of concurrent deliveries to one destination.
 const CONCURRENCY_MAX: u32 = 4;
 
-/// The retry delay for a message that found no free slot.
+/// The retry delay for a message whose destination is at `CONCURRENCY_MAX`.
 const NO_SLOT_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
@@ -33,7 +33,8 @@ struct State {
     sending: u32,
     failures: u32,
     backoff_until: Option<Instant>,
-    /// The end of the delay that the destination requested. A concurrent success does not shorten it.
+    /// The end of the delay that the destination requested with `Retry-After`. A concurrent success does not
+    /// shorten it.
     paused_until: Option<Instant>,
 }
 
@@ -48,12 +49,12 @@ impl Health {
     pub fn acquire(&self, name: &DestinationName) -> Result<DeliverySlot<'_>, Duration> {
         let mut states = self.states();
         let state = states.entry(name.clone()).or_default();
-        let rest = state
+        let remaining = state
             .backoff_until
             .max(state.paused_until)
             .map(|until| until.duration_since(Instant::now()));
-        if let Some(rest) = rest.filter(|rest| !rest.is_zero()) {
-            return Err(rest);
+        if let Some(remaining) = remaining.filter(|remaining| !remaining.is_zero()) {
+            return Err(remaining);
         }
         if state.sending >= CONCURRENCY_MAX {
             return Err(NO_SLOT_RETRY_AFTER);

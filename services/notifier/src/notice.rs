@@ -42,14 +42,14 @@ pub struct InvalidConsole(String);
 
 impl Console {
     pub fn parse(url: &str) -> Result<Self, InvalidConsole> {
-        let refused = || InvalidConsole(url.to_owned());
-        let parsed = Url::parse(url).map_err(|_| refused())?;
+        let invalid = || InvalidConsole(url.to_owned());
+        let parsed = Url::parse(url).map_err(|_| invalid())?;
         let is_plain = matches!(parsed.scheme(), "http" | "https")
             && parsed.query().is_none()
             && parsed.fragment().is_none()
             && parsed.password().is_none();
         let url = url.trim_end_matches('/').to_owned();
-        is_plain.then_some(Self(url)).ok_or_else(refused)
+        is_plain.then_some(Self(url)).ok_or_else(invalid)
     }
 }
 
@@ -67,7 +67,7 @@ pub struct Notice {
     pub workspace: WorkspaceId,
     /// A one-line, human-readable summary.
     pub title: String,
-    /// The reason.
+    /// The reason for the approval request, failure or incident.
     pub why: String,
     /// The console page on which to view the details and take action.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,7 +94,7 @@ pub struct Notice {
     pub amount_text: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk_tier: Option<RiskTier>,
-    /// The principals who influenced the inputs, and the paths of the values that they changed.
+    /// The principals who changed the step's inputs, and the paths of the changed values.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<InputChange>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -107,14 +107,14 @@ pub struct Notice {
 }
 
 impl Notice {
-    fn new(workspace: &WorkspaceId, at: Timestamp, title: String, why: &str) -> Self {
+    fn new(workspace: &WorkspaceId, at: Timestamp, title: String, reason: &str) -> Self {
         Self {
             id: Uuid::nil(),
             happening: None,
             at,
             workspace: workspace.clone(),
             title,
-            why: truncate(&redact_quoted(why)),
+            why: truncate(&redact_quoted(reason)),
             url: None,
             requested_by: None,
             expires_at: None,
@@ -141,11 +141,11 @@ impl Notice {
         console: Option<&Console>,
     ) -> Self {
         let title = format!("Test notification for workspace `{workspace}`");
-        let why = "a user requested this test; no action is required";
+        let reason = "a user requested this test; no action is required";
         Self {
             id: event.uuid(),
             url: console.map(|console| format!("{}/", console.0)),
-            ..Self::new(workspace, at, title, why)
+            ..Self::new(workspace, at, title, reason)
         }
     }
 
@@ -188,7 +188,7 @@ impl Notice {
     reason = "only these events produce notifications"
 )]
 pub fn compose(
-    happening: Happening,
+    trigger: Happening,
     event: &RecordedEvent,
     history: &[RecordedEvent],
     console: Option<&Console>,
@@ -199,68 +199,71 @@ pub fn compose(
         let events = history.iter();
         events.fold(Execution::NeverReceived, Execution::evolve)
     };
-    let told = match &event.event {
+    let result = match &event.event {
         Event::StepBlocked(blocked) => {
-            pending_approval(happening, workspace, blocked, state().valid_state()?, now)?
+            pending_approval(trigger, workspace, blocked, state().valid_state()?, now)?
         }
         Event::ExecutionFailed(failed) => failure(workspace, failed, state().valid_state()),
         Event::PlanRejected(rejected) => rejected_run(workspace, rejected, state().valid_state()?)?,
         Event::IncidentRaised(raised) => incident(workspace, raised),
         _ => return None,
     };
-    let page = match (&told.execution_id, event.event.name()) {
-        (Some(id), EventName::StepBlocked) if let Some(step) = &told.step_id => {
+    let page = match (&result.execution_id, event.event.name()) {
+        (Some(id), EventName::StepBlocked) if let Some(step) = &result.step_id => {
             format!("/executions/{id}?step={step}")
         }
         (Some(id), name) if name != EventName::IncidentRaised => format!("/executions/{id}"),
         (_, _) => "/incidents".to_owned(),
     };
     Some(Notice {
-        happening: Some(happening),
+        happening: Some(trigger),
         url: console.map(|console| format!("{}{page}", console.0)),
-        ..told
+        ..result
     })
 }
 
 fn pending_approval(
-    happening: Happening,
+    trigger: Happening,
     workspace: &WorkspaceId,
     blocked: &StepBlocked,
-    known: &ExecutionState,
+    state: &ExecutionState,
     now: Timestamp,
 ) -> Option<Notice> {
-    let open = open_approvals(known);
+    let open = open_approvals(state);
     let block = open.get(&blocked.step_id)?;
     if block.opened.block_id != blocked.block_id || now >= blocked.expires_at {
         return None;
     }
-    let review = Review::of(known, block)?;
+    let review = Review::of(state, block)?;
     let (skill, action) = (&review.step.uses.key, &review.step.action);
     let amount_text = review.amount.map(format_money);
     let of_amount = amount_text.as_ref().map(|it| format!(" of {it}"));
-    let what = format!(
+    let description = format!(
         "`{}/{action}`{}",
         sanitize_text(skill.as_str()),
         of_amount.unwrap_or_default()
     );
     let quorum = u64::from(blocked.approval.quorum);
     let missing = quorum.saturating_sub(block.votes.len() as u64);
-    let title = match happening {
+    let title = match trigger {
         Happening::ApprovalExpires => {
             format!(
-                "Expiring soon: {what} still needs {}",
+                "Expiring soon: {description} still needs {}",
                 count(missing, "vote")
             )
         }
         Happening::ApprovalEscalated => {
-            format!("Escalated: {what} still needs {}", count(missing, "vote"))
+            format!(
+                "Escalated: {description} still needs {}",
+                count(missing, "vote")
+            )
         }
         Happening::ApprovalWaits | Happening::ExecutionFailed | Happening::IncidentRaised => {
-            format!("{what} needs {}", count(missing, "vote"))
+            format!("{description} needs {}", count(missing, "vote"))
         }
     };
     Some(Notice {
-        requested_by: Some(known.intent.actor.id.clone()),
+        requested_by: Some(state.intent.actor.id.clone()),
         expires_at: Some(blocked.expires_at),
         execution_id: Some(blocked.execution_id),
         step_id: Some(blocked.step_id.clone()),
@@ -280,24 +283,25 @@ fn pending_approval(
 fn failure(
     workspace: &WorkspaceId,
     failed: &ExecutionFailed,
-    known: Option<&ExecutionState>,
+    state: Option<&ExecutionState>,
 ) -> Notice {
     let code = failed.error_code.as_str();
     let title = match &failed.step_id {
         Some(step) => format!("Execution failed at step `{step}`: {code}"),
         None => format!("Execution failed: {code}"),
     };
-    // Unlike the event, the record's message starts with unknown outcomes and uncompensated effects.
-    let last = known.filter(|known| known.run_id() == failed.run_id);
-    let recorded = last.and_then(|known| record(known).failure?.message);
-    let why = recorded.as_deref().or(failed.error_message.as_deref());
-    let why = why.unwrap_or(code);
+    // Prefer the message from the execution record. Unlike the event's message, it first lists unknown outcomes
+    // and uncompensated effects.
+    let last = state.filter(|state| state.run_id() == failed.run_id);
+    let recorded = last.and_then(|state| record(state).failure?.message);
+    let reason = recorded.as_deref().or(failed.error_message.as_deref());
+    let reason = reason.unwrap_or(code);
     Notice {
-        requested_by: known.map(|known| known.intent.actor.id.clone()),
+        requested_by: state.map(|state| state.intent.actor.id.clone()),
         execution_id: Some(failed.execution_id),
         step_id: failed.step_id.clone(),
         code: Some(code.to_owned()),
-        ..Notice::new(workspace, failed.failed_at, title, why)
+        ..Notice::new(workspace, failed.failed_at, title, reason)
     }
 }
 
@@ -306,20 +310,20 @@ fn failure(
 fn rejected_run(
     workspace: &WorkspaceId,
     rejected: &PlanRejected,
-    known: &ExecutionState,
+    state: &ExecutionState,
 ) -> Option<Notice> {
-    let schedule = &known.intent.schedule.as_ref()?.id;
+    let schedule = &state.intent.schedule.as_ref()?.id;
     let title = format!("A run of schedule `{schedule}` was rejected");
-    let why = record(known).failure.and_then(|it| it.message);
+    let reason = record(state).failure.and_then(|it| it.message);
     Some(Notice {
-        requested_by: Some(known.intent.actor.id.clone()),
-        execution_id: Some(known.id),
+        requested_by: Some(state.intent.actor.id.clone()),
+        execution_id: Some(state.id),
         code: Some(Code::PlanRejected.as_str().to_owned()),
         ..Notice::new(
             workspace,
             rejected.rejected_at,
             title,
-            why.as_deref().unwrap_or("its plan was rejected"),
+            reason.as_deref().unwrap_or("its plan was rejected"),
         )
     })
 }
@@ -345,19 +349,19 @@ fn without_values(mut change: InputChange) -> InputChange {
 }
 
 /// Returns the ID shared by all messages about an event to a destination.
-pub fn id(event: &RecordedEvent, happening: Happening, destination: &str) -> Uuid {
+pub fn id(event: &RecordedEvent, trigger: Happening, destination: &str) -> Uuid {
     /// A randomly chosen namespace for these IDs.
     const NAMESPACE: Uuid = Uuid::from_u128(0x5b7e_2c90_41d3_4f6a_9c18_e2a0_7d4b_6f35);
-    let name = format!("{}\n{}\n{destination}", event.subject, happening.as_str());
+    let name = format!("{}\n{}\n{destination}", event.subject, trigger.as_str());
     uuid_v5(&NAMESPACE, name.as_bytes())
 }
 
 fn truncate(text: &str) -> String {
-    let mut told: String = text.chars().take(REASON_CHARS_MAX).collect();
-    if told.len() < text.len() {
-        told.push('…');
+    let mut result: String = text.chars().take(REASON_CHARS_MAX).collect();
+    if result.len() < text.len() {
+        result.push('…');
     }
-    sanitize_text(&told)
+    sanitize_text(&result)
 }
 
 /// Formats a timestamp for display, such as `2026-03-01 14:05 UTC`.

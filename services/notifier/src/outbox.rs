@@ -1,4 +1,5 @@
-//! Queues the messages for an event, each as a separate timer, and responds to requests.
+//! Queues the notifications for an event, each as a separate timer, and responds to `notice.set` and `notice.test`
+//! requests.
 
 use std::time::Duration;
 
@@ -36,7 +37,8 @@ use crate::{
 /// The time after which the caller has stopped waiting for a response.
 const RESPONSE_TIMEOUT_MS: u64 = 60 * 1000;
 
-/// The first rules version whose rejected runs are reported. Otherwise an upgrade would report all earlier ones.
+/// The first rules version for which a rejected scheduled run triggers a notification. Without this cutoff, an
+/// upgrade would send one for every earlier rejection.
 const REJECTION_NOTICES_SINCE_RULES: u32 = 3;
 
 pub struct Outbox {
@@ -56,8 +58,10 @@ impl MessageHandler for Outbox {
         if let Some(event) = &wake.event {
             return self.handle_event(host, event, received).await;
         }
-        if let Some(letter) = wake.timer.as_deref().and_then(QueuedMessage::parse) {
-            return self.deliver(host, &wake.aggregate, &letter, received).await;
+        if let Some(message) = wake.timer.as_deref().and_then(QueuedMessage::parse) {
+            return self
+                .deliver(host, &wake.aggregate, &message, received)
+                .await;
         }
         // Any other timer is a retry of an event that could not be handled when it arrived.
         let history = history(host, &wake.aggregate).await?;
@@ -77,14 +81,14 @@ impl Outbox {
 
     /// Counts a delivery outcome. Names missing from the destinations file are caller-supplied, so they share one
     /// metric series.
-    pub(super) fn count(&self, host: &Host, name: &DestinationName, fate: NoticeOutcome) {
+    pub(super) fn count(&self, host: &Host, name: &DestinationName, outcome: NoticeOutcome) {
         let all = self.destinations.current();
         let name = if all.contains_key(name) {
             name.as_str()
         } else {
             "(unknown)"
         };
-        host.metrics.notices.record(name, fate);
+        host.metrics.notices.record(name, outcome);
     }
 
     /// Sets a timer for each destination that is subscribed to an event, or responds to a request.
@@ -107,24 +111,25 @@ impl Outbox {
             Event::StepBlocked(blocked) => {
                 let now = host.now();
                 for destination in notices.subscribers(Happening::ApprovalWaits, event.time()) {
-                    let happening = Happening::ApprovalWaits;
-                    arm_first(host, event, happening, destination, Duration::ZERO).await?;
+                    let trigger = Happening::ApprovalWaits;
+                    arm_first(host, event, trigger, destination, Duration::ZERO).await?;
                 }
                 for destination in notices.subscribers(Happening::ApprovalExpires, event.time()) {
                     let at =
                         notices.reminder_at(destination, blocked.blocked_at, blocked.expires_at);
-                    // Skip the reminder if downtime delayed the first notification until now.
+                    // Skip a reminder that is already due, for example after downtime, if the destination is also
+                    // getting the first notification now.
                     if at > now || !notices.is_subscribed(Happening::ApprovalWaits, destination) {
-                        let happening = Happening::ApprovalExpires;
+                        let trigger = Happening::ApprovalExpires;
                         let wait = Duration::from_millis(at.since_ms(now));
-                        arm_first(host, event, happening, destination, wait).await?;
+                        arm_first(host, event, trigger, destination, wait).await?;
                     }
                 }
                 if let Some(at) = blocked.approval.escalates_at(blocked.blocked_at) {
-                    let happening = Happening::ApprovalEscalated;
+                    let trigger = Happening::ApprovalEscalated;
                     let wait = Duration::from_millis(at.since_ms(now));
-                    for destination in notices.subscribers(happening, event.time()) {
-                        arm_first(host, event, happening, destination, wait).await?;
+                    for destination in notices.subscribers(trigger, event.time()) {
+                        arm_first(host, event, trigger, destination, wait).await?;
                     }
                 }
             }
@@ -134,11 +139,12 @@ impl Outbox {
             Event::PlanRejected(rejected)
                 if rejected.is_final && rejected.rules >= REJECTION_NOTICES_SINCE_RULES =>
             {
-                let is_wanted = notices
+                let has_subscribers = notices
                     .subscribers(Happening::ExecutionFailed, event.time())
                     .next()
                     .is_some();
-                if is_wanted && is_scheduled(&history(host, &event.subject.aggregate).await?) {
+                if has_subscribers && is_scheduled(&history(host, &event.subject.aggregate).await?)
+                {
                     queue_notifications(host, event, Happening::ExecutionFailed, notices).await?;
                 }
             }
@@ -168,20 +174,22 @@ impl Outbox {
         }
         let workspace = event.subject.aggregate.workspace();
         let all = self.destinations.current();
-        let stand = notices.referenced_destinations().into_iter().map(|name| {
-            let known = all.get(name).map(AsRef::as_ref);
-            let before = notices.destinations.get(name);
-            match before {
+        let statuses = notices.referenced_destinations().into_iter().map(|name| {
+            let configured = all.get(name).map(AsRef::as_ref);
+            let previous = notices.destinations.get(name);
+            match previous {
                 // A destination remains failing until a delivery succeeds.
-                Some(before) if before.state == DestinationState::Failing && known.is_some() => {
-                    before.clone()
+                Some(previous)
+                    if previous.state == DestinationState::Failing && configured.is_some() =>
+                {
+                    previous.clone()
                 }
-                Some(_) | None => destination_status(name, known, None, now),
+                Some(_) | None => destination_status(name, configured, None, now),
             }
         });
-        let stand: Vec<_> = stand.collect();
+        let statuses: Vec<_> = statuses.collect();
         let (version, cause) = (Some(event.version()), Some(event.id()));
-        report::store(host, workspace, version, cause, &stand).await
+        report::store(host, workspace, version, cause, &statuses).await
     }
 
     async fn respond_to_test(
@@ -196,11 +204,11 @@ impl Outbox {
         }
         let workspace = event.subject.aggregate.workspace();
         let all = self.destinations.current();
-        let known = all.get(&test.destination).map(AsRef::as_ref);
-        let failed = match known {
-            Some(known) => {
+        let configured = all.get(&test.destination).map(AsRef::as_ref);
+        let failed = match configured {
+            Some(configured) => {
                 let notice = Notice::test(workspace, event.id(), now, self.console.as_ref());
-                let sent = send(known, &notice, None, now).await;
+                let sent = send(configured, &notice, None, now).await;
                 if let Err(error) = &sent {
                     let reason = error.for_log();
                     tracing::warn!(destination = %test.destination, reason, "test notification failed");
@@ -210,9 +218,9 @@ impl Outbox {
             }
             None => None,
         };
-        let stands = destination_status(&test.destination, known, failed.as_ref(), now);
+        let status = destination_status(&test.destination, configured, failed.as_ref(), now);
         let (version, cause) = (Some(event.version()), Some(event.id()));
-        report::store(host, workspace, version, cause, &[stands]).await
+        report::store(host, workspace, version, cause, &[status]).await
     }
 }
 
@@ -232,11 +240,11 @@ fn delivery_outcome(sent: &Result<(), SendError>) -> NoticeOutcome {
 /// Returns the status of a destination, based on the destinations file and the delivery result, if any.
 pub fn destination_status(
     name: &DestinationName,
-    known: Option<&ValidatedDestination>,
+    configured: Option<&ValidatedDestination>,
     failed: Option<&SendError>,
     now: Timestamp,
 ) -> Destination {
-    let (state, error) = match (known, failed) {
+    let (state, error) = match (configured, failed) {
         (None, _) => {
             let error =
                 "no destination with this name is configured in the operator's destinations file";
@@ -247,7 +255,7 @@ pub fn destination_status(
     };
     Destination {
         name: name.clone(),
-        kind: known.map(ValidatedDestination::kind),
+        kind: configured.map(ValidatedDestination::kind),
         state,
         error,
         since: now,
@@ -258,11 +266,11 @@ pub fn destination_status(
 async fn queue_notifications(
     host: &Host,
     event: &RecordedEvent,
-    happening: Happening,
+    trigger: Happening,
     notices: &Notices,
 ) -> Result<(), ProcessingError> {
-    for destination in notices.subscribers(happening, event.time()) {
-        arm_first(host, event, happening, destination, Duration::ZERO).await?;
+    for destination in notices.subscribers(trigger, event.time()) {
+        arm_first(host, event, trigger, destination, Duration::ZERO).await?;
     }
     Ok(())
 }
@@ -274,29 +282,29 @@ async fn arm_first(
     destination: &DestinationName,
     wait: Duration,
 ) -> Result<(), ProcessingError> {
-    let letter = QueuedMessage {
+    let message = QueuedMessage {
         trigger: happening,
         destination: destination.clone(),
         version: event.version(),
         attempts: 0,
         pending: None,
     };
-    arm(host, &event.subject.aggregate, &letter, wait).await
+    arm(host, &event.subject.aggregate, &message, wait).await
 }
 
 /// Schedules a message for delivery after `wait`.
 pub async fn arm(
     host: &Host,
     aggregate: &AggregateId,
-    letter: &QueuedMessage,
+    message: &QueuedMessage,
     wait: Duration,
 ) -> Result<(), ProcessingError> {
     let after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
     let timer = Timer {
         service: Service::Notifier,
         aggregate: aggregate.clone(),
-        key: letter.key(),
-        version: letter.version,
+        key: message.key(),
+        version: message.version,
         due: host.now().plus_ms(after_ms),
         after_ms,
         wake: None,

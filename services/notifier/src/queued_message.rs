@@ -35,13 +35,13 @@ impl QueuedMessage {
     /// Parses a key produced by [`Self::key`]. Returns `None` for other kinds of timers.
     pub fn parse(key: &str) -> Option<Self> {
         let mut parts = key.split(':');
-        let letter = Self {
+        let message = Self {
             trigger: Happening::parse(parts.next()?)?,
             destination: parts.next()?.parse().ok()?,
             version: parts.next()?.parse().ok()?,
             attempts: parts.next()?.parse().ok()?,
             pending: parts.next().map(str::parse).transpose().ok()?,
         };
-        parts.next().is_none().then_some(letter)
+        parts.next().is_none().then_some(message)
     }
 }

@@ -16,22 +16,23 @@ use host::{
 };
 use telemetry::trace::event_span::Parent;
 
-/// Stores a status report. `answers` is the version of the request that it responds to, if any.
+/// Stores a destination status report. If the report responds to a `notice.set` or `notice.test` request, the
+/// version argument identifies that request's event.
 pub async fn store(
     host: &Host,
     workspace: &WorkspaceId,
-    answers: Option<u64>,
+    request_version: Option<u64>,
     cause: Option<EventId>,
     destinations: &[Destination],
 ) -> Result<(), ProcessingError> {
     let aggregate = AggregateId::notices(workspace.clone());
-    let mut known = Tracked::<Notices>::unloaded(host);
+    let mut tracked = Tracked::<Notices>::unloaded(host);
     loop {
-        known
-            .refresh(host, &aggregate, answers.unwrap_or(0))
+        tracked
+            .refresh(host, &aggregate, request_version.unwrap_or(0))
             .await?;
-        let now = known.decision_timestamp(host.now(), None);
-        let event = notices::report(&known.state, answers, destinations.to_vec(), now);
+        let now = tracked.decision_timestamp(host.now(), None);
+        let event = notices::report(&tracked.state, request_version, destinations.to_vec(), now);
         let Some(event): Option<Event> = event else {
             return Ok(());
         };
@@ -45,7 +46,7 @@ pub async fn store(
             parent: Parent::Trace,
             now,
         };
-        match known.append(&writer, event).await {
+        match tracked.append(&writer, event).await {
             Ok(_) => return Ok(()),
             Err(WriteError::Conflict { .. }) => {}
             Err(error) => return Err(error.into()),

@@ -44,7 +44,7 @@ pub enum SendError {
     Redirected(StatusCode),
     #[error("the mail server rejected the message: see the notifier's log for the response")]
     Mail(#[source] Source),
-    /// The other recipients have received the message.
+    /// The mail server did not accept some recipients. The others have received the message.
     #[error(
         "the mail server did not accept {failed} of {total} recipients: see the notifier's log for the list"
     )]
@@ -101,13 +101,13 @@ impl SendError {
 /// Sends a message and returns once the destination has accepted it. `pending` limits an email to some of its
 /// recipients.
 pub async fn send(
-    known: &ValidatedDestination,
+    destination: &ValidatedDestination,
     notice: &Notice,
     pending: Option<PendingRecipients>,
     now: Timestamp,
 ) -> Result<(), SendError> {
     let sending = async {
-        match known {
+        match destination {
             ValidatedDestination::Webhook(target) => webhook::send(target, notice, now).await,
             ValidatedDestination::Slack(endpoint) => slack::send(endpoint, notice).await,
             ValidatedDestination::Mail(target) => {

@@ -1,7 +1,7 @@
-//! The planner, which compiles an intent or an offered draft into a plan.
+//! The planner, which compiles an intent or a submitted draft into a plan.
 //!
-//! Decisions are made in `domain::execution::planning`. This crate determines which messages wake the planner and
-//! which timers it sets.
+//! Decisions are made in `domain::execution::planning`. This crate determines which messages the planner consumes
+//! and which timers it sets.
 
 use std::sync::Arc;
 
@@ -54,8 +54,8 @@ impl MessageHandler for Planner {
     }
 }
 
-/// Returns the timers for the planner's own waits and for the intent's deadline, which the planner is the first
-/// service to see.
+/// Returns the planner's own timers and the executor's timer for the intent's deadline. The planner sets that one
+/// because it is the first service to see the intent.
 fn timers(wake: &Wake, state: &Execution) -> Vec<Timer> {
     let timer = |service, wait: waits::Wait| Timer {
         service,

@@ -45,7 +45,8 @@ pub async fn send(
         transmit(&mut connection, target, &message.formatted(), pending).await
     };
     let result = result.await;
-    // A server that is slow to close must not turn a delivery into a timeout.
+    // Close the connection in the background, so that a slow server cannot turn a successful delivery into a
+    // timeout.
     tokio::spawn(tokio::time::timeout(super::DELIVERY_TIMEOUT, async move {
         connection.abort().await;
     }));
@@ -139,7 +140,7 @@ async fn transmit(
     let list = fingerprint(target);
     let pending = pending.filter(|pending| pending.fingerprint == list);
     let mut parameters = Vec::new();
-    // The message is ASCII unless an address is not.
+    // The message contains non-ASCII bytes only if an address does, which requires `SMTPUTF8`.
     if !message.is_ascii()
         && connection
             .server_info()
@@ -200,8 +201,8 @@ fn fingerprint(target: &Mail) -> u64 {
 
 fn compose(target: &Mail, notice: &Notice) -> Result<Message, Box<dyn Error + Send + Sync>> {
     let mut lines = vec![notice.title.clone(), String::new()];
-    let facts = notice.lines().into_iter();
-    lines.extend(facts.map(|(name, text)| format!("{name}: {text}")));
+    let details = notice.lines().into_iter();
+    lines.extend(details.map(|(name, text)| format!("{name}: {text}")));
     if let Some(url) = &notice.url {
         lines.extend([String::new(), url.clone()]);
     }

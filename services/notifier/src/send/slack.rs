@@ -18,8 +18,8 @@ pub async fn send(endpoint: &Endpoint, notice: &Notice) -> Result<(), SendError>
 
 fn text(notice: &Notice) -> String {
     let mut lines = vec![format!("*{}*", neutralize_markup(&notice.title))];
-    let facts = notice.lines().into_iter();
-    lines.extend(facts.map(|(name, text)| format!("{name}: {}", neutralize_markup(&text))));
+    let details = notice.lines().into_iter();
+    lines.extend(details.map(|(name, text)| format!("{name}: {}", neutralize_markup(&text))));
     if let Some(url) = &notice.url {
         lines.push(format!("<{}|Open in the console>", escape(url)));
     }

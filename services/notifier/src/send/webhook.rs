@@ -17,10 +17,10 @@ const PREFIX: &str = "whsec_";
 pub struct InvalidSecret;
 
 pub async fn send(target: &Webhook, notice: &Notice, now: Timestamp) -> Result<(), SendError> {
-    let faulty = |error: InvalidSecret| SendError::Settings(error.into());
+    let settings_error = |error: InvalidSecret| SendError::Settings(error.into());
     let secrets = outbound::secret::read(&target.secret_file);
     let secrets = secrets.map_err(|error| SendError::Settings(error.into()))?;
-    let keys = keys(&secrets).map_err(faulty)?;
+    let keys = keys(&secrets).map_err(settings_error)?;
     let id = notice.id.to_string();
     let seconds = now.as_millis() / 1000;
     let body = json!({ "type": notice.kind(), "timestamp": notice.at, "data": notice }).to_string();
