@@ -68,7 +68,8 @@ pub struct Document {
 }
 
 impl Document {
-    /// Parses the file content without expanding roles. `from` identifies the source in errors.
+    /// Parses the content of a principals file without expanding roles. `from` is the file name used in error
+    /// messages.
     pub fn parse(text: &str, from: &str) -> Result<Self, PrincipalsError> {
         if text.trim().is_empty() {
             return Ok(Self::default());
@@ -78,20 +79,23 @@ impl Document {
                 path: from.to_owned(),
                 source,
             })?;
-        let faults = find_inconsistencies(&document.principals);
-        if faults.is_empty() {
+        let conflicts = find_inconsistencies(&document.principals);
+        if conflicts.is_empty() {
             Ok(document)
         } else {
             Err(PrincipalsError::Inconsistent {
                 path: from.to_owned(),
-                faults,
+                faults: conflicts,
             })
         }
     }
 
     /// Returns the workspaces of all principals in the file.
     pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
-        let workspaces = self.principals.iter().map(|held| &held.workspace);
+        let workspaces = self
+            .principals
+            .iter()
+            .map(|credential| &credential.workspace);
         workspaces.cloned().collect()
     }
 
@@ -184,7 +188,7 @@ impl Unauthenticated {
 }
 
 impl Unauthenticated {
-    /// Returns the retry delay if the token temporarily could not be verified.
+    /// Returns the retry delay if the token could not be verified because the provider's keys are unavailable.
     pub fn retry_after(self) -> Option<Duration> {
         match self {
             Self::Invalid(InvalidToken::KeysUnavailable { again_seconds }) => {
@@ -233,7 +237,7 @@ pub struct Principals {
     path: Option<PathBuf>,
     watched: Watched<Vec<Credential>>,
     providers: Option<Providers>,
-    /// The keys for the sessions of users authenticated by a provider.
+    /// The keys that encrypt the session cookies of users authenticated by a provider.
     seal: Option<Seal>,
 }
 
@@ -305,12 +309,12 @@ impl Principals {
         }
         let token = &*request_token(headers)?;
         let credentials = self.current();
-        // A longer string cannot be a token from the file, so skip hashing it.
+        // Hash the token only if it is short enough to be in the principals file.
         let hash = (token.len() <= identity::TOKEN_BYTES_MAX).then(|| token_hash(token));
         let Some(found) = hash.and_then(|hash| find(&credentials, &hash)) else {
             return self.authenticate_signed(token, now).await;
         };
-        if found.not_after.is_some_and(|end| now >= end) {
+        if found.not_after.is_some_and(|expires_at| now >= expires_at) {
             return Err(Unauthenticated::Expired);
         }
         Ok(Principal {
@@ -352,10 +356,9 @@ impl Principals {
         authenticated: Result<Principal, InvalidToken>,
     ) -> Result<Principal, Unauthenticated> {
         let principal = authenticated.map_err(Unauthenticated::Invalid)?;
-        let local = self
-            .current()
-            .iter()
-            .any(|held| held.id == principal.actor.id && held.workspace == principal.workspace);
+        let local = self.current().iter().any(|credential| {
+            credential.id == principal.actor.id && credential.workspace == principal.workspace
+        });
         if local {
             providers.log_rejection(InvalidToken::LocalPrincipal, None);
             return Err(Unauthenticated::Invalid(InvalidToken::LocalPrincipal));
@@ -374,10 +377,14 @@ impl Principals {
         let credentials = self.current();
         let valid: Vec<_> = credentials
             .iter()
-            .filter(|held| held.id == *id && held.workspace == *workspace)
-            .filter(|held| held.not_after.is_none_or(|end| now < end))
+            .filter(|credential| credential.id == *id && credential.workspace == *workspace)
+            .filter(|credential| {
+                credential
+                    .not_after
+                    .is_none_or(|expires_at| now < expires_at)
+            })
             .collect();
-        let grants = valid.iter().flat_map(|held| &held.grants);
+        let grants = valid.iter().flat_map(|credential| &credential.grants);
         Some(Principal {
             actor: Actor {
                 via: None,
@@ -392,15 +399,15 @@ impl Principals {
     /// Returns the workspaces of the principals in the file. Only these principals can have a broker identity.
     pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
         let credentials = self.current();
-        let workspaces = credentials.iter().map(|held| &held.workspace);
+        let workspaces = credentials.iter().map(|credential| &credential.workspace);
         workspaces.cloned().collect()
     }
 
-    /// Returns the actor for a request that `principal` makes in the name of `named`.
+    /// Returns the actor for a request that `principal` makes on behalf of the principal `named`.
     ///
-    /// Acting as someone else requires the `act-as` grant. The actor then has only the grants that both principals
-    /// hold, so acting as someone never adds permissions. A name that is not in the file is treated as a user
-    /// without grants.
+    /// Acting as another principal requires the `act-as` grant. The actor has only the grants that both principals
+    /// hold, so impersonation never adds permissions. If `named` is not in the principals file, it is treated as a
+    /// user without grants.
     pub fn resolve_actor(
         &self,
         principal: &Principal,
@@ -420,22 +427,30 @@ impl Principals {
             ));
         }
         let credentials = self.current();
-        let theirs: Vec<_> = credentials
+        let named_credentials: Vec<_> = credentials
             .iter()
-            .filter(|held| held.id == *named && held.workspace == principal.workspace)
+            .filter(|credential| {
+                credential.id == *named && credential.workspace == principal.workspace
+            })
             .collect();
-        let shared = theirs
+        let shared = named_credentials
             .iter()
-            .filter(|held| held.not_after.is_none_or(|end| now < end))
-            .flat_map(|held| held.grants.intersection(&principal.actor.grants));
+            .filter(|credential| {
+                credential
+                    .not_after
+                    .is_none_or(|expires_at| now < expires_at)
+            })
+            .flat_map(|credential| credential.grants.intersection(&principal.actor.grants));
         Ok(Actor {
             via: Some(principal.actor.id.clone()),
             kind: if principal.actor.kind == ActorType::Agent {
                 // An agent remains an agent when it acts as a user.
                 ActorType::Agent
             } else {
-                // The principal type applies even if the credential has expired.
-                theirs.first().map_or(ActorType::User, |held| held.kind)
+                // Use the impersonated principal's type, even if its credential has expired.
+                named_credentials
+                    .first()
+                    .map_or(ActorType::User, |credential| credential.kind)
             },
             id: named.clone(),
             grants: shared.cloned().collect(),
@@ -460,8 +475,8 @@ impl Principals {
 fn find<'a>(credentials: &'a [Credential], hash: &Digest) -> Option<&'a Credential> {
     let mut index = 0_u64;
     let mut found = Choice::from(0);
-    for (at, held) in (0_u64..).zip(credentials) {
-        let same = held.token_hash.bytes().ct_eq(hash.bytes());
+    for (at, credential) in (0_u64..).zip(credentials) {
+        let same = credential.token_hash.bytes().ct_eq(hash.bytes());
         index.conditional_assign(&at, same);
         found |= same;
     }
@@ -509,7 +524,10 @@ pub fn bearer(headers: &HeaderMap) -> Result<&str, Unauthenticated> {
 
 fn read(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
     let credentials = read_unexpanded(path)?;
-    assignable::warn_about_typos(path, credentials.iter().flat_map(|held| &held.grants));
+    assignable::warn_about_typos(
+        path,
+        credentials.iter().flat_map(|credential| &credential.grants),
+    );
     let credentials = credentials.into_iter();
     let credentials: Vec<_> = credentials
         .map(expand_roles)
@@ -540,35 +558,38 @@ fn read_unexpanded(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
 }
 
 /// Expands the credential's roles into grants.
-fn expand_roles(mut held: Credential) -> Credential {
-    let granted = held
+fn expand_roles(mut credential: Credential) -> Credential {
+    let granted = credential
         .roles
         .iter()
-        .flat_map(|role| role.grants_for(held.kind));
+        .flat_map(|role| role.grants_for(credential.kind));
     let granted: Vec<_> = granted.map(|grant| grant.to_string()).collect();
-    held.grants.extend(granted);
-    held
+    credential.grants.extend(granted);
+    credential
 }
 
 fn find_inconsistencies(credentials: &[Credential]) -> Vec<String> {
-    let mut faults = Vec::new();
+    let mut conflicts = Vec::new();
     let mut tokens = BTreeMap::new();
     let mut kinds = BTreeMap::new();
-    for held in credentials {
-        if let Some(other) = tokens.insert(held.token_hash, &held.id) {
-            faults.push(format!("`{other}` and `{}` have the same token", held.id));
+    for credential in credentials {
+        if let Some(other) = tokens.insert(credential.token_hash, &credential.id) {
+            conflicts.push(format!(
+                "`{other}` and `{}` have the same token",
+                credential.id
+            ));
         }
         let kind = *kinds
-            .entry((&held.workspace, &held.id))
-            .or_insert(held.kind);
-        if kind != held.kind {
-            faults.push(format!(
+            .entry((&credential.workspace, &credential.id))
+            .or_insert(credential.kind);
+        if kind != credential.kind {
+            conflicts.push(format!(
                 "`{}` has two different types in workspace `{}`",
-                held.id, held.workspace
+                credential.id, credential.workspace
             ));
         }
     }
-    faults
+    conflicts
 }
 
 /// Removes and logs the grants that a principal of this type may not hold.

@@ -25,7 +25,7 @@ pub struct Watched<T> {
 struct State<T> {
     value: Arc<T>,
     stamps: Stamps,
-    /// The stamps of the files that were last reported as invalid, so that each error is logged only once.
+    /// The [`Stamp`] of each file at the last failed reload, so that each error is logged only once.
     rejected: Option<Stamps>,
     checked_at: Instant,
 }
@@ -42,7 +42,7 @@ impl<T> Watched<T> {
         paths: Vec<PathBuf>,
         read: impl FnOnce() -> Result<T, E>,
     ) -> Result<Self, E> {
-        // Take the stamps before reading, so that a concurrent change is detected.
+        // Record the file metadata before reading, so that a change made during the read triggers a reload.
         let stamps = stamps(&paths);
         Ok(Self {
             description: what,
@@ -85,9 +85,10 @@ impl<T> Watched<T> {
                         state.rejected = None;
                     }
                     Err(error) if state.rejected.as_ref() != Some(&found) => {
-                        let (what, error) = (self.description, journal::format_error_chain(&error));
+                        let (description, error) =
+                            (self.description, journal::format_error_chain(&error));
                         tracing::error!(
-                            "cannot reload {what}; keeping the previous version: {error}"
+                            "cannot reload {description}; keeping the previous version: {error}"
                         );
                         state.rejected = Some(found);
                     }

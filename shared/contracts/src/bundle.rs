@@ -28,8 +28,8 @@ pub struct Bundle {
     pub thresholds: BTreeMap<String, i64>,
     #[serde(default)]
     pub trust: Trust,
-    /// Inputs that policies read as `context.inputs.<name>`, or that budgets use for counting. A manifest exposes
-    /// action inputs under these names.
+    /// The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's
+    /// manifest maps the inputs of its actions to these names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub inputs: BTreeMap<String, InputType>,
     /// Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.

@@ -51,13 +51,13 @@ impl Version {
 
     /// Returns the canonical JSON encoding of `value`.
     pub fn to_bytes<T: Serialize + ?Sized>(self, value: &T) -> Result<Vec<u8>, NotCanonical> {
-        let mut writing = CanonicalWriter::new(self);
-        // The formatter keeps the output in `out`, so nothing has to reach the writer.
-        let mut serializer = serde_json::Serializer::with_formatter(io::sink(), &mut writing);
+        let mut writer = CanonicalWriter::new(self);
+        // The formatter collects the output in `CanonicalWriter::out`, so the serializer can write to a sink.
+        let mut serializer = serde_json::Serializer::with_formatter(io::sink(), &mut writer);
         match value.serialize(&mut serializer) {
-            Ok(()) if self == Self::Lossless => Ok(decimal::untag_bytes(writing.out)),
-            Ok(()) => Ok(writing.out),
-            Err(error) => Err(writing.refused.unwrap_or_else(|| NotCanonical {
+            Ok(()) if self == Self::Lossless => Ok(decimal::untag_bytes(writer.out)),
+            Ok(()) => Ok(writer.out),
+            Err(error) => Err(writer.refused.unwrap_or_else(|| NotCanonical {
                 path: String::new(),
                 number: error.to_string(),
             })),
@@ -112,7 +112,8 @@ impl Digest {
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const DIGITS: &[u8; 16] = b"0123456789abcdef";
-        // Every event contains several digests, and the generic formatter takes ten times as long.
+        // Format by hand: every event contains several digests, and the generic hexadecimal formatter takes ten
+        // times as long.
         let mut text = [0; 64];
         for (pair, byte) in text.as_chunks_mut::<2>().0.iter_mut().zip(self.0) {
             let digit = |nibble: u8| DIGITS.get(usize::from(nibble)).copied().unwrap_or(b'0');

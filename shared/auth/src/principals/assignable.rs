@@ -72,13 +72,16 @@ impl FromStr for AssignableGrant {
             return Err(InvalidGrantName::Role(role));
         }
         if let Some(nearest) = closest_name(text) {
-            let given = text.to_owned();
-            return Err(InvalidGrantName::Misspelled { given, nearest });
+            let name = text.to_owned();
+            return Err(InvalidGrantName::Misspelled {
+                given: name,
+                nearest,
+            });
         }
-        let beginning = first_segment(text);
-        if is_reserved_prefix(beginning) {
+        let prefix = first_segment(text);
+        if is_reserved_prefix(prefix) {
             return Err(InvalidGrantName::Reserved {
-                beginning: beginning.to_owned(),
+                beginning: prefix.to_owned(),
                 given: text.to_owned(),
             });
         }
@@ -86,8 +89,8 @@ impl FromStr for AssignableGrant {
     }
 }
 
-/// Logs a warning for each grant that has no effect because of a typo. The file may have been edited by hand and is
-/// not modified.
+/// Logs a warning for each grant that has no effect because of a typo, which can happen if `file` was edited by
+/// hand. Does not modify the file.
 pub(crate) fn warn_about_typos<'a>(file: &Path, grants: impl Iterator<Item = &'a String>) {
     for grant in grants.collect::<BTreeSet<_>>() {
         if let Err(error) = grant.parse::<AssignableGrant>() {
@@ -100,14 +103,14 @@ fn first_segment(name: &str) -> &str {
     name.split_once('.').map_or(name, |(first, _)| first)
 }
 
-fn is_reserved_prefix(beginning: &str) -> bool {
+fn is_reserved_prefix(prefix: &str) -> bool {
     let grants = Grant::ALL.into_iter().map(Grant::as_str);
     let operations = OperationName::ALL
         .into_iter()
         .map(OperationName::short_name);
     grants
         .chain(operations)
-        .any(|name| first_segment(name).eq_ignore_ascii_case(beginning))
+        .any(|name| first_segment(name).eq_ignore_ascii_case(prefix))
 }
 
 /// Returns the closest grant or role name, if `text` looks like a misspelling of it.

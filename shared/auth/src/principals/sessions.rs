@@ -11,8 +11,8 @@ impl Principals {
     /// Decrypts the session cookie, unless the request has an `Authorization` header, which takes precedence.
     pub(super) fn decrypt_session(&self, headers: &HeaderMap) -> Option<Session> {
         let seal = self.seal.as_ref()?;
-        let is_of_browser = !headers.contains_key(AUTHORIZATION);
-        let text = is_of_browser.then(|| cookie::token(headers))??;
+        let uses_cookie = !headers.contains_key(AUTHORIZATION);
+        let text = uses_cookie.then(|| cookie::token(headers))??;
         seal.open(Purpose::Session, &text)
     }
 
@@ -30,8 +30,8 @@ impl Principals {
         now: Timestamp,
         random: [u8; 32],
     ) -> Result<String, Unauthenticated> {
-        let is_own = find(&self.current(), &token_hash(token)).is_some();
-        let (Some(seal), Some(providers), false) = (&self.seal, &self.providers, is_own) else {
+        let is_local = find(&self.current(), &token_hash(token)).is_some();
+        let (Some(seal), Some(providers), false) = (&self.seal, &self.providers, is_local) else {
             return Ok(token.to_owned());
         };
         let session = providers.create_session(token, now).await;

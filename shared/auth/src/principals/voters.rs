@@ -23,38 +23,46 @@ pub struct ApproverShortage {
 
 /// Finds all policies that have too few approvers at `now`.
 ///
-/// `asked` yields each policy with its quorum and eligible approvers. `credentials` must have their roles expanded
-/// into grants, as returned by [`super::Document::read`].
+/// `policies` yields each policy with its quorum and eligible approvers. `credentials` must have their roles
+/// expanded into grants, as returned by [`super::Document::read`].
 pub fn find_shortages<'a>(
-    asked: impl Iterator<Item = (&'a str, u32, BTreeSet<Eligible>)>,
+    policies: impl Iterator<Item = (&'a str, u32, BTreeSet<Eligible>)>,
     credentials: &[Credential],
     workspace: &WorkspaceId,
     now: Timestamp,
 ) -> Vec<ApproverShortage> {
     let voters: Vec<&Credential> = credentials
         .iter()
-        .filter(|held| held.workspace == *workspace && held.kind != ActorType::Agent)
-        .filter(|held| held.not_after.is_none_or(|end| now < end))
-        .filter(|held| held.grants.contains(Grant::ExecutionApprove.as_str()))
+        .filter(|credential| {
+            credential.workspace == *workspace && credential.kind != ActorType::Agent
+        })
+        .filter(|credential| {
+            credential
+                .not_after
+                .is_none_or(|expires_at| now < expires_at)
+        })
+        .filter(|credential| credential.grants.contains(Grant::ExecutionApprove.as_str()))
         .collect();
-    let lacks = asked.filter_map(|(policy, quorum, eligible)| {
-        let people = voters.iter().filter(|held| is_eligible(held, &eligible));
-        // One approver may have several tokens.
-        let people: BTreeSet<_> = people.map(|held| &held.id).collect();
-        let is_enough = people.len() >= usize::try_from(quorum).unwrap_or(usize::MAX);
+    let shortages = policies.filter_map(|(policy, quorum, eligible)| {
+        let approvers = voters
+            .iter()
+            .filter(|credential| is_eligible(credential, &eligible));
+        // Count distinct principals, because one approver may have several tokens.
+        let approvers: BTreeSet<_> = approvers.map(|credential| &credential.id).collect();
+        let is_enough = approvers.len() >= usize::try_from(quorum).unwrap_or(usize::MAX);
         (!is_enough).then(|| ApproverShortage {
             policy: policy.to_owned(),
             quorum,
-            voters: people.len(),
+            voters: approvers.len(),
             eligible,
         })
     });
-    lacks.collect()
+    shortages.collect()
 }
 
-fn is_eligible(held: &Credential, eligible: &BTreeSet<Eligible>) -> bool {
+fn is_eligible(credential: &Credential, eligible: &BTreeSet<Eligible>) -> bool {
     eligible.iter().any(|eligible| match eligible {
-        Eligible::Grant(grant) => held.grants.contains(grant),
-        Eligible::Principal(id) => held.id == *id,
+        Eligible::Grant(grant) => credential.grants.contains(grant),
+        Eligible::Principal(id) => credential.id == *id,
     })
 }

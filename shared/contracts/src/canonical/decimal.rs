@@ -103,8 +103,9 @@ pub fn approximate_tagged(value: &Value) -> Cow<'_, Value> {
     value
 }
 
-/// Returns a double that compares with every short number in the same way as `number`. For example,
-/// `100.00000000000000000001` must neither satisfy `"maximum": 100` nor count as an integer.
+/// Returns a double that is less than, equal to or greater than any number of up to `SHORT_DIGITS_MAX` digits
+/// exactly when `number` is. For example, `100.00000000000000000001` must neither satisfy `"maximum": 100` nor
+/// count as an integer.
 fn approximate_number(number: &str) -> f64 {
     let signed: f64 = number.parse().unwrap_or_default();
     let nearest = signed.abs().min(f64::MAX);
@@ -126,7 +127,8 @@ fn is_long(number: &str) -> bool {
     let is_exact = if has_exponent || number.contains('.') {
         crate::canonical::parsing::is_exact(number)
     } else {
-        // A double might hold a longer integer, but would be written with an exponent.
+        // Only 64-bit integers count as exact. A double might hold a longer integer, but would be written with an
+        // exponent.
         number.parse::<i64>().is_ok() || number.parse::<u64>().is_ok()
     };
     !is_exact && is_number(number)

@@ -93,15 +93,17 @@ impl Reader {
         digits: Digits::Tagged,
     };
 
-    /// Limits for responses from external systems. The call has already happened, so all numbers and duplicate
-    /// fields are accepted, and the last duplicate wins. The depth limit leaves room for the enclosing reply.
+    /// Limits for responses from external systems. Rejecting a response would not undo the call, so all numbers and
+    /// duplicate fields are accepted, and the last duplicate wins. The depth limit leaves room for the worker reply
+    /// that wraps the response.
     pub const RESULT: Self = Self {
         depth_max: 120,
         values_max: VALUES_MAX,
         digits: Digits::Lenient,
     };
 
-    /// Limits for general-purpose documents from other systems, such as tokens. Their decimals never become inputs.
+    /// Limits for general-purpose documents from other systems, such as tokens. Decimals may be rounded, because
+    /// they are never used as step inputs.
     pub const THIRD_PARTY: Self = Self {
         digits: Digits::Nearest,
         ..Self::INPUT
@@ -110,31 +112,32 @@ impl Reader {
     /// Parses one UTF-8 encoded value. A leading byte-order mark is ignored.
     pub fn value(self, bytes: &[u8]) -> Result<Value, JsonParseError> {
         let bytes = bytes.strip_prefix(text::BOM_UTF8).unwrap_or(bytes);
-        let seen = ParseStats::default();
+        let stats = ParseStats::default();
         let mut deserializer = serde_json::Deserializer::from_slice(bytes);
-        let whole = StrictVisitor {
+        let visitor = StrictVisitor {
             reader: self,
             depth: 0,
-            seen: &seen,
+            seen: &stats,
         };
-        let read = whole
+        let read = visitor
             .deserialize(&mut deserializer)
             .and_then(|value| deserializer.end().map(|()| value));
-        let value = match (read, seen.exceeded_limit.take()) {
-            (_, Some(beyond)) => return Err(beyond),
+        let value = match (read, stats.exceeded_limit.take()) {
+            (_, Some(limit_error)) => return Err(limit_error),
             (Err(error), None) => return Err(cause::of(bytes, &error)),
             (Ok(value), None) => value,
         };
-        let is_doubtful = (seen.has_duplicate.get() && self.digits != Digits::Lenient)
-            || (seen.has_float.get() && self.digits == Digits::Exact);
-        if is_doubtful {
-            // This second pass is rare: most valid documents are parsed only once.
-            let faults = locations::find_errors(bytes, self.digits);
-            if !faults.is_empty() {
-                return Err(JsonParseError::InvalidContent(faults));
+        let needs_second_pass = (stats.has_duplicate.get() && self.digits != Digits::Lenient)
+            || (stats.has_float.get() && self.digits == Digits::Exact);
+        if needs_second_pass {
+            // Scan the text again to locate duplicate fields and inexact numbers. Most valid documents skip this
+            // pass.
+            let errors = locations::find_errors(bytes, self.digits);
+            if !errors.is_empty() {
+                return Err(JsonParseError::InvalidContent(errors));
             }
         }
-        if seen.has_float.get()
+        if stats.has_float.get()
             && matches!(self.digits, Digits::Tagged | Digits::Lenient)
             && let Cow::Owned(tagged) = decimal::tag(bytes)
         {
@@ -180,8 +183,8 @@ impl<'a> StrictVisitor<'a> {
         }
     }
 
-    fn abort<E: serde::de::Error>(self, why: JsonParseError) -> E {
-        self.seen.exceeded_limit.set(Some(why));
+    fn abort<E: serde::de::Error>(self, reason: JsonParseError) -> E {
+        self.seen.exceeded_limit.set(Some(reason));
         E::custom("refused")
     }
 }
@@ -235,11 +238,11 @@ impl<'de> Visitor<'de> for StrictVisitor<'_> {
 
     fn visit_string<E: serde::de::Error>(self, value: String) -> Result<Value, E> {
         if self.reader.digits != Digits::Lenient && value.starts_with(decimal::TAG) {
-            let why = format!(
+            let reason = format!(
                 "a string starts with the reserved prefix `{}`; send a number instead",
                 decimal::TAG
             );
-            return Err(E::custom(why));
+            return Err(E::custom(reason));
         }
         Ok(Value::String(value))
     }
@@ -253,11 +256,11 @@ impl<'de> Visitor<'de> for StrictVisitor<'_> {
         Ok(Value::Array(read))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
-        let member = self.descend()?;
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
+        let field_visitor = self.descend()?;
         let mut read = Map::new();
-        while let Some(name) = members.next_key::<String>()? {
-            let value = members.next_value_seed(member)?;
+        while let Some(name) = fields.next_key::<String>()? {
+            let value = fields.next_value_seed(field_visitor)?;
             if read.insert(name, value).is_some() {
                 self.seen.has_duplicate.set(true);
             }

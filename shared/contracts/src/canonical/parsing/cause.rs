@@ -8,14 +8,22 @@ const FENCE: &str = "```";
 /// Determines the cause of a syntax error from the text at the position where the parser stopped.
 pub(super) fn of(json: &[u8], error: &serde_json::Error) -> JsonParseError {
     let (line, column) = (error.line(), error.column());
-    let why = well_known(json, line, column).map_or_else(|| strip_location(error), str::to_owned);
-    JsonParseError::NotJson { why, line, column }
+    let reason =
+        well_known(json, line, column).map_or_else(|| strip_location(error), str::to_owned);
+    JsonParseError::NotJson {
+        why: reason,
+        line,
+        column,
+    }
 }
 
 fn strip_location(error: &serde_json::Error) -> String {
-    let said = error.to_string();
-    let place = format!(" at line {} column {}", error.line(), error.column());
-    said.strip_suffix(&place).unwrap_or(&said).to_owned()
+    let message = error.to_string();
+    let location = format!(" at line {} column {}", error.line(), error.column());
+    message
+        .strip_suffix(&location)
+        .unwrap_or(&message)
+        .to_owned()
 }
 
 fn well_known(json: &[u8], line: usize, column: usize) -> Option<&'static str> {
@@ -25,30 +33,33 @@ fn well_known(json: &[u8], line: usize, column: usize) -> Option<&'static str> {
     if json.trim_ascii().is_empty() {
         return Some("the document is empty");
     }
-    let here = json
+    let line_bytes = json
         .split(|byte| *byte == b'\n')
         .nth(line.saturating_sub(1))?;
-    // The parser may or may not have consumed the first unexpected character.
-    let places = [column.saturating_sub(1), column.saturating_sub(2)];
-    let mut rests = places.iter().filter_map(|start| here.get(*start..));
+    // Check two columns, because the parser may or may not have consumed the first unexpected character.
+    let offsets = [column.saturating_sub(1), column.saturating_sub(2)];
+    let mut rests = offsets.iter().filter_map(|start| line_bytes.get(*start..));
     rests
         .find_map(at)
         .or_else(|| is_yaml(json).then_some(YAML_HINT))
 }
 
 fn at(rest: &[u8]) -> Option<&'static str> {
-    let begins = |with: &str| rest.starts_with(with.as_bytes());
-    if begins(FENCE) {
+    let starts_with = |with: &str| rest.starts_with(with.as_bytes());
+    if starts_with(FENCE) {
         Some("a Markdown code fence is not valid JSON; remove the lines that start with ```")
-    } else if begins("//") || begins("/*") || begins("#") {
+    } else if starts_with("//") || starts_with("/*") || starts_with("#") {
         Some("JSON does not allow comments; remove the comment")
-    } else if ["'", "“", "”", "„", "‘", "’"].into_iter().any(begins) {
+    } else if ["'", "“", "”", "„", "‘", "’"].into_iter().any(starts_with) {
         Some("strings and field names must be enclosed in straight double quotes")
-    } else if ["NaN", "Infinity", "-Infinity"].into_iter().any(begins) {
+    } else if ["NaN", "Infinity", "-Infinity"]
+        .into_iter()
+        .any(starts_with)
+    {
         Some("JSON does not support NaN or Infinity; use `null` or a string")
     } else if ["True", "False", "None", "undefined"]
         .into_iter()
-        .any(begins)
+        .any(starts_with)
     {
         Some("invalid literal; use `true`, `false` or `null`")
     } else {

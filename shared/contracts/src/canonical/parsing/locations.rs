@@ -61,28 +61,28 @@ impl fmt::Display for ContentError {
 }
 
 impl From<&ContentError> for Finding {
-    fn from(fault: &ContentError) -> Self {
+    fn from(error: &ContentError) -> Self {
         Self {
-            path: fault.path.clone(),
-            code: fault.code().to_owned(),
-            message: fault.to_string(),
+            path: error.path.clone(),
+            code: error.code().to_owned(),
+            message: error.to_string(),
         }
     }
 }
 
 /// Formats the errors as a string, one per line.
-pub(super) fn told(faults: &[ContentError]) -> String {
-    let each = faults
+pub(super) fn told(errors: &[ContentError]) -> String {
+    let each = errors
         .iter()
-        .map(|fault| format!("`{}`: {fault}", fault.path));
+        .map(|error| format!("`{}`: {error}", error.path));
     each.collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the errors in a syntactically valid JSON document.
 pub(super) fn find_errors(json: &[u8], digits: Digits) -> Vec<ContentError> {
-    let mut faults = Vec::new();
-    let mut walk = JsonScanner::new(json);
-    walk.value(&mut |found| {
+    let mut errors = Vec::new();
+    let mut scanner = JsonScanner::new(json);
+    scanner.value(&mut |found| {
         let kind = match found.kind {
             ScannedKind::DuplicateField { first_line } => {
                 ContentErrorKind::DuplicateField { first_line }
@@ -94,15 +94,15 @@ pub(super) fn find_errors(json: &[u8], digits: Digits) -> Vec<ContentError> {
             }
             ScannedKind::Number(_) | ScannedKind::Other => return,
         };
-        if faults.len() < ERRORS_MAX {
-            faults.push(ContentError {
+        if errors.len() < ERRORS_MAX {
+            errors.push(ContentError {
                 path: found.path.to_owned(),
                 line: found.line,
                 kind,
             });
         }
     });
-    faults
+    errors
 }
 
 /// Returns the numbers in a JSON document, each with its offset.
@@ -124,18 +124,18 @@ pub(in crate::canonical) fn numbers(json: &[u8]) -> impl Iterator<Item = (usize,
 /// Returns the line of the value at a JSON pointer, or of its nearest ancestor if the value does not exist.
 pub fn line(json: &str, pointer: &str) -> usize {
     let mut nearest = (0, 1);
-    let mut walk = JsonScanner::new(json.as_bytes());
-    walk.value(&mut |found| {
+    let mut scanner = JsonScanner::new(json.as_bytes());
+    scanner.value(&mut |found| {
         let rest = pointer.strip_prefix(found.path);
-        let is_around = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-        if is_around && found.path.len() >= nearest.0 {
+        let is_ancestor = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        if is_ancestor && found.path.len() >= nearest.0 {
             nearest = (found.path.len(), found.line);
         }
     });
     nearest.1
 }
 
-/// A value found during the walk.
+/// A value that [`JsonScanner`] found, with its JSON pointer and line number.
 struct ScannedItem<'a> {
     path: &'a str,
     line: usize,
@@ -254,7 +254,7 @@ impl<'a> JsonScanner<'a> {
                 }
                 b',' => self.at += 1,
                 _ => {
-                    self.within(&index.to_string(), |walk| walk.value(told));
+                    self.within(&index.to_string(), |scanner| scanner.value(told));
                     index += 1;
                 }
             }
@@ -274,14 +274,14 @@ impl<'a> JsonScanner<'a> {
                         serde_json::from_slice(self.scan_string()).unwrap_or_default();
                     let line = self.line;
                     let first = lines.get(&name).copied();
-                    self.within(&name, |walk| {
+                    self.within(&name, |scanner| {
                         if let Some(first_line) = first {
-                            walk.emit(ScannedKind::DuplicateField { first_line }, told);
+                            scanner.emit(ScannedKind::DuplicateField { first_line }, told);
                         }
                         // Skip the colon.
-                        walk.ahead();
-                        walk.at += 1;
-                        walk.value(told);
+                        scanner.ahead();
+                        scanner.at += 1;
+                        scanner.value(told);
                     });
                     lines.entry(name).or_insert(line);
                 }
@@ -319,12 +319,13 @@ pub(super) fn round_trips(text: &str, digits: Digits) -> bool {
     let Some(written) = Decimal::of(text) else {
         return false;
     };
-    let is_written = |again: &str| Decimal::of(again).as_ref() == Some(&written);
-    // Languages differ in which of two equally short and equally close representations they print.
+    let is_written = |formatted: &str| Decimal::of(formatted).as_ref() == Some(&written);
+    // Accept both the ECMAScript and the Rust form: languages break ties between equally short representations
+    // differently.
     let is_shortest = || is_written(&format_ecmascript(read)) || is_written(&format!("{read:e}"));
     let count = written.digits.len();
-    let is_spelt = || is_written(&format!("{read:.*e}", count.saturating_sub(1)));
-    is_shortest() || (count <= DIGITS_MAX && is_spelt())
+    let matches_all_digits = || is_written(&format!("{read:.*e}", count.saturating_sub(1)));
+    is_shortest() || (count <= DIGITS_MAX && matches_all_digits())
 }
 
 /// The absolute value of a number, independent of its notation.
@@ -348,7 +349,7 @@ impl Decimal {
         (count > 0, self.exponent.saturating_add(count), &self.digits)
     }
 
-    /// Returns `None` if the exponent is too large to be represented.
+    /// Parses a number. Returns `None` if the exponent is too large to be represented.
     pub(in crate::canonical) fn of(text: &str) -> Option<Self> {
         let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
