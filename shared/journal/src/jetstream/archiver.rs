@@ -39,13 +39,14 @@ pub struct Archiver {
     live: LiveWindow,
     /// The durable consumers that must acknowledge an event before it is purged.
     consumers: Vec<String>,
-    /// The reader from the previous window, reused for the next one.
+    /// The stream reader left open after the previous archive window, reused for the next window.
     reader: Mutex<Option<StreamReader>>,
     /// Windows that this archiver has sealed but not yet verified.
     sealed: Mutex<BTreeMap<(StreamId, u64), Arc<SealedWindow>>>,
 }
 
-/// A record of the parts written for a window.
+/// The digests that this archiver recorded while archiving a window. Verification compares the archive against
+/// them.
 struct SealedWindow {
     /// The connection epoch in which the window was read. The log may have changed after a reconnection.
     epoch: u64,
@@ -65,10 +66,10 @@ struct StreamReader {
 /// The archiving progress of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ArchiveProgress {
-    /// The first live sequence, or the next sequence if the stream is empty.
+    /// The first sequence that has not been purged, or the next sequence if the stream is empty.
     pub first: u64,
     pub last: u64,
-    /// The number of consecutive sealed windows, starting with the first.
+    /// The number of consecutive archived windows, counting from window 0.
     pub sealed: u64,
 }
 
@@ -135,7 +136,7 @@ impl Archiver {
         })
     }
 
-    /// Stops reading ahead. Call this when no window is due.
+    /// Closes the cached stream reader, so that it stops prefetching. Call this when there is nothing to archive.
     pub fn stop_reading(&self) {
         *lock(&self.reader) = None;
     }
@@ -159,11 +160,11 @@ impl Archiver {
         struct Limits {
             max_storage: i64,
         }
-        let nothing = serde_json::Value::Null;
+        let empty_request = serde_json::Value::Null;
         let info = self
             .journal
             .link
-            .api_with_retries("INFO", &nothing, READ_TIMEOUT);
+            .api_with_retries("INFO", &empty_request, READ_TIMEOUT);
         let info: Info = info
             .await
             .map_err(|error| Unavailable::new("query storage usage", error))?;
@@ -198,9 +199,9 @@ impl Archiver {
         })
     }
 
-    /// Returns the index of the first window that has a live event.
-    pub fn first_live(&self, standing: &ArchiveProgress) -> u64 {
-        self.journal.window.window_of(standing.first).index
+    /// Returns the index of the first window that has not been completely purged.
+    pub fn first_live(&self, progress: &ArchiveProgress) -> u64 {
+        self.journal.window.window_of(progress.first).index
     }
 
     /// Returns the number of windows that end at or before a sequence.
@@ -208,12 +209,14 @@ impl Archiver {
         self.journal.window.window_of(sequence + 1).index
     }
 
-    /// Returns the stream sequence at which a window has enough newer events to be purged early.
+    /// Returns the sequence that the stream must reach before window `index` may be purged at the minimum age. See
+    /// [`EARLY_PURGE_EVENTS`].
     pub fn early_purge_sequence(&self, index: u64) -> u64 {
         self.journal.window.window(index).last + EARLY_PURGE_EVENTS
     }
 
-    /// Returns when a window leaves the live window. `last` is the last sequence of the stream.
+    /// Returns whether window `index` is old enough to archive and purge, or how long to wait. `last` is the last
+    /// sequence of the stream.
     pub async fn due(
         &self,
         stream: StreamId,
@@ -225,8 +228,8 @@ impl Archiver {
         if last < needed {
             return Ok(SealDue::AfterEvents(needed - last));
         }
-        let old = self.live.retention_age(last - window.last);
-        if old.is_zero() {
+        let min_age = self.live.retention_age(last - window.last);
+        if min_age.is_zero() {
             return Ok(SealDue::Now);
         }
         let request = json!({ "seq": window.last });
@@ -238,20 +241,21 @@ impl Archiver {
             .await
             .map_err(|error| maintenance_error(stream, error))?;
         let Some(stored_at) = found.and_then(|found| found.stored_at) else {
-            // The event is either purged or missing. Reading the window determines which.
+            // The window's last event is either purged or missing. Report the window as due, because reading it
+            // determines which.
             return Ok(SealDue::Now);
         };
         let now = self.journal.time.now(&self.journal.link).await;
         let now = now.map_err(|error| maintenance_error(stream, error))?;
         let age = Duration::from_millis(now.since_ms(stored_at));
-        Ok(match old.checked_sub(age) {
-            Some(left) if !left.is_zero() => SealDue::AfterTime(left),
+        Ok(match min_age.checked_sub(age) {
+            Some(remaining) if !remaining.is_zero() => SealDue::AfterTime(remaining),
             Some(_) | None => SealDue::Now,
         })
     }
 
-    /// Reads live events from `first` to `last` through a push consumer that the next window can reuse. The result
-    /// starts later if the first events were purged, and may end with an event after `last`.
+    /// Reads the events from `first` to `last` from the stream, through a push consumer that the next call can
+    /// reuse. The result starts after `first` if events were purged, and may end with an event after `last`.
     async fn read_live_range(
         &self,
         stream: StreamId,
@@ -259,49 +263,49 @@ impl Archiver {
         last: u64,
     ) -> Result<Vec<StoredMessage>, ArchiveError> {
         let before = lock(&self.reader).take();
-        let goes_on = |it: &StreamReader| it.stream == stream && it.next == first;
-        if let Some(before) = before.filter(goes_on)
+        let is_contiguous = |it: &StreamReader| it.stream == stream && it.next == first;
+        if let Some(before) = before.filter(is_contiguous)
             && let Ok(read) = self.continue_reading(before, last).await
         {
             return Ok(read);
         }
         let begin = || PushConsumer::start(&self.journal.link, stream, first - 1, &[]);
-        let reading = async {
-            let reading = StreamReader {
+        let reader = async {
+            let reader = StreamReader {
                 consumer: with_retries(READ_TIMEOUT, begin).await?,
                 stream,
                 next: first,
             };
-            self.continue_reading(reading, last).await
+            self.continue_reading(reader, last).await
         };
-        reading
+        reader
             .await
             .map_err(|error| maintenance_error(stream, error))
     }
 
     async fn continue_reading(
         &self,
-        mut reading: StreamReader,
+        mut reader: StreamReader,
         last: u64,
     ) -> Result<Vec<StoredMessage>, CallError> {
-        let read = reading.consumer.read_through(last).await?;
-        if read.last().is_some_and(|kept| kept.sequence == last) {
-            reading.next = last + 1;
-            *lock(&self.reader) = Some(reading);
+        let read = reader.consumer.read_through(last).await?;
+        if read.last().is_some_and(|message| message.sequence == last) {
+            reader.next = last + 1;
+            *lock(&self.reader) = Some(reader);
         }
         Ok(read)
     }
 
-    /// Checks that the archive contains all events of a sealed window and that they match the events that are still
-    /// live. If this archiver sealed the window, it compares the parts with those that it wrote. Otherwise it reads
-    /// the events again.
+    /// Checks that the archive contains all events of a sealed window and that they match any copies still in the
+    /// stream. If this archiver sealed the window, it compares the archive with the digests that it recorded.
+    /// Otherwise it reads the events again.
     pub async fn verify(
         &self,
         stream: StreamId,
         index: u64,
     ) -> Result<VerifiedRange, ArchiveError> {
         let (window, epoch) = (self.journal.window.window(index), self.journal.link.epoch());
-        let differs = |reason: String| ArchiveError::Mismatch {
+        let mismatch = |reason: String| ArchiveError::Mismatch {
             stream,
             first: window.first,
             reason,
@@ -320,7 +324,7 @@ impl Archiver {
                 let part = parts.fetch(&self.journal, span).await;
                 let part = part.map_err(|error| maintenance_error(stream, error))?;
                 if sealed.parts.get(&span.archive_sequence) != Some(&Digest::of(&part.payload)) {
-                    return Err(differs(format!(
+                    return Err(mismatch(format!(
                         "part {} differs from what was written",
                         span.archive_sequence
                     )));
@@ -333,14 +337,14 @@ impl Archiver {
         for span in seal.parts {
             let part = parts.fetch(&self.journal, span).await;
             let part = part.map_err(|error| maintenance_error(stream, error))?;
-            for kept in decode_part(&part).map_err(|error| maintenance_error(stream, error))? {
-                if kept.sequence < span.first || kept.sequence > span.last {
-                    return Err(differs(format!(
+            for message in decode_part(&part).map_err(|error| maintenance_error(stream, error))? {
+                if message.sequence < span.first || message.sequence > span.last {
+                    return Err(mismatch(format!(
                         "part {} contains sequence {}, outside its range ending at {}",
-                        span.archive_sequence, kept.sequence, span.last
+                        span.archive_sequence, message.sequence, span.last
                     )));
                 }
-                hashes.insert(kept.sequence, kept.raw.stored_hash());
+                hashes.insert(message.sequence, message.raw.stored_hash());
             }
         }
         let archived = hashes.keys().copied();
@@ -348,21 +352,24 @@ impl Archiver {
             .zip(archived.map(Some).chain(std::iter::repeat(None)))
             .find(|(expected, archived)| Some(*expected) != *archived)
         {
-            return Err(differs(format!("sequence {missing} is missing")));
+            return Err(mismatch(format!("sequence {missing} is missing")));
         }
         if seal.events != hashes.len() as u64 || seal.digest != digest(hashes.values()) {
-            return Err(differs("the seal's digest does not match".to_owned()));
+            return Err(mismatch("the seal's digest does not match".to_owned()));
         }
         let first = self.journal.live_range(stream).await?.first_seq;
         let first = first.max(window.first);
         if first <= window.last {
-            for kept in self.read_live_range(stream, first, window.last).await? {
-                // Another archiver may have purged the whole window in the meantime.
-                let is_beyond = kept.sequence > window.last;
-                if !is_beyond && hashes.get(&kept.sequence) != Some(&kept.raw.stored_hash()) {
-                    return Err(differs(format!(
+            for message in self.read_live_range(stream, first, window.last).await? {
+                // Ignore an event past the window's end. It is returned if another archiver has purged the whole
+                // window in the meantime.
+                let is_past_window = message.sequence > window.last;
+                if !is_past_window
+                    && hashes.get(&message.sequence) != Some(&message.raw.stored_hash())
+                {
+                    return Err(mismatch(format!(
                         "the event at sequence {} differs",
-                        kept.sequence
+                        message.sequence
                     )));
                 }
             }
@@ -390,25 +397,26 @@ impl Archiver {
     ) -> Result<Option<PurgeOutcome>, ArchiveError> {
         let begin = self.journal.window.window(first).first;
         let window = self.journal.window.window(last);
-        // Read this before checking the consumers. Events stored later are not part of this purge.
-        let ends = self.journal.live_range(stream).await?;
-        if ends.first_seq > window.last {
+        // Read the stream's range before checking the consumers, so that events stored later are not part of this
+        // purge.
+        let range = self.journal.live_range(stream).await?;
+        if range.first_seq > window.last {
             self.evict_digests(stream, last);
             return Ok(Some(PurgeOutcome::UpTo(window.last)));
         }
-        if ends.first_seq < begin {
+        if range.first_seq < begin {
             return Err(ArchiveError::OutOfOrder {
                 stream,
                 index: first,
                 doing: "purged",
             });
         }
-        let due = self.due(stream, last, ends.last_seq).await?;
+        let due = self.due(stream, last, range.last_seq).await?;
         if due != SealDue::Now {
             return Ok(Some(PurgeOutcome::StillLive(due)));
         }
         for consumer in &self.consumers {
-            let floor = self.ack_floor(stream, consumer, ends.last_seq).await?;
+            let floor = self.ack_floor(stream, consumer, range.last_seq).await?;
             if floor.is_none_or(|floor| floor < window.last) {
                 let consumer = consumer.clone();
                 return Ok(Some(PurgeOutcome::AwaitingConsumer { consumer, floor }));
@@ -417,7 +425,7 @@ impl Archiver {
         Ok(None)
     }
 
-    /// Purges exactly these windows. Earlier windows must already be purged.
+    /// Purges exactly the windows in `verified`. Earlier windows must already be purged.
     pub async fn purge(&self, verified: VerifiedRange) -> Result<PurgeOutcome, ArchiveError> {
         #[derive(Deserialize)]
         struct Done {
@@ -436,8 +444,9 @@ impl Archiver {
         if let Some(held) = held.await? {
             return Ok(held);
         }
-        // The verification may be stale. A stream can lose only its tail, and a seal is stored after its parts, so
-        // if the seal still exists, the parts do too.
+        // The broker may have lost data since the verification, so check that the window's seal still exists. A
+        // stream can lose only its newest messages, and a seal is stored after the archived events, so the seal
+        // proves that those exist too.
         if self.progress(stream).await?.sealed <= window.index {
             return Err(ArchiveError::OutOfOrder {
                 stream,
@@ -502,9 +511,11 @@ fn lock<T>(held: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 fn maintenance_error(stream: StreamId, error: CallError) -> ArchiveError {
-    let refused = !error.is_transient();
-    let doing = format!("maintain the archive of `{}`", stream.name());
-    Unavailable::new(doing, error).permanent(refused).into()
+    let is_permanent = !error.is_transient();
+    let operation = format!("maintain the archive of `{}`", stream.name());
+    Unavailable::new(operation, error)
+        .permanent(is_permanent)
+        .into()
 }
 
 fn purge_error(

@@ -55,8 +55,8 @@ pub(super) struct ApiError {
 impl CallError {
     /// Returns `true` if the same request may succeed when retried.
     pub fn is_transient(&self) -> bool {
-        /// "no suitable peers for placement". The cluster treats a server that has just started as absent
-        /// until it hears from it.
+        /// "no suitable peers for placement". This is transient, because the cluster treats a newly started server
+        /// as absent until that server reports in.
         const NO_PEERS: u16 = 10005;
         match self {
             Self::Timeout
@@ -86,23 +86,23 @@ impl CallError {
     }
 }
 
-/// Retries an attempt until it succeeds, fails permanently or `patience` elapses.
+/// Calls `attempt` repeatedly until it succeeds, fails permanently or the time limit elapses.
 pub(super) async fn with_retries<T, F: Future<Output = Result<T, CallError>>>(
-    patience: Duration,
+    time_limit: Duration,
     mut attempt: impl FnMut() -> F,
 ) -> Result<T, CallError> {
     let mut last = CallError::Timeout;
-    let trying = async {
-        let mut pause = Backoff::default();
+    let retries = async {
+        let mut backoff = Backoff::default();
         loop {
             match attempt().await {
                 Err(error) if error.is_transient() => last = error,
                 done => return done,
             }
-            pause.wait().await;
+            backoff.wait().await;
         }
     };
-    match timeout(patience, trying).await {
+    match timeout(time_limit, retries).await {
         Ok(done) => done,
         Err(_) => Err(last),
     }
@@ -125,17 +125,18 @@ pub(super) fn parse_response<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Cal
     struct Failure {
         error: Option<ApiError>,
     }
-    let understood = |error: serde_json::Error| CallError::UnexpectedResponse(error.to_string());
-    // Nearly all responses are append acknowledgments. This check avoids parsing them twice.
+    let parse_error = |error: serde_json::Error| CallError::UnexpectedResponse(error.to_string());
+    // Look for the word `error` first, to avoid parsing every successful response twice. Nearly all responses are
+    // append acknowledgments.
     let text = std::str::from_utf8(bytes)
         .map_err(|error| CallError::UnexpectedResponse(error.to_string()))?;
     if text.contains("\"error\"") {
-        let failure: Failure = serde_json::from_str(text).map_err(understood)?;
+        let failure: Failure = serde_json::from_str(text).map_err(parse_error)?;
         if let Some(error) = failure.error {
             return Err(CallError::Api(error));
         }
     }
-    serde_json::from_str(text).map_err(understood)
+    serde_json::from_str(text).map_err(parse_error)
 }
 
 /// Converts a duration to the JetStream API format.

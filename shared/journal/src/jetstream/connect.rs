@@ -108,10 +108,13 @@ impl std::fmt::Display for SettingMismatch {
         let Self {
             stream,
             setting,
-            expected: wanted,
+            expected: expected_value,
             found,
         } = self;
-        write!(f, "`{stream}` has {setting} = {found}, expected {wanted}")
+        write!(
+            f,
+            "`{stream}` has {setting} = {found}, expected {expected_value}"
+        )
     }
 }
 

@@ -41,14 +41,15 @@ use crate::{
 /// do not expire together. The broker requires at least two heartbeats per request.
 const PULL_EXPIRES: Duration = Duration::from_mins(1);
 
-/// The heartbeat interval for a clustered broker. After three missed heartbeats, the request is assumed lost with
-/// its server, which is early enough for a takeover.
+/// The heartbeat interval for a clustered broker. After three missed heartbeats, the pull request is assumed to be
+/// lost because its server failed. That is early enough for this process to take over redelivered work.
 const HEARTBEAT: Duration = Duration::from_secs(4);
 
-/// The heartbeat interval for a single server, where a request can be lost only with the connection. Each heartbeat
-/// makes the broker search for a message again. For a rare event type, it scans every subject in the stream, or
-/// everything stored since the last search, while blocking appends. The interval must not be longer either, because
-/// a purge triggers a scan of everything stored since the last search.
+/// The heartbeat interval for a single server, where a pull request can be lost only with the connection. The
+/// interval is long because each heartbeat makes the broker search for a message again. For a rare event type, the
+/// broker scans every subject in the stream, or everything stored since the last search, while blocking appends.
+/// The interval must not be longer either, because a purge triggers a scan of everything stored since the last
+/// search.
 const HEARTBEAT_SINGLE_SERVER: Duration = Duration::from_secs(15);
 
 /// The offset between the heartbeat intervals of consecutive consumers. With about 15 consumers at 5,000 events per
@@ -58,8 +59,9 @@ const HEARTBEAT_OFFSET: Duration = Duration::from_millis(330);
 /// The number of heartbeats that an executor receives within one `ack_wait`.
 const HEARTBEATS_PER_ACK_WAIT: u32 = 8;
 
-/// Returns the longest gap between messages that is not treated as a pause of this process. The executor relies on
-/// this limit, because it abandons a message after three quarters of `ack_wait`.
+/// Returns the longest time without messages that is considered normal. A longer silence suggests that this process
+/// was suspended. The executor relies on this limit, because it abandons a message after three quarters of
+/// `ack_wait`.
 fn silence_threshold(ack_wait: Duration) -> Duration {
     ack_wait / 4
 }
@@ -86,15 +88,15 @@ impl JetStreamJournal {
         let mut tasks = JoinSet::new();
         let mut queues = Vec::new();
         let sources = self.sources(&spec);
-        let made = sources.into_iter().map(async |mut source| {
-            let made = source.create(&self.link).await;
-            made.map_err(|error| {
-                let doing = format!("create the consumer `{}`", source.consumer);
-                Unavailable::new(doing, error)
+        let created = sources.into_iter().map(async |mut source| {
+            let created = source.create(&self.link).await;
+            created.map_err(|error| {
+                let operation = format!("create the consumer `{}`", source.consumer);
+                Unavailable::new(operation, error)
             })?;
             Ok::<_, Unavailable>(source)
         });
-        for source in try_join_all(made).await? {
+        for source in try_join_all(created).await? {
             let (queue, messages) = mpsc::channel(spec.prefetch.max(1));
             let puller = Puller {
                 journal: self.clone_for_task(),
@@ -132,7 +134,7 @@ impl JetStreamJournal {
             let streams = self.count.streams_of(event).into_iter();
             streams.map(move |stream| (stream.name(), name_for(service, purpose, event)))
         });
-        let asked = consumers.map(async |(stream, consumer)| {
+        let request = consumers.map(async |(stream, consumer)| {
             let info = self.link.consumer(&stream, &consumer, READ_TIMEOUT).await;
             let info: Option<Info> = info.map_err(|error| {
                 Unavailable::new("count the executions waiting to start", error)
@@ -140,7 +142,7 @@ impl JetStreamJournal {
             // A missing consumer means that the service has never started.
             Ok(info.map_or(0, |info| info.num_pending))
         });
-        Ok(try_join_all(asked).await?.into_iter().sum())
+        Ok(try_join_all(request).await?.into_iter().sum())
     }
 
     /// Returns a copy of the journal for use in another task.
@@ -175,18 +177,18 @@ impl JetStreamJournal {
         });
         // The executor needs frequent heartbeats. It gets them from its timer consumer, whose stream is small and
         // cheap to search.
-        let dispatches = spec.service == Service::Executor;
+        let is_executor = spec.service == Service::Executor;
         let timers = spec.timers.then(|| Source {
             kind: SourceKind::Timers,
             stream: TIMERS.to_owned(),
             consumer: spec.name(),
             filter: format!("cp.timer.due.{}.>", spec.service),
             ack_wait: spec.ack_wait,
-            shared_heartbeat: dispatches
+            shared_heartbeat: is_executor
                 .then(|| (spec.ack_wait / HEARTBEATS_PER_ACK_WAIT).min(HEARTBEAT_SINGLE_SERVER)),
             heartbeat: HEARTBEAT,
         });
-        let letters = spec.inbox.as_ref().map(|workspace| Source {
+        let inbox_source = spec.inbox.as_ref().map(|workspace| Source {
             kind: SourceKind::Inbox,
             stream: inbox(workspace),
             consumer: spec.name(),
@@ -195,7 +197,7 @@ impl JetStreamJournal {
             shared_heartbeat: None,
             heartbeat: HEARTBEAT,
         });
-        events.chain(timers).chain(letters).collect()
+        events.chain(timers).chain(inbox_source).collect()
     }
 }
 
@@ -206,7 +208,8 @@ struct Source {
     consumer: String,
     filter: String,
     ack_wait: Duration,
-    /// The heartbeat interval, if the other sources also rely on these heartbeats.
+    /// If set, overrides the heartbeat interval, because the process's other consumers also rely on this consumer's
+    /// heartbeats to detect a suspension.
     shared_heartbeat: Option<Duration>,
     heartbeat: Duration,
 }
@@ -232,8 +235,8 @@ impl Source {
             },
         });
         let operation = format!("CONSUMER.CREATE.{}.{}", self.stream, self.consumer);
-        let made = link.api_with_retries::<Made>(&operation, &request, CREATE_TIMEOUT);
-        let broker = match made.await?.cluster {
+        let created = link.api_with_retries::<Made>(&operation, &request, CREATE_TIMEOUT);
+        let broker = match created.await?.cluster {
             Some(_) => HEARTBEAT,
             None => HEARTBEAT_SINGLE_SERVER + HEARTBEAT_OFFSET * self.index(),
         };
@@ -248,7 +251,7 @@ impl Source {
         (0..)
             .zip(execution_consumers())
             .find(|(_, it)| is_this(*it))
-            .map_or(0, |(place, _)| place)
+            .map_or(0, |(position_or_reply, _)| position_or_reply)
     }
 }
 
@@ -266,7 +269,7 @@ struct Puller {
 struct PullRequest {
     /// The number of messages requested.
     batch: usize,
-    /// The reply subject. Each request has its own, on which the broker reports its end.
+    /// The reply subject, unique to this request. The broker sends a status message to it when the request ends.
     reply_subject: String,
     epoch: u64,
     reconnections: Reconnections,
@@ -283,7 +286,8 @@ enum PullEnd {
 impl Puller {
     async fn run(mut self) {
         let mut pause = Backoff::default();
-        // Held across attempts until the consumer exists again.
+        // A guard that reports the consumer as missing to the health check. It is kept across attempts until the
+        // consumer exists again.
         let mut missing = None;
         loop {
             let Ok((inbox, mut subscriber)) = self.journal.link.inbox(".*").await else {
@@ -344,23 +348,23 @@ impl Puller {
                 "idle_heartbeat": nanoseconds(self.source.heartbeat),
             });
             self.seen_empty = Instant::now();
-            let place = format!("{inbox}.{number}");
+            let position_or_reply = format!("{inbox}.{number}");
             let sent = self.journal.link.send(
                 subject.clone(),
-                Some(place.clone()),
+                Some(position_or_reply.clone()),
                 request.to_string().into(),
             );
             if sent.await.is_err() {
                 return PullEnd::Failed;
             }
             self.journal.link.suspend_detector.start();
-            let asked = PullRequest {
+            let pull_request = PullRequest {
                 batch,
-                reply_subject: place,
+                reply_subject: position_or_reply,
                 epoch,
                 reconnections,
             };
-            match self.receive(asked, subscriber, pause).await {
+            match self.receive(pull_request, subscriber, pause).await {
                 PullEnd::Exhausted => {}
                 end @ (PullEnd::Failed | PullEnd::Stopped) => return end,
             }
@@ -369,21 +373,22 @@ impl Puller {
 
     async fn receive(
         &mut self,
-        asked: PullRequest,
+        request: PullRequest,
         from: &mut Subscriber,
         pause: &mut Backoff,
     ) -> PullEnd {
         let PullRequest {
             batch: mut left,
-            reply_subject: place,
+            reply_subject: position_or_reply,
             epoch,
             mut reconnections,
-        } = asked;
+        } = request;
         while left > 0 {
             let (began, mut is_back) = (Instant::now(), false);
             let message = tokio::select! {
                 message = next(from, self.source.heartbeat) => message,
-                // The open request was lost with the old connection or will expire.
+                // After a reconnection, send a new pull request. The open one was lost with the old connection or
+                // will expire.
                 () = reconnections.next() => {
                     is_back = true;
                     None
@@ -391,7 +396,7 @@ impl Puller {
                 _ = self.stopped.wait_for(|stopped| *stopped) => return PullEnd::Stopped,
             };
             let Some((message, waited)) = message else {
-                // Still deliver the messages that have already arrived.
+                // Before returning, deliver the messages that have already arrived.
                 while left > 0
                     && let Some(Some(message)) = unconstrained(from.next()).now_or_never()
                 {
@@ -422,8 +427,8 @@ impl Puller {
                     self.deliver(message, epoch).await;
                 }
                 Some(100) => {}
-                // This status ends an earlier request that the broker kept across a reconnection.
-                Some(404 | 408) if message.subject.as_str() != place => {}
+                // Ignore the final status of an earlier pull request that the broker kept across a reconnection.
+                Some(404 | 408) if message.subject.as_str() != position_or_reply => {}
                 // This request expired, or there are no more messages for it.
                 Some(404 | 408) => return PullEnd::Exhausted,
                 // Retrying the same request would fail again.
@@ -513,7 +518,8 @@ impl Puller {
         })
     }
 
-    /// Records the messages that the broker sent before it processed the unsubscribe.
+    /// Records the messages that the broker sent before it processed the unsubscribe as outstanding, so that they
+    /// are returned for redelivery.
     async fn drain(&self, mut subscriber: Subscriber) {
         if self
             .journal

@@ -31,7 +31,7 @@ use crate::{
     stored::{Entry, Raw, StoredMessage, Unreadable},
 };
 
-/// The maximum gap between two messages of one response.
+/// The maximum time to wait between two messages of one response.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 /// The maximum number of messages in one response to [`crate::Journal::read`]. The broker rejects larger batches.
@@ -105,15 +105,15 @@ impl JetStreamJournal {
         // The semaphore is never closed.
         let _room = self.read_permits.acquire_many(pages).await;
         let mut reconnections = self.link.reconnections();
-        let mut answer = self.link.reserve_reply().await?;
+        let mut response = self.link.reserve_reply().await?;
         let subject = format!("$JS.API.DIRECT.GET.{stream}");
-        let inbox = Some(answer.subject.clone());
-        let asked = self.link.send(subject, inbox, request.to_string().into());
-        asked.await?;
+        let inbox = Some(response.subject.clone());
+        let sent = self.link.send(subject, inbox, request.to_string().into());
+        sent.await?;
         let mut messages = Vec::new();
         loop {
             let next = tokio::select! {
-                next = timeout(SILENCE_MAX, answer.next()) => next,
+                next = timeout(SILENCE_MAX, response.next()) => next,
                 () = reconnections.next() => return Err(CallError::Reconnected),
             };
             let Ok(Some(message)) = next else {
@@ -171,9 +171,9 @@ impl JetStreamJournal {
             "batch": max_events.clamp(1, BATCH_MAX),
             "max_bytes": READ_BYTES_MAX,
         });
-        let answer = with_retries(READ_TIMEOUT, || self.direct_get(&name, request.clone())).await;
+        let response = with_retries(READ_TIMEOUT, || self.direct_get(&name, request.clone())).await;
         let unavailable = |error| Unavailable::new(format!("read `{name}`"), error);
-        if let Batch::Messages { messages, .. } = answer.map_err(unavailable)?
+        if let Batch::Messages { messages, .. } = response.map_err(unavailable)?
             && !messages.is_empty()
         {
             return Ok(messages);
@@ -209,8 +209,8 @@ impl JetStreamJournal {
         }
         let operation = format!("STREAM.MSG.GET.{stream}");
         match self.link.api::<Got>(&operation, request).await {
-            Ok(got) => {
-                let message = StreamMessage::try_from(got.message)
+            Ok(response) => {
+                let message = StreamMessage::try_from(response.message)
                     .map_err(|error| CallError::UnexpectedResponse(error.to_string()))?;
                 let ms = message.time.unix_timestamp_nanos().div_euclid(1_000_000);
                 let raw = Raw {
@@ -266,14 +266,14 @@ impl JetStreamJournal {
     pub(super) async fn decode_pushed(
         &self,
         stream: StreamId,
-        arrived: Vec<PushedMessage>,
+        pushed: Vec<PushedMessage>,
     ) -> Result<Decoding, Unavailable> {
-        let pending = arrived.last().map_or(0, |last| last.metadata.pending);
-        let is_much = pending >= CATCH_UP_PENDING_MIN && arrived.len() >= OFFLOAD_BATCH_MIN;
-        if is_much && !arrived.iter().any(PushedMessage::has_external_payload) {
-            return Ok(Decoding::offload(stream, arrived));
+        let pending = pushed.last().map_or(0, |last| last.metadata.pending);
+        let is_large = pending >= CATCH_UP_PENDING_MIN && pushed.len() >= OFFLOAD_BATCH_MIN;
+        if is_large && !pushed.iter().any(PushedMessage::has_external_payload) {
+            return Ok(Decoding::offload(stream, pushed));
         }
-        let found = arrived.into_iter().map(StoredMessage::from).collect();
+        let found = pushed.into_iter().map(StoredMessage::from).collect();
         Ok(Decoding::Done(self.decode_inline(stream, found).await?))
     }
 
@@ -288,7 +288,8 @@ impl JetStreamJournal {
             return Ok(Entry::new(position, raw));
         };
         if !raw.payload.is_empty() {
-            // The hash covers an empty payload, so this payload did not come from the control plane.
+            // An event with an external payload is stored and hashed with an empty body, so the control plane did
+            // not write this body.
             let recorded = Err(Unreadable::NotEmpty { digest });
             return Ok(Entry {
                 position,
@@ -343,11 +344,11 @@ impl Decoding {
 }
 
 impl From<PushedMessage> for StoredMessage {
-    fn from(arrived: PushedMessage) -> Self {
-        let message = arrived.message;
+    fn from(pushed: PushedMessage) -> Self {
+        let message = pushed.message;
         Self {
-            sequence: arrived.metadata.sequence,
-            stored_at: Some(arrived.metadata.stored_at),
+            sequence: pushed.metadata.sequence,
+            stored_at: Some(pushed.metadata.stored_at),
             raw: Raw {
                 subject: message.subject.to_string(),
                 headers: header_pairs(message.headers.as_ref()),

@@ -1,9 +1,9 @@
 //! A connection for requests to other processes, separate from the log's connection.
 //!
-//! INVARIANT: a malformed response must not close the log's connection. A response can contain data that the client
-//! cannot parse, such as a header with a lone carriage return, and that closes the connection. This connection is
-//! opened on the first request and reopened after it closes. Requests that were pending on it can be retried on a
-//! dedicated connection, where no other response can interfere.
+//! INVARIANT: a malformed response must not close the log's connection. A response can contain data that the NATS
+//! client cannot parse, such as a header with a lone carriage return, which closes the connection that receives it.
+//! The request connection is opened on first use and reopened after it closes. Requests that were pending on it can
+//! be retried on a dedicated connection, where no other response can interfere.
 
 use tokio::sync::Mutex;
 
@@ -34,9 +34,9 @@ impl ExternalConnection {
     pub async fn request(&self, request: Request) -> Result<Reply, RequestError> {
         if request.dedicated_connection {
             let link = self.open().await?;
-            let answer = serve::request(&link, request).await;
+            let response = serve::request(&link, request).await;
             link.disconnect().await;
-            return answer;
+            return response;
         }
         let link = self.link().await?;
         serve::request(&link, request).await
@@ -48,7 +48,8 @@ impl ExternalConnection {
         while let Ok(link) = self.link().await {
             let mut reconnections = link.reconnections();
             if !link.is_connected() {
-                // A request made now is sent only after the reconnection.
+                // Ignore the pending reconnection. A request made while disconnected is sent only afterwards, so
+                // its response is not lost.
                 reconnections.next().await;
             }
             tokio::select! {
@@ -58,7 +59,8 @@ impl ExternalConnection {
                 () = link.closed() => {}
             }
         }
-        // No connection can be opened, so a request made now fails for the same reason.
+        // No connection can be opened. Wait forever, because the caller's request fails with its own connection
+        // error.
         std::future::pending::<()>().await;
     }
 

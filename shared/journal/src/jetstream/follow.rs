@@ -34,14 +34,14 @@ use crate::{
     tail::{Scope, Tail, TailError},
 };
 
-/// The maximum number of messages, and the size in bytes, of a run (a batch that is decoded and forwarded
-/// together). A message whose payload is stored separately ends its run.
+/// The maximum number of messages, and the size in bytes, of a batch that is decoded and forwarded together. A
+/// message whose payload is stored separately ends its batch.
 const BATCH_MESSAGES_MAX: usize = 256;
 const BATCH_BYTES: usize = 1024 * 1024;
 
-/// The maximum number of runs queued for the reader across all streams, and their maximum total size in KiB. The
+/// The maximum number of batches queued for the reader across all streams, and their maximum total size in KiB. The
 /// size is limited because hundreds of inline events can be large, and a separately stored payload can be up to 32
-/// MiB. Messages that arrive in the meantime are added to the next run.
+/// MiB. Messages that arrive while the queue is full are added to the next batch.
 const QUEUE: usize = 16;
 const QUEUE_KIB_MAX: u32 = 16 * 1024;
 
@@ -69,15 +69,15 @@ impl JetStreamJournal {
                 (streams.into_iter().collect(), None, filters.collect())
             }
         };
-        let begun = streams.into_iter().map(async |stream| {
-            let begun = self.begin_at(stream, after.get(stream), &filters).await?;
-            Ok::<_, TailError>((stream, begun))
+        let started = streams.into_iter().map(async |stream| {
+            let started = self.begin_at(stream, after.get(stream), &filters).await?;
+            Ok::<_, TailError>((stream, started))
         });
-        let begun = try_join_all(begun).await?;
+        let started = try_join_all(started).await?;
         let (queue, runs) = mpsc::channel(QUEUE);
         let room = Arc::new(Semaphore::new(QUEUE_KIB_MAX as usize));
         let mut tasks = JoinSet::new();
-        for (stream, (live_from, first)) in begun {
+        for (stream, (live_from, first)) in started {
             let follower = Follower {
                 journal: self.clone_for_task(),
                 stream,
@@ -102,8 +102,8 @@ impl JetStreamJournal {
         }))
     }
 
-    /// Returns the first live sequence, and the initial consumer if it can be created now. A caller without
-    /// permission gets an error here instead of waiting forever.
+    /// Returns the first sequence that has not been purged, and the initial consumer if it can be created now. A
+    /// caller without permission gets an error here instead of waiting forever.
     async fn begin_at(
         &self,
         stream: StreamId,
@@ -124,8 +124,8 @@ impl JetStreamJournal {
         match PushConsumer::start(&self.link, stream, after, filters).await {
             Ok(first) => Ok((first_seq, Some(first))),
             Err(error @ CallError::Forbidden(_)) => {
-                let doing = format!("follow `{}`", stream.name());
-                Err(Unavailable::new(doing, error).permanent(true).into())
+                let operation = format!("follow `{}`", stream.name());
+                Err(Unavailable::new(operation, error).permanent(true).into())
             }
             Err(_) => Ok((first_seq, None)),
         }
@@ -140,13 +140,13 @@ struct Follower {
     filters: Vec<String>,
     /// The last sequence forwarded to the reader.
     cursor: u64,
-    /// The first live sequence when the stream was last checked.
+    /// The first unpurged sequence when the stream was last checked.
     live_from: u64,
-    /// Whether that check has only just happened.
+    /// Whether `live_from` was read immediately before the current attempt to follow the stream.
     is_just_checked: bool,
-    /// The consumer created during that check, until it is used.
+    /// The consumer that `begin_at` created, until it is first used.
     initial_consumer: Option<PushConsumer>,
-    /// Set while the stream cannot be followed.
+    /// Reports a missing consumer to the health check while the stream cannot be followed.
     missing: Option<MissingGuard>,
     /// The version of the last forwarded event, when following a single aggregate.
     version: Option<u64>,
@@ -163,17 +163,17 @@ struct QueuedBatch {
 
 impl Follower {
     async fn run(mut self) {
-        let mut pause = Backoff::default();
+        let mut backoff = Backoff::default();
         while !self.queue.is_closed() {
-            let reached = self.cursor;
+            let cursor = self.cursor;
             if let Err(error) = self.follow().await {
                 tracing::debug!(stream = self.stream.name(), %error, "restarting the stream follower");
             }
             self.is_just_checked = false;
-            if self.cursor > reached {
-                pause = Backoff::default();
+            if self.cursor > cursor {
+                backoff = Backoff::default();
             }
-            pause.wait().await;
+            backoff.wait().await;
         }
     }
 
@@ -208,15 +208,15 @@ impl Follower {
         if self.has_lost(pushed.start_sequence).await? {
             return Ok(());
         }
-        // All pending events of an aggregate may be purged before the broker sends them, in which case no message
-        // would reveal the gap.
+        // Remember the pending count. All pending events of an aggregate may be purged before the broker sends
+        // them, and then no message would reveal that events were skipped.
         let was_pending = pushed.pending;
         let mut held_back = false;
         loop {
-            let mut came = pushed.next().await?;
+            let mut item = pushed.next().await?;
             let mut run = MessageBatch::after(self.cursor, self.version);
-            let then = loop {
-                let arrived = match came {
+            let batch_end = loop {
+                let arrived = match item {
                     PushItem::Message(arrived) => arrived,
                     PushItem::Control(control) => break BatchEnd::Control(control),
                 };
@@ -228,12 +228,12 @@ impl Follower {
                     break BatchEnd::Wait;
                 }
                 match pushed.try_next() {
-                    Some(next) => came = next?,
+                    Some(next) => item = next?,
                     None => break BatchEnd::Wait,
                 }
             };
             self.forward(run).await?;
-            match then {
+            match batch_end {
                 BatchEnd::Wait => {}
                 BatchEnd::Gap(arrived) => {
                     if self.has_lost(arrived.metadata.sequence).await? {
@@ -263,7 +263,8 @@ impl Follower {
             (None, _) => arrived.metadata.sequence == run.cursor + 1,
             (Some(_), Some(before)) => arrived.version == Some(before + 1),
             (Some(_), None) if arrived.version == Some(1) => true,
-            // The aggregate's earlier events were live when the consumer was created, and far ahead of the purge.
+            // This is the first message, and it is not version 1. Accept it if the consumer had no backlog, or if
+            // the cursor was too far from the purged sequences for a purge to have removed the preceding events.
             (Some(_), None) => {
                 let is_far = self.live_from == 1 || self.live_from + PURGE_AHEAD < run.cursor;
                 was_pending == 0 || (self.is_just_checked && is_far)
@@ -271,18 +272,18 @@ impl Follower {
         }
     }
 
-    /// Returns `true` if only live events were requested.
+    /// Returns `true` if the reader requested [`Scope::Live`], which excludes archived events.
     fn is_live_only(&self) -> bool {
         self.aggregate.is_none() && !self.filters.is_empty()
     }
 
-    /// Returns `true` if events between `reached` and `sequence` were purged and must be read from the archive.
+    /// Returns `true` if events between `self.cursor` and `sequence` were purged and must be read from the archive.
     async fn has_lost(&mut self, sequence: u64) -> Result<bool, CallError> {
         if !is_archived(self.stream) || self.is_live_only() || sequence <= self.cursor + 1 {
             return Ok(false);
         }
-        let ends = self.journal.live_range(self.stream).await;
-        self.live_from = ends.map_err(|error| client_error(&error))?.first_seq;
+        let range = self.journal.live_range(self.stream).await;
+        self.live_from = range.map_err(|error| client_error(&error))?.first_seq;
         Ok(self.cursor + 1 < self.live_from)
     }
 
@@ -295,7 +296,7 @@ impl Follower {
                 self.forward_entries(vec![entry]).await?;
                 self.version = version;
             }
-            // No other purged event belongs to this aggregate.
+            // Skip the remaining purged sequences, because none of them belongs to this aggregate.
             self.cursor = self.cursor.max(self.live_from - 1);
             return Ok(());
         }
@@ -324,7 +325,7 @@ impl Follower {
         let entries = self.journal.decode_pushed(self.stream, arrived).await;
         let entries = entries.map_err(|error| client_error(&error))?;
         if let Decoding::Done(entries) = &entries {
-            // The size now includes payloads that were stored separately.
+            // Recompute the size to include payloads that were loaded from the object store.
             bytes = bytes_of(entries);
         }
         self.enqueue(entries, reached, bytes).await?;
@@ -336,29 +337,29 @@ impl Follower {
         let Some(last) = entries.last() else {
             return Ok(());
         };
-        let (reached, bytes) = (last.position.sequence, bytes_of(&entries));
-        self.enqueue(Decoding::Done(entries), reached, bytes).await
+        let (cursor, bytes) = (last.position.sequence, bytes_of(&entries));
+        self.enqueue(Decoding::Done(entries), cursor, bytes).await
     }
 
     async fn enqueue(
         &mut self,
         entries: Decoding,
-        reached: u64,
+        cursor: u64,
         bytes: usize,
     ) -> Result<(), CallError> {
         let kib = u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX);
-        // A run larger than the whole limit waits until the queue is empty.
+        // A batch larger than the whole limit waits until the queue is empty.
         let room = Arc::clone(&self.capacity).acquire_many_owned(kib.clamp(1, QUEUE_KIB_MAX));
         let room = tokio::select! {
             room = room => room.map_err(|error| CallError::Client(error.to_string()))?,
             () = self.queue.closed() => return Err(CallError::Client("the reader was dropped".to_owned())),
         };
-        let waiting = QueuedBatch {
+        let queued = QueuedBatch {
             entries,
             _permit: room,
         };
-        if self.queue.send(waiting).await.is_ok() {
-            self.cursor = reached;
+        if self.queue.send(queued).await.is_ok() {
+            self.cursor = cursor;
             Ok(())
         } else {
             Err(CallError::Client("the reader was dropped".to_owned()))
@@ -369,9 +370,9 @@ impl Follower {
 /// A batch of consecutive messages with no gaps.
 struct MessageBatch {
     messages: Vec<PushedMessage>,
-    /// The sequence of the last message in this run, or of the last forwarded message if the run is empty.
+    /// The sequence of the last message in this batch, or of the last forwarded message if the batch is empty.
     cursor: u64,
-    /// The version of that event, when following a single aggregate.
+    /// The version of the event at `cursor`, when following a single aggregate.
     version: Option<u64>,
     bytes: usize,
 }
@@ -402,11 +403,11 @@ impl MessageBatch {
     }
 }
 
-/// Why a run ended.
+/// Why a [`MessageBatch`] ended.
 enum BatchEnd {
     /// No more messages have arrived.
     Wait,
-    /// There is a gap before the next message.
+    /// Events may be missing before this message.
     Gap(PushedMessage),
     Control(Control),
 }
@@ -421,9 +422,9 @@ fn client_error(error: &Unavailable) -> CallError {
 
 struct LogTail {
     batches: mpsc::Receiver<QueuedBatch>,
-    /// The most recently dequeued run, while it is being decoded.
+    /// The most recently dequeued batch, while it is being decoded.
     decoding: Option<QueuedBatch>,
-    /// Unread entries from the previous run.
+    /// Unread entries from the previous batch.
     buffered: VecDeque<Entry>,
     /// The tasks are aborted when this is dropped.
     _tasks: JoinSet<()>,
@@ -437,7 +438,7 @@ impl LogTail {
                 self.decoding = self.batches.recv().await;
             }
             match &mut self.decoding {
-                Some(coming) => self.buffered = coming.entries.entries().await.into(),
+                Some(batch) => self.buffered = batch.entries.entries().await.into(),
                 // All tasks have exited because the connection was deliberately closed.
                 None => pending().await,
             }
@@ -445,7 +446,7 @@ impl LogTail {
         }
     }
 
-    /// Returns the next run if it has already arrived and been decoded.
+    /// Returns the next batch if it has already arrived and been decoded.
     fn try_next_batch(&mut self) -> Option<Vec<Entry>> {
         if self.decoding.is_none() {
             self.decoding = self.batches.try_recv().ok();

@@ -1,4 +1,5 @@
-//! Seals a window by writing its parts and then its seal.
+//! Archives a window (a fixed range of stream sequences). Writes the events as *parts*, grouped by aggregate, and
+//! then the *seal* that marks the window as complete.
 
 use std::sync::Arc;
 
@@ -28,7 +29,7 @@ use crate::{
 /// writes would spend most of their time waiting for the broker.
 const CONCURRENT_AGGREGATES: usize = 32;
 
-/// A window that is being sealed.
+/// Writes one window of events to the archive.
 pub struct WindowSealer<'a> {
     archiver: &'a Archiver,
     stream: StreamId,
@@ -48,9 +49,9 @@ impl Archiver {
         stream: StreamId,
         index: u64,
     ) -> Result<WindowSealer<'_>, ArchiveError> {
-        let standing = self.progress(stream).await?;
+        let progress = self.progress(stream).await?;
         let window = self.journal.window.window(index);
-        if index > standing.sealed || window.last > standing.last {
+        if index > progress.sealed || window.last > progress.last {
             return Err(ArchiveError::OutOfOrder {
                 stream,
                 index,
@@ -80,8 +81,8 @@ impl Archiver {
         let read = self
             .read_live_range(stream, window.first, window.last)
             .await?;
-        for (kept, sequence) in read.iter().zip(window.first..) {
-            if kept.sequence != sequence {
+        for (message, sequence) in read.iter().zip(window.first..) {
+            if message.sequence != sequence {
                 return Err(self.diagnose_missing(stream, window, sequence).await?);
             }
         }
@@ -123,7 +124,7 @@ impl Archiver {
                 continue;
             };
             let events = read_part(subject, &raw.payload)?;
-            // Events inside the window were written by an earlier attempt to seal it.
+            // Skip parts with events inside the window. An earlier attempt to archive this window wrote them.
             if let Some(last) = events.last().filter(|last| last.sequence < window.first) {
                 return Ok(ChainHead::of(&last.raw));
             }
@@ -152,7 +153,8 @@ impl Archiver {
                     Ok(StoreOutcome::Same(at, raw.payload))
                 }
                 Some(_) => Ok(StoreOutcome::Conflict),
-                // A competing write is in flight, or the disk is full.
+                // The conflicting message is not stored, so retry. A competing write is in flight, or the disk is
+                // full.
                 None => Err(CallError::Timeout),
             }
         })
@@ -166,7 +168,7 @@ enum StoreOutcome {
     Conflict,
 }
 
-/// The parts written for a group.
+/// The archive parts written for one [`Group`] of events.
 struct GroupParts {
     /// The written parts and their digests.
     written: Vec<(Span, Digest)>,
@@ -174,42 +176,46 @@ struct GroupParts {
 }
 
 impl WindowSealer<'_> {
-    /// Writes the parts of the next batch of aggregates and calls `told` for each part. Returns `false` if none
-    /// remained.
-    pub async fn write_next(&mut self, told: impl Fn() + Sync) -> Result<bool, ArchiveError> {
+    /// Archives the next batch of aggregates and calls the callback after each part is stored. Returns `false` if
+    /// no aggregates remained.
+    pub async fn write_next(
+        &mut self,
+        on_part_stored: impl Fn() + Sync,
+    ) -> Result<bool, ArchiveError> {
         let groups: Vec<Group> = self.groups.by_ref().take(CONCURRENT_AGGREGATES).collect();
         if groups.is_empty() {
             return Ok(false);
         }
-        let writing = groups
+        let writes = groups
             .into_iter()
-            .map(|group| self.write_group(group, &told));
-        let parted = try_join_all(writing).await?;
+            .map(|group| self.write_group(group, &on_part_stored));
+        let results = try_join_all(writes).await?;
         for GroupParts {
             written,
-            detached: aside,
-        } in parted
+            detached: detached_subjects,
+        } in results
         {
             self.written.extend(written);
-            self.detached.extend(aside);
+            self.detached.extend(detached_subjects);
         }
         Ok(true)
     }
 
-    /// Writes the parts of a group in order, waiting for each to be stored.
+    /// Writes the events of `group` to the archive in order, waiting for each part to be stored.
     async fn write_group(
         &self,
         group: Group,
-        told: &(impl Fn() + Sync),
+        on_part_stored: &(impl Fn() + Sync),
     ) -> Result<GroupParts, ArchiveError> {
-        let continues = group.predecessor_filter();
-        let head = match &continues {
+        let predecessor_filter = group.predecessor_filter();
+        let head = match &predecessor_filter {
             Some(filter) => self.head_before(filter).await?,
             None => None,
         };
-        let (mut parts, mut aside) = group.parts(head);
-        // An aggregate that starts in this window almost never has archived events, so skip the lookup.
-        let mut is_unasked = continues.is_none();
+        let (mut parts, mut detached_subjects) = group.parts(head);
+        // An aggregate whose version 1 is in this window almost never has archived events, so look for them only
+        // after a conflict.
+        let mut is_lookup_skipped = predecessor_filter.is_none();
         let (mut written, mut next) = (Vec::new(), 0);
         while let Some(part) = parts.get(next) {
             let stored = self
@@ -217,7 +223,7 @@ impl WindowSealer<'_> {
                 .store(&part.subject, &part.bytes, part::has_same_events);
             match stored.await.map_err(|error| write_error(part, error))? {
                 StoreOutcome::Same(at, bytes) => {
-                    told();
+                    on_part_stored();
                     let span = Span {
                         first: part.first,
                         last: part.last,
@@ -226,22 +232,23 @@ impl WindowSealer<'_> {
                     written.push((span, Digest::of(&bytes)));
                     next += 1;
                 }
-                StoreOutcome::Conflict if is_unasked => {
-                    // Version 1 may already be archived, with this event written after the original was purged.
+                StoreOutcome::Conflict if is_lookup_skipped => {
+                    // The aggregate may be archived already, and this event may be a second version 1, written
+                    // after the original was purged. Look up the archived history and split the events again.
                     let head = self.history_before(&group).await?;
                     let Some(head) = head else {
                         return Err(fork_error(part));
                     };
-                    (parts, aside) = group.parts(Some(head));
+                    (parts, detached_subjects) = group.parts(Some(head));
                     next = 0;
                 }
                 StoreOutcome::Conflict => return Err(fork_error(part)),
             }
-            is_unasked = false;
+            is_lookup_skipped = false;
         }
         Ok(GroupParts {
             written,
-            detached: aside,
+            detached: detached_subjects,
         })
     }
 
@@ -253,7 +260,7 @@ impl WindowSealer<'_> {
         match self.head_before(&filter).await {
             Ok(head) => Ok(head),
             Err(ArchiveError::Unavailable(error)) if !error.is_permanent() => Err(error.into()),
-            // The stored message is not part of a history.
+            // The conflicting archive message cannot be read as this aggregate's history.
             Err(_) => Ok(None),
         }
     }
@@ -263,7 +270,8 @@ impl WindowSealer<'_> {
         head.map_err(|error| maintenance_error(self.stream, error))
     }
 
-    /// Returns the subjects of events that do not continue the archived history of their aggregates.
+    /// Returns the subjects of events that break the version order or the hash chain of their aggregate's archived
+    /// history.
     pub fn detached(&self) -> &[String] {
         &self.detached
     }
@@ -283,8 +291,8 @@ impl WindowSealer<'_> {
         let same = |one: &[u8], other: &[u8]| one == other;
         let stored = self.archiver.store(&subject, &bytes, same).await;
         let stored = stored.map_err(|error| {
-            let refused = !error.is_transient();
-            Unavailable::new(format!("write `{subject}`"), error).permanent(refused)
+            let is_permanent = !error.is_transient();
+            Unavailable::new(format!("write `{subject}`"), error).permanent(is_permanent)
         })?;
         match stored {
             StoreOutcome::Same(..) => {
@@ -316,7 +324,9 @@ fn read_part(subject: &str, payload: &[u8]) -> Result<Vec<StoredMessage>, CallEr
 }
 
 fn write_error(part: &Part, error: CallError) -> ArchiveError {
-    let refused = !error.is_transient();
-    let doing = format!("write `{}`", part.subject);
-    Unavailable::new(doing, error).permanent(refused).into()
+    let is_permanent = !error.is_transient();
+    let operation = format!("write `{}`", part.subject);
+    Unavailable::new(operation, error)
+        .permanent(is_permanent)
+        .into()
 }

@@ -43,14 +43,14 @@ pub(super) struct OutstandingMessage {
 }
 
 impl OutstandingMessage {
-    /// Sends an acknowledgment only while connected. A buffered one could later be applied to a newer delivery,
-    /// whereas sending nothing is always safe.
+    /// Sends an acknowledgment, but only while connected. A buffered acknowledgment could later be applied to a
+    /// newer delivery, whereas sending nothing is always safe.
     async fn send_ack(&self, text: String) -> Result<(), Unavailable> {
         let sent = self.link.send(self.reply.clone(), None, text.into()).await;
         sent.map_err(|error| Unavailable::new("acknowledge a delivery", error))
     }
 
-    /// Marks the message as handled. Returns `false` if it already was, or if it has since been redelivered.
+    /// Marks the message as handled. Returns `false` if it was already handled or has since been redelivered.
     fn close(&self) -> bool {
         let mut open = self.outstanding.lock();
         let is_open = open.get(&self.key) == Some(&self.reply);
@@ -94,8 +94,8 @@ fn format_nak(delay: Duration) -> String {
 pub(super) async fn return_all(link: &Link, open: &OutstandingMessages) -> Result<(), Unavailable> {
     let replies: Vec<_> = open.lock().drain().collect();
     for (_, reply) in replies {
-        let given_back = link.send(reply, None, "-NAK".into()).await;
-        given_back.map_err(|error| Unavailable::new("return a message for redelivery", error))?;
+        let sent = link.send(reply, None, "-NAK".into()).await;
+        sent.map_err(|error| Unavailable::new("return a message for redelivery", error))?;
     }
     Ok(())
 }
