@@ -251,7 +251,7 @@ impl Source {
         (0..)
             .zip(execution_consumers())
             .find(|(_, it)| is_this(*it))
-            .map_or(0, |(position_or_reply, _)| position_or_reply)
+            .map_or(0, |(index, _)| index)
     }
 }
 
@@ -285,7 +285,7 @@ enum PullEnd {
 
 impl Puller {
     async fn run(mut self) {
-        let mut pause = Backoff::default();
+        let mut backoff = Backoff::default();
         // A guard that reports the consumer as missing to the health check. It is kept across attempts until the
         // consumer exists again.
         let mut missing = None;
@@ -293,12 +293,12 @@ impl Puller {
             let Ok((inbox, mut subscriber)) = self.journal.link.inbox(".*").await else {
                 return;
             };
-            match self.pull(&inbox, &mut subscriber, &mut pause).await {
+            match self.pull(&inbox, &mut subscriber, &mut backoff).await {
                 PullEnd::Stopped => return self.drain(subscriber).await,
                 PullEnd::Exhausted | PullEnd::Failed => {}
             }
             tokio::select! {
-                () = pause.wait() => {}
+                () = backoff.wait() => {}
                 _ = self.stopped.wait_for(|stopped| *stopped) => return,
             }
             missing.get_or_insert_with(|| self.journal.missing_consumers.guard());
@@ -322,7 +322,7 @@ impl Puller {
         &mut self,
         inbox: &str,
         subscriber: &mut Subscriber,
-        pause: &mut Backoff,
+        backoff: &mut Backoff,
     ) -> PullEnd {
         let subject = format!(
             "$JS.API.CONSUMER.MSG.NEXT.{}.{}",
@@ -348,10 +348,10 @@ impl Puller {
                 "idle_heartbeat": nanoseconds(self.source.heartbeat),
             });
             self.seen_empty = Instant::now();
-            let position_or_reply = format!("{inbox}.{number}");
+            let reply_subject = format!("{inbox}.{number}");
             let sent = self.journal.link.send(
                 subject.clone(),
-                Some(position_or_reply.clone()),
+                Some(reply_subject.clone()),
                 request.to_string().into(),
             );
             if sent.await.is_err() {
@@ -360,11 +360,11 @@ impl Puller {
             self.journal.link.suspend_detector.start();
             let pull_request = PullRequest {
                 batch,
-                reply_subject: position_or_reply,
+                reply_subject,
                 epoch,
                 reconnections,
             };
-            match self.receive(pull_request, subscriber, pause).await {
+            match self.receive(pull_request, subscriber, backoff).await {
                 PullEnd::Exhausted => {}
                 end @ (PullEnd::Failed | PullEnd::Stopped) => return end,
             }
@@ -375,60 +375,60 @@ impl Puller {
         &mut self,
         request: PullRequest,
         from: &mut Subscriber,
-        pause: &mut Backoff,
+        backoff: &mut Backoff,
     ) -> PullEnd {
         let PullRequest {
-            batch: mut left,
-            reply_subject: position_or_reply,
+            batch: mut remaining,
+            reply_subject,
             epoch,
             mut reconnections,
         } = request;
-        while left > 0 {
-            let (began, mut is_back) = (Instant::now(), false);
+        while remaining > 0 {
+            let (started, mut is_reconnected) = (Instant::now(), false);
             let message = tokio::select! {
                 message = next(from, self.source.heartbeat) => message,
                 // After a reconnection, send a new pull request. The open one was lost with the old connection or
                 // will expire.
                 () = reconnections.next() => {
-                    is_back = true;
+                    is_reconnected = true;
                     None
                 }
                 _ = self.stopped.wait_for(|stopped| *stopped) => return PullEnd::Stopped,
             };
             let Some((message, waited)) = message else {
                 // Before returning, deliver the messages that have already arrived.
-                while left > 0
+                while remaining > 0
                     && let Some(Some(message)) = unconstrained(from.next()).now_or_never()
                 {
                     if status(&message).is_none() {
-                        left -= 1;
+                        remaining -= 1;
                         self.deliver(message, epoch).await;
                     }
                 }
-                return if is_back {
+                return if is_reconnected {
                     PullEnd::Exhausted
                 } else {
                     PullEnd::Failed
                 };
             };
-            let (pulse, silent_max) = (
+            let (detector, silent_max) = (
                 &self.journal.link.suspend_detector,
                 silence_threshold(self.source.ack_wait),
             );
             if waited {
-                self.seen_empty = pulse.earliest_arrival(began, silent_max);
+                self.seen_empty = detector.earliest_arrival(started, silent_max);
             } else {
-                pulse.record_activity(silent_max);
+                detector.record_activity(silent_max);
             }
             match status(&message) {
                 None => {
-                    *pause = Backoff::default();
-                    left -= 1;
+                    *backoff = Backoff::default();
+                    remaining -= 1;
                     self.deliver(message, epoch).await;
                 }
                 Some(100) => {}
                 // Ignore the final status of an earlier pull request that the broker kept across a reconnection.
-                Some(404 | 408) if message.subject.as_str() != position_or_reply => {}
+                Some(404 | 408) if message.subject.as_str() != reply_subject => {}
                 // This request expired, or there are no more messages for it.
                 Some(404 | 408) => return PullEnd::Exhausted,
                 // Retrying the same request would fail again.
@@ -448,22 +448,22 @@ impl Puller {
     }
 
     async fn deliver(&self, message: BrokerMessage, epoch: u64) {
-        let Some(about) = DeliveryMetadata::parse(&message) else {
+        let Some(metadata) = DeliveryMetadata::parse(&message) else {
             return;
         };
-        let handle = self.handle(&message, about.sequence);
+        let handle = self.handle(&message, metadata.sequence);
         let received = self.seen_empty;
         let raw = Raw {
             subject: message.subject.to_string(),
             headers: header_pairs(message.headers.as_ref()),
             payload: message.payload,
         };
-        match self.message(raw, about.sequence).await {
+        match self.message(raw, metadata.sequence).await {
             Ok(message) => {
                 let delivery = Delivery {
                     message: Arc::new(message),
-                    delivery_count: about.delivery_count,
-                    pending: Some(about.pending),
+                    delivery_count: metadata.delivery_count,
+                    pending: Some(metadata.pending),
                     received,
                     epoch,
                     handle,
@@ -531,8 +531,8 @@ impl Puller {
             return;
         }
         while let Ok(Some(message)) = timeout(DRAIN_TIMEOUT, subscriber.next()).await {
-            if let Some(about) = DeliveryMetadata::parse(&message) {
-                self.handle(&message, about.sequence);
+            if let Some(metadata) = DeliveryMetadata::parse(&message) {
+                self.handle(&message, metadata.sequence);
             }
         }
     }
