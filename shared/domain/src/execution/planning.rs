@@ -28,7 +28,7 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
         return Vec::new();
     };
     if known.stop.is_some() {
-        // The executor finishes a stopping execution.
+        // Nothing to plan: the executor finishes a stopping execution.
         return Vec::new();
     }
     match &known.stage {
@@ -47,8 +47,7 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
         Stage::AwaitingDraft { expires_at, .. } if now >= *expires_at => {
             vec![draft_timed_out(known, now)]
         }
-        // Either the execution waits for a draft until its timer fires, or the plan exists and other services take
-        // over.
+        // Nothing to do: either the draft is not yet overdue, or planning has finished.
         Stage::AwaitingDraft { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
@@ -78,11 +77,11 @@ fn plan_intent(known: &ExecutionState, catalogue: &Catalogue, now: Timestamp) ->
         Ok(None) => vec![request_draft(known, 1, now)],
         // INVARIANT: the digest covers the messages of these findings, so rewording them would break replay.
         Err(findings) => {
-            let refused = CompileError {
+            let error = CompileError {
                 facts_digest: contracts::facts::facts_digest(&findings),
                 findings,
             };
-            vec![rejected(known, refused, catalogue, true, now)]
+            vec![rejected(known, error, catalogue, true, now)]
         }
     }
 }
@@ -116,13 +115,13 @@ fn compiled(
             rules: RULES_VERSION,
         }
         .into(),
-        Err(refused) => rejected(known, refused, catalogue, is_final, now),
+        Err(error) => rejected(known, error, catalogue, is_final, now),
     }
 }
 
 fn rejected(
     known: &ExecutionState,
-    refused: CompileError,
+    error: CompileError,
     catalogue: &Catalogue,
     is_final: bool,
     now: Timestamp,
@@ -131,12 +130,12 @@ fn rejected(
         execution_id: known.id,
         plan_id: None,
         rejected_at: now,
-        reasons: Some(format_reasons(&refused.findings)),
+        reasons: Some(format_reasons(&error.findings)),
         cause: RejectionCause::Compile,
-        findings: refused.findings,
+        findings: error.findings,
         is_final,
         catalogue: Some(catalogue.sequence()),
-        facts_digest: Some(refused.facts_digest),
+        facts_digest: Some(error.facts_digest),
         rules: RULES_VERSION,
     }
     .into()

@@ -107,7 +107,9 @@ impl ExecutionState {
             | Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRejected { .. } => self.evaluated_plan().map(|judged| &judged.compiled),
+            | Stage::DraftRejected { .. } => {
+                self.evaluated_plan().map(|evaluated| &evaluated.compiled)
+            }
         }
     }
 
@@ -115,8 +117,15 @@ impl ExecutionState {
         match &self.stage {
             Stage::Verified(verified) => Some(&verified.evaluated),
             Stage::Running(run) => Some(&run.evaluated),
-            Stage::Completed { judged, .. } => Some(judged),
-            Stage::Rejected { judged, .. } | Stage::Failed { judged, .. } => judged.as_ref(),
+            Stage::Completed {
+                judged: evaluated, ..
+            } => Some(evaluated),
+            Stage::Rejected {
+                judged: evaluated, ..
+            }
+            | Stage::Failed {
+                judged: evaluated, ..
+            } => evaluated.as_ref(),
             Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }

@@ -14,10 +14,11 @@ pub struct Reservations {
     current: Option<Arc<StepJudged>>,
     /// The number of the last released reservation, and the verdict that made it.
     released: Option<(u32, Arc<StepJudged>)>,
-    /// The number of the current or next reservation. A late release cannot affect it, because each
-    /// reservation has its own number.
+    /// The number of the current or next reservation. Each reservation has its own number, so that a delayed
+    /// release of an earlier reservation cannot release this one.
     number: u32,
-    /// The number of attempts since the last reservation ended that reached a worker or tool, or still may.
+    /// The number of attempts that reached, or may still reach, a worker or tool since the last reservation was
+    /// released or consumed.
     sent_attempts: u32,
 }
 
@@ -51,7 +52,7 @@ impl Reservations {
         self.sent_attempts = self.sent_attempts.saturating_sub(1);
     }
 
-    /// Releases the current reservation if none of the step's attempts was sent. Returns whether it did.
+    /// Releases the current reservation if none of the step's attempts was sent. Returns whether it was released.
     pub(super) fn release_if_unused(&mut self) -> bool {
         let is_unused = self.current.is_some() && self.sent_attempts == 0;
         if is_unused {
@@ -60,8 +61,8 @@ impl Reservations {
         is_unused
     }
 
-    /// Ends a reservation that was made for different inputs. It still counts against the budgets if its effect may
-    /// have happened.
+    /// Ends the current reservation if it was made for inputs other than `inputs`. It is consumed if the step may
+    /// have taken effect, and released otherwise.
     pub(super) fn replace_inputs(&mut self, inputs: Digest, may_have_happened: bool) {
         if self
             .current
@@ -77,7 +78,7 @@ impl Reservations {
         }
     }
 
-    /// Leaves the current reservation in its budgets permanently.
+    /// Ends the current reservation without releasing it, so that it counts against its budgets permanently.
     pub(super) fn consume(&mut self) {
         self.current = None;
         self.number += 1;

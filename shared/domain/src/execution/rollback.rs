@@ -31,8 +31,8 @@ impl ExecutionState {
         self.stop.is_some() == step.compensates.is_some()
     }
 
-    /// Returns whether the execution is stopping, and a resolution could still resume its plan. A cancellation
-    /// prevents that.
+    /// Returns whether a stopping execution can still be cancelled. It can if resolving an unknown outcome could
+    /// resume the plan, which a cancellation prevents.
     pub(crate) fn may_cancel_stopping(&self, rules: Rules) -> bool {
         let (Stage::Running(run), Some(stop)) = (&self.stage, &self.stop) else {
             return false;
@@ -46,17 +46,20 @@ impl ExecutionState {
 }
 
 impl Run {
-    /// Returns the next compensation step. One that has started finishes first. Otherwise, the step that finished
-    /// last is compensated first. A failed or skipped compensation does not stop the others.
+    /// Returns the next compensation step to run. A compensation that has already started must finish first.
+    /// Otherwise, the step that finished last is compensated first. A failed or skipped compensation does not stop
+    /// the others.
     pub fn next_compensation(&self) -> Option<&StepId> {
         let started = self.compensating.as_ref().filter(|id| {
             let pair = self.compensation(id);
-            pair.is_some_and(|(step, undone)| !step.is_failed_or_skipped() && !undone.compensated)
+            pair.is_some_and(|(step, compensated_step)| {
+                !step.is_failed_or_skipped() && !compensated_step.compensated
+            })
         });
         started.or_else(|| {
             let open = self.unfinished_compensations().filter_map(|id| {
-                let (step, undone) = self.compensation(id)?;
-                (!step.is_failed_or_skipped()).then_some((undone.rollback_priority(), id))
+                let (step, compensated_step) = self.compensation(id)?;
+                (!step.is_failed_or_skipped()).then_some((compensated_step.rollback_priority(), id))
             });
             open.max().map(|(_, id)| id)
         })
@@ -71,15 +74,15 @@ impl Run {
     /// Returns the compensation steps whose target took effect, or may have, and has not been reversed.
     pub fn unfinished_compensations(&self) -> impl Iterator<Item = &StepId> {
         let steps = self.steps.iter().filter(|(_, step)| {
-            let undone = step.compensates.as_ref().and_then(|id| self.steps.get(id));
-            undone.is_some_and(Step::needs_compensation)
+            let compensated_step = step.compensates.as_ref().and_then(|id| self.steps.get(id));
+            compensated_step.is_some_and(Step::needs_compensation)
         });
         steps.map(|(id, _)| id)
     }
 
     pub(crate) fn is_unfinished_compensation(&self, id: &StepId) -> bool {
         self.compensation(id)
-            .is_some_and(|(_, undone)| undone.needs_compensation())
+            .is_some_and(|(_, compensated_step)| compensated_step.needs_compensation())
     }
 
     /// Returns whether any step was compensated, or may have been. If so, the plan cannot resume, because later
@@ -90,15 +93,16 @@ impl Run {
         steps.any(|step| step.compensated || (step.compensates.is_some() && has_run(step)))
     }
 
-    /// Describes why the compensation `step` requires approval regardless of policy: its planned inputs may not
-    /// match what happened, or another write may depend on what it would remove.
+    /// Returns the reason why the compensation `step` requires approval regardless of policy, if there is one.
+    /// Either its planned inputs may not match what happened, or another write may depend on the effect that it
+    /// would reverse.
     pub(super) fn compensation_approval_cause(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
-        let undone = self.steps.get(id)?;
-        let earlier_effect = undone
+        let compensated_step = self.steps.get(id)?;
+        let earlier_effect = compensated_step
             .earlier_effects
             .last()
-            .filter(|_| undone.has_only_earlier_effects());
+            .filter(|_| compensated_step.has_only_earlier_effects());
         let applied =
             |it: &&StepCorrected| earlier_effect.is_none_or(|effect| it.corrected_at <= effect.at);
         let corrected = self.own_or_upstream_correction(id).filter(applied).map(|it| {
@@ -110,18 +114,18 @@ impl Run {
             };
             format!("ran with inputs that `{by}` corrected{source}: check that this step still reverses it")
         });
-        let earlier = undone.has_only_earlier_effects();
+        let earlier = compensated_step.has_only_earlier_effects();
         let earlier = earlier.then(|| "completed only in an earlier run".to_owned());
-        let own = undone
+        let own = compensated_step
             .describe_unknown_with_error()
             .into_iter()
             .chain(earlier)
             .chain(corrected);
         let own = own.reduce(|one, other| format!("{one}, and {other}"));
-        let own = own.map(|doubts| format!("step `{id}`, which it compensates, {doubts}"));
+        let own = own.map(|concerns| format!("step `{id}`, which it compensates, {concerns}"));
         let mut others = self.other_writes([id, &step.id]);
         let other = others.find_map(|(other, state)| {
-            if state.unknown_outcomes.values().any(|doubt| doubt.delays_compensation) {
+            if state.unknown_outcomes.values().any(|unknown| unknown.delays_compensation) {
                 return Some(format!(
                     "step `{other}` has an unknown outcome and may still be running: check and resolve it \
                      before `{id}` is compensated"
@@ -160,8 +164,8 @@ impl Run {
         })
     }
 
-    /// Withdraws the open proposals and approval requests of compensations that have not started. Once an outcome
-    /// is known, a different compensation may be next, or none may be needed.
+    /// Withdraws the open proposals and approval requests of compensations that have not started. Called when an
+    /// unknown outcome is resolved, because a different compensation may then be next, or none may be needed.
     pub(super) fn reconsider_compensations(&mut self) {
         let started = self.compensating.as_ref();
         let steps = self.steps.iter_mut();
@@ -178,9 +182,9 @@ impl Run {
         }
     }
 
-    /// Withdraws unused compensation approvals after the step `done` is found to have taken effect, because their
-    /// approvers did not know that. The approval for its own compensation is kept, since it covers exactly this
-    /// case.
+    /// Withdraws unused compensation approvals after the step `done` is found to have taken effect, because the
+    /// approvers voted without that information. The approval to compensate `done` itself is kept, since it already
+    /// assumed that the step took effect.
     pub(super) fn withdraw_compensation_approvals(&mut self, done: &StepId) {
         let started = self.compensating.as_ref();
         for (id, step) in &mut self.steps {
@@ -228,17 +232,17 @@ impl Run {
     pub fn failed_compensations(&self) -> Vec<String> {
         let failures = self.steps.iter().filter_map(|(id, step)| {
             let target = step.compensates.as_ref()?;
-            let undone = self.steps.get(target)?;
-            if undone.needs_compensation() && !step.is_rejected {
+            let compensated_step = self.steps.get(target)?;
+            if compensated_step.needs_compensation() && !step.is_rejected {
                 if !step.unknown_outcomes.is_empty() {
                     return Some(format!(
                         "`{id}` has an unknown outcome and may have reversed step `{target}`: check that first"
                     ));
                 }
-                let why = step.failure_or_skip_reason().unwrap_or_else(|| "it has not run".to_owned());
-                return Some(format!("`{id}` did not reverse step `{target}`: {why}"));
+                let reason = step.failure_or_skip_reason().unwrap_or_else(|| "it has not run".to_owned());
+                return Some(format!("`{id}` did not reverse step `{target}`: {reason}"));
             }
-            undone.describe_earlier_effects(target)
+            compensated_step.describe_earlier_effects(target)
         });
         failures.collect()
     }
@@ -248,7 +252,7 @@ impl Step {
     /// Describes the effects of earlier runs of step `id` that its compensation does not reverse.
     pub(crate) fn describe_earlier_effects(&self, id: &StepId) -> Option<String> {
         let to_reverse = usize::from(!self.compensated && self.has_only_earlier_effects());
-        let what = if self.earlier_effects.len() > to_reverse {
+        let description = if self.earlier_effects.len() > to_reverse {
             "also completed in an earlier run"
         } else if self.repeated_after.is_some_and(|it| self.attempts > it) {
             "was repeated after an unknown outcome and may have taken effect twice"
@@ -256,7 +260,7 @@ impl Step {
             return None;
         };
         Some(format!(
-            "step `{id}` {what}, and its compensation reverses only one effect: check the rest manually"
+            "step `{id}` {description}, and its compensation reverses only one effect: check the rest manually"
         ))
     }
 
@@ -277,8 +281,9 @@ impl Step {
         }
     }
 
-    /// Returns the step's rollback priority. The highest rank is compensated first. A reopened step that did not
-    /// complete again ranks above all others, because its dependencies may have completed again.
+    /// Returns the step's rollback priority. The step with the highest priority is compensated first. A reopened
+    /// step that did not complete again has priority over all others, because its dependencies may have completed
+    /// again after it did.
     fn rollback_priority(&self) -> (bool, u64) {
         if self.has_only_earlier_effects() {
             (true, self.earlier_finished_version)
@@ -309,51 +314,68 @@ impl Step {
     }
 }
 
-/// Returns the next rollback events for a stopping run with no other running steps, or `None` if nothing is left to
-/// compensate.
+/// Returns the next rollback events, or `None` if nothing is left to compensate. The run must be stopping, and its
+/// regular steps must have finished.
 pub(super) fn next_events(
     known: &ExecutionState,
     run: &Run,
     stop: &Stop,
     context: &Context<'_>,
 ) -> Option<Vec<Event>> {
-    let undoing = run.evaluated.compiled.plan.step(run.next_compensation()?)?;
-    let undone = undoing.undoes.as_ref()?;
-    if run.steps.get(&undoing.id)?.output().is_some() {
-        return Some(vec![compensated(known, run, undone, stop, context)]);
+    let compensation_step = run.evaluated.compiled.plan.step(run.next_compensation()?)?;
+    let compensated_step = compensation_step.undoes.as_ref()?;
+    if run.steps.get(&compensation_step.id)?.output().is_some() {
+        return Some(vec![compensated(
+            known,
+            run,
+            compensated_step,
+            stop,
+            context,
+        )]);
     }
-    let events =
-        match steps::next_transition(known, run, undoing, run.steps.get(&undoing.id)?, context) {
-            Transition::Idle => Vec::new(),
-            Transition::Advance(event)
-            | Transition::Failed(event)
-            | Transition::Finished(event) => vec![event],
-            Transition::Held(hold) => {
-                let mut waiting = StepsByHold::default();
-                waiting.add(&undoing.id, hold);
-                waiting
-                    .event_if_changed(known, run, context)
-                    .into_iter()
-                    .collect()
-            }
-            Transition::Stop(reason) => {
-                vec![abandon_compensation(known, run, undoing, reason, context)]
-            }
-        };
+    let events = match steps::next_transition(
+        known,
+        run,
+        compensation_step,
+        run.steps.get(&compensation_step.id)?,
+        context,
+    ) {
+        Transition::Idle => Vec::new(),
+        Transition::Advance(event) | Transition::Failed(event) | Transition::Finished(event) => {
+            vec![event]
+        }
+        Transition::Held(hold) => {
+            let mut waiting = StepsByHold::default();
+            waiting.add(&compensation_step.id, hold);
+            waiting
+                .event_if_changed(known, run, context)
+                .into_iter()
+                .collect()
+        }
+        Transition::Stop(reason) => {
+            vec![abandon_compensation(
+                known,
+                run,
+                compensation_step,
+                reason,
+                context,
+            )]
+        }
+    };
     Some(events)
 }
 
 fn compensated(
     known: &ExecutionState,
     run: &Run,
-    undone: &StepId,
+    compensated_step: &StepId,
     stop: &Stop,
     context: &Context<'_>,
 ) -> Event {
     StepCompensated {
         execution_id: known.id,
         run_id: run.id(known.id),
-        step_id: undone.clone(),
+        step_id: compensated_step.clone(),
         reason: stop.message.clone(),
         compensated_at: context.now,
         rules: RULES_VERSION,

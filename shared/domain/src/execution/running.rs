@@ -1,6 +1,7 @@
-//! The executor's decisions: the events that are due for a given state and time.
+//! The executor's decisions: which events to append for a given state and time.
 //!
-//! [`drive`] returns the due events in a stable order. If only a prefix of them was stored, it returns the rest.
+//! [`drive`] returns these events in a stable order. If only the first few were stored, the next call returns the
+//! rest.
 
 use compiler::binding;
 use contracts::{
@@ -60,7 +61,8 @@ pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
     match &known.stage {
         Stage::Verified(verified) => start(known, verified, context),
         Stage::Running(run) => drive_running(known, run, context),
-        // The planner, the verifier or an external planner acts next, or the execution has finished.
+        // Nothing to execute: the plan is still being drafted, compiled or verified, or the execution has
+        // finished.
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
@@ -84,8 +86,9 @@ fn record_late_successes(known: &ExecutionState, context: &Context<'_>) -> Vec<E
         .collect()
 }
 
-/// Handles an expired deadline. As with approvals, recorded times count, not the time at which the executor woke
-/// up. Reported results are therefore processed first, and a run whose last step finished in time still completes.
+/// Handles an expired deadline. The deadline is compared with the times recorded in events, not with the time at
+/// which the executor runs. Reported results are therefore processed first, and a run whose last step finished in
+/// time still completes.
 fn handle_expired_deadline(
     known: &ExecutionState,
     deadline: Timestamp,
@@ -109,7 +112,7 @@ fn handle_expired_deadline(
 
 fn start(known: &ExecutionState, verified: &VerifiedPlan, context: &Context<'_>) -> Vec<Event> {
     if verified.evaluated.verdict.verdict == Verdict::Blocked {
-        // The verifier rejects a blocked plan.
+        // Nothing to start: the verifier will reject the blocked plan.
         return Vec::new();
     }
     let Some(mode) = verified.mode(&known.intent) else {
@@ -163,7 +166,8 @@ pub(crate) fn start_deadline(verified: &VerifiedPlan) -> Timestamp {
 }
 
 /// Returns the next events for the steps of a run. An event that finishes a step changes what other steps may do,
-/// so it is returned alone. Starts, proposals and blocks are independent and are returned together.
+/// so it is returned alone. Events that start a step, propose it or request its approval are independent and are
+/// returned together.
 fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Vec<Event> {
     if run.is_done() {
         let run_id = run.id(known.id);
@@ -183,8 +187,8 @@ fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Ve
             context,
         )];
     }
-    let (mut going_on, mut proposed) = (Vec::new(), 0);
-    let (mut over, mut waiting) = (None, StepsByHold::default());
+    let (mut events, mut proposed) = (Vec::new(), 0);
+    let (mut finished, mut waiting) = (None, StepsByHold::default());
     for (step, state) in run
         .steps_with_state()
         .filter(|(step, _)| step.undoes.is_none())
@@ -195,26 +199,27 @@ fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Ve
             Transition::Stop(reason) => return vec![stop(known, reason, context)],
             Transition::Failed(event) => return vec![event],
             Transition::Held(hold) => waiting.add(&step.id, hold),
-            Transition::Finished(event) => over = over.or(Some(event)),
+            Transition::Finished(event) => finished = finished.or(Some(event)),
             Transition::Advance(event) => {
                 if let Event::StepProposed(event) = &event {
                     proposed += binding::memory_size(&event.inputs);
                 }
-                going_on.push(event);
-                // The remaining steps are due once these events are stored.
+                events.push(event);
+                // Limit the memory used by one batch. The remaining steps are handled after these events are
+                // stored.
                 if proposed > sizes.step_memory {
                     break;
                 }
             }
         }
     }
-    if going_on.is_empty() {
-        going_on.extend(over.or_else(|| waiting.event_if_changed(known, run, context)));
+    if events.is_empty() {
+        events.extend(finished.or_else(|| waiting.event_if_changed(known, run, context)));
     }
-    // A full history stops the run, even between two events of one decision.
-    let room = known.rules.events_max().saturating_sub(known.head.version);
-    going_on.truncate(usize::try_from(room).unwrap_or(usize::MAX));
-    going_on
+    // Do not let the batch exceed the execution's event limit, at which the run stops.
+    let remaining_events = known.rules.events_max().saturating_sub(known.head.version);
+    events.truncate(usize::try_from(remaining_events).unwrap_or(usize::MAX));
+    events
 }
 
 fn completed(
@@ -296,7 +301,7 @@ fn drive_stopping(known: &ExecutionState, stop: &Stop, context: &Context<'_>) ->
     let Some(run) = active_run(known) else {
         return vec![failed(known, stop, None, context)];
     };
-    let ended: Vec<Event> = run
+    let finished_events: Vec<Event> = run
         .evaluated
         .compiled
         .plan
@@ -305,8 +310,8 @@ fn drive_stopping(known: &ExecutionState, stop: &Stop, context: &Context<'_>) ->
         .filter(|step| step.undoes.is_none())
         .filter_map(|step| steps::finish_while_stopping(known, run, step, stop, context))
         .collect();
-    if !ended.is_empty() {
-        return ended;
+    if !finished_events.is_empty() {
+        return finished_events;
     }
     let mut steps = run.steps.values().filter(|step| step.compensates.is_none());
     if steps.any(Step::in_flight) {

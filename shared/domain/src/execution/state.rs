@@ -49,8 +49,9 @@ pub struct ExecutionState {
     pub workspace: WorkspaceId,
     pub id: ExecutionId,
     pub head: Head,
-    /// The latest catalog position used by a decision in this history. Later decisions never use an earlier
-    /// position. Otherwise two processes could contradict each other forever.
+    /// The latest catalog sequence used by a decision in this history. Later decisions never use an earlier
+    /// sequence. Otherwise two processes with different catalog versions could keep reversing each other's
+    /// decisions.
     pub catalogue: u64,
     pub intent: Arc<IntentReceived>,
     /// The intent's deadline. A retry requested after the deadline clears it.
@@ -85,7 +86,7 @@ pub enum Caller {
     },
     Collected {
         at: Timestamp,
-        /// The time of the last event before the report.
+        /// The time of the execution's last event before the result was collected.
         ended_at: Timestamp,
     },
 }
@@ -164,7 +165,7 @@ pub enum Stage {
         run: Option<Run>,
         /// The number of a requested run that never started because the execution failed first.
         never_begun: Option<u32>,
-        /// The plan and its verdict, if the execution got that far.
+        /// The plan and its verdict, if the execution had them when it failed.
         compiled: Option<Arc<PlanCompiled>>,
         judged: Option<EvaluatedPlan>,
     },
@@ -199,7 +200,7 @@ pub struct Run {
     pub number: u32,
     pub mode: Mode,
     pub evaluated: EvaluatedPlan,
-    /// Entries for all steps of the plan.
+    /// The state of every step of the plan.
     pub steps: BTreeMap<StepId, Step>,
     pub paused: bool,
     /// Whether the run has ever been paused.
@@ -274,7 +275,7 @@ impl Run {
     pub fn steps_with_state(&self) -> impl Iterator<Item = (&PlanStep, &Step)> {
         let planned = self.evaluated.compiled.plan.steps.iter();
         planned.zip(&self.steps).filter_map(|(step, (id, state))| {
-            // Only a forged plan is out of order.
+            // Fall back to a lookup if the plan is not sorted, which happens only in a forged plan.
             let state = if *id == step.id {
                 state
             } else {
@@ -302,24 +303,26 @@ impl Run {
         })
     }
 
-    /// Returns whether retrying a step with an unknown outcome requires confirmation. Plans from compiler 1 do not
-    /// record this, so the effect in the verdict's facts decides for them.
+    /// Returns whether retrying a step with an unknown outcome requires confirmation. Plans from compiler version 1
+    /// do not record this, so for those plans the result depends on the step's effect in the policy facts.
     pub fn repeat_needs_confirmation(&self, step: &PlanStep, rules: Rules) -> bool {
-        let is_silent = self.evaluated.compiled.compiler_version < FIRST_COMPILER_WITH_CONFIRMATION;
+        let lacks_flag =
+            self.evaluated.compiled.compiler_version < FIRST_COMPILER_WITH_CONFIRMATION;
         let facts = &self.evaluated.verdict.facts.steps;
-        let is_final = || {
+        let is_unsafe_to_repeat = || {
             facts
                 .get(&step.id)
                 .is_some_and(|it| it.effect > Effect::Write)
         };
-        step.ask_before_repeat || (is_silent && rules.confirm_before_repeat() && is_final())
+        step.ask_before_repeat
+            || (lacks_flag && rules.confirm_before_repeat() && is_unsafe_to_repeat())
     }
 
     /// Returns the current policy verdict on a step: the verdict on its last proposal, or else the plan's verdict.
     pub fn verdict(&self, id: &StepId) -> Option<&StepVerdict> {
-        let judged = self.steps.get(id).and_then(|step| step.evaluation.as_ref());
-        judged
-            .map(|judgement| &judgement.event.verdict)
+        let step_evaluation = self.steps.get(id).and_then(|step| step.evaluation.as_ref());
+        step_evaluation
+            .map(|evaluation| &evaluation.event.verdict)
             .or_else(|| self.evaluated.verdict.steps.get(id))
     }
 

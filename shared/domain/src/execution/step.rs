@@ -22,14 +22,16 @@ use serde_json::Value;
 
 use super::{influence::Influence, reservation::Reservations};
 
-/// The code for an attempt that was not sent because a skill or policy changed while its start was being stored.
+/// The error code for an attempt that was not sent because a skill or policy changed while its `StepStarted` event
+/// was being stored.
 pub const FACTS_CHANGED: &str = "FACTS_CHANGED";
 
-/// How long a verdict that depends on the time of day or on a budget allows a step to start. It is longer than an
-/// executor needs to start or immediately retry a step, and short enough to enforce office hours.
+/// How long a verdict remains valid if it depends on the time of day or on a budget. This is long enough for an
+/// executor to start or immediately retry the step, and short enough to enforce office hours.
 pub const VERDICT_VALID_MS: u64 = 5 * 60 * 1000;
 
-/// The code for an attempt whose call was lost. Its outcome is unknown.
+/// The error code for an attempt whose calling process exited before the response arrived. The attempt's outcome is
+/// unknown.
 pub const CALL_LOST: &str = "CALL_LOST";
 
 #[derive(Debug, Clone, PartialEq)]
@@ -41,33 +43,35 @@ pub struct Step {
     pub compensated: bool,
     /// The version of the event that finished the step. Steps are compensated in reverse order of this version.
     pub finished_version: u64,
-    /// Like `over_at`, for the last effect completed before the step was reopened.
+    /// Like `finished_version`, for the last time that the step completed before it was reopened.
     pub earlier_finished_version: u64,
     /// The correction that replaces the planned inputs.
     pub corrected: Option<Arc<StepCorrected>>,
-    /// A step that feeds or is compensated by this one, and was reopened after the correction.
+    /// Set if a step that this one reads from or compensates was reopened after the correction. Contains the ID of
+    /// the reopened step.
     pub correction_outdated_by: Option<StepId>,
-    /// The step's corrections and externally supplied output, oldest first.
+    /// Who corrected the step or supplied its output, and what changed, oldest first.
     pub influences: Vec<Arc<Influence>>,
-    /// The approval that the step required before it was corrected, retried as a compensation, or lost its approval. It
-    /// applies if policy now requires none.
+    /// The approval rule that applied before the step was corrected, was retried as a compensation, or had its
+    /// approval withdrawn. The rule still applies even if policy now requires no approval.
     pub retained_approval: Option<ApprovalRule>,
-    /// Whether an amount in the plan may have changed since the step's verdict.
+    /// Whether the step must be re-evaluated, because an amount in the plan may have changed since its verdict.
     pub needs_verdict: bool,
     /// The effects that the step completed before it was reopened.
     pub earlier_effects: Vec<EarlierEffect>,
-    /// The outputs of all steps when this one was last reopened after completing. Its compensation reads them until
-    /// the step completes again or has an unknown outcome.
+    /// The outputs of all steps at the time that this step was last reopened after completing. The step's
+    /// compensation uses these outputs until the step completes again or has an unknown outcome.
     pub earlier_outputs: Option<Arc<BTreeMap<StepId, Arc<Value>>>>,
     /// The number of times that an operator repeated the step despite an unknown outcome.
     pub unknown_effects: u32,
-    /// The attempt count when such a repetition was first requested.
+    /// The value of `attempts` when an operator first requested a repetition despite an unknown outcome.
     pub repeated_after: Option<u32>,
     /// The time at which the step last completed.
     pub completed_at: Option<Timestamp>,
     /// Whether an approver rejected this compensation step.
     pub is_rejected: bool,
-    /// The number of times that the step was reopened after finishing. Each generation has its own idempotency key.
+    /// The number of times that the step was reopened (reset to run again) after finishing. Each generation has its
+    /// own idempotency key.
     pub generation: u32,
     /// The last attempt before the step was reopened. Results of attempts up to this one are ignored.
     pub reopened_after: u32,
@@ -78,26 +82,26 @@ pub struct Step {
     /// The verdict on the last proposal, if any.
     pub evaluation: Option<StepEvaluation>,
     pub reservations: Reservations,
-    /// The step's last block, which is either open or approved.
+    /// The step's last approval request, which is either open or approved.
     pub block: Option<Block>,
-    /// The number of times that the step was blocked, across all runs.
+    /// The number of approval requests opened for the step, across all runs.
     pub blocks: u32,
     /// The completion token hash of each attempt, across all runs.
     pub tokens: BTreeMap<u32, Digest>,
-    /// The external report, which may arrive before or after its attempt finishes.
+    /// The asynchronously reported result, which may arrive before or after its attempt finishes.
     pub report: Option<Arc<StepReported>>,
     /// Attempts with an unknown outcome. An attempt stays here until any attempt succeeds or its own outcome is
     /// reported. A later failure of another attempt does not resolve it.
     pub unknown_outcomes: BTreeMap<u32, UnknownOutcome>,
     /// The last failed attempt, until the step completes.
     pub failure: Option<Arc<StepFailed>>,
-    /// The time since which calls have failed to reach a worker or tool.
+    /// The time of the first of the current series of calls that failed to reach a worker or tool.
     pub awaits_worker_since: Option<Timestamp>,
     /// The hold that blocked the step at the executor's last check.
     pub held: Option<Arc<Hold>>,
     /// The last resolution of the step.
     pub resolved: Option<Arc<StepResolved>>,
-    /// Set if that resolution was recorded during a rollback.
+    /// Set if `resolved` was recorded during a rollback.
     pub resolved_during: Option<Rollback>,
 }
 
@@ -105,7 +109,7 @@ pub struct Step {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rollback {
     Current,
-    /// The plan has since resumed.
+    /// The rollback was abandoned, and the plan resumed.
     Abandoned,
 }
 
@@ -152,7 +156,7 @@ pub enum StepState {
         message: Option<String>,
         outcome: EffectOutcome,
     },
-    /// Its condition was false, or a step that it needs was skipped.
+    /// The step's condition was false, or a step that it needs was skipped.
     Skipped {
         reason: Arc<str>,
     },
@@ -163,8 +167,8 @@ pub enum StepState {
 pub struct Attempt {
     pub number: u32,
     pub owner: Incarnation,
-    /// The trigger that led to the attempt. A process that receives a redelivery of that trigger may take over the
-    /// attempt.
+    /// The ID of the event that triggered the attempt. If the broker redelivers that event to another process, that
+    /// process may take over the attempt.
     pub trigger: Option<EventId>,
     pub started_at: Timestamp,
     pub timeout_at: Timestamp,
@@ -183,7 +187,7 @@ pub struct StepEvaluation {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Block {
     pub opened: Arc<StepBlocked>,
-    /// The tier of the verdict that the block was opened for.
+    /// The risk tier of the verdict that required the approval.
     pub tier: RiskTier,
     /// Votes that count, by voter.
     pub votes: BTreeMap<PrincipalId, Timestamp>,
@@ -197,26 +201,26 @@ impl Block {
 }
 
 impl Step {
-    /// Returns the number of tries after an attempt failed with this code. An attempt that was never sent does not
-    /// count.
+    /// Returns the value of `tries` after an attempt failed with this code. An attempt that was never sent does not
+    /// count toward the retry limit.
     pub(super) fn tries_after(&self, code: &str, unsent: bool) -> u32 {
         self.tries
             .saturating_sub(u32::from(is_unsent(code, unsent)))
     }
 
-    /// Releases the step's budget reservation if the step had no effect. Its verdict then no longer allows it to
-    /// start.
+    /// Releases the step's budget reservation if the step had no effect. This also expires the verdict, so the step
+    /// needs a new verdict before it can start.
     pub(super) fn release_unused_budgets(&mut self) {
         let has_effect = self.output().is_some() || self.report.is_some();
         if !has_effect
             && self.reservations.release_if_unused()
-            && let Some(judgement) = &mut self.evaluation
+            && let Some(evaluation) = &mut self.evaluation
         {
-            judgement.until = Some(Timestamp::from_millis(0));
+            evaluation.until = Some(Timestamp::from_millis(0));
         }
     }
 
-    /// Returns whether the step has exactly one effect, with the planned inputs.
+    /// Returns whether the step was not corrected, repeated or skipped, and so runs once with its planned inputs.
     pub fn runs_as_planned(&self) -> bool {
         let is_repeated = self.generation > 0 || self.unknown_effects > 0;
         !is_repeated && self.corrected.is_none() && !matches!(self.state, StepState::Skipped { .. })
@@ -307,7 +311,7 @@ impl Step {
         self.held.as_ref().filter(|_| is_waiting)
     }
 
-    /// Returns whether an effect may be in progress.
+    /// Returns whether an attempt is running, either as a call or asynchronously in the worker.
     pub fn in_flight(&self) -> bool {
         matches!(
             self.state,
@@ -354,8 +358,8 @@ impl Step {
 
     /// Describes the attempts with an unknown outcome. Returns `None` if there are none.
     pub fn describe_unknown_attempts(&self) -> Option<String> {
-        let (first, doubt) = self.unknown_outcomes.first_key_value()?;
-        let code = &doubt.code;
+        let (first, unknown) = self.unknown_outcomes.first_key_value()?;
+        let code = &unknown.code;
         let attempts = match self.unknown_outcomes.len() {
             1 => format!("attempt {first} failed with `{code}`"),
             several => format!("{several} attempts failed, the first with `{code}`"),
@@ -381,12 +385,12 @@ impl Step {
     /// Like [`Self::describe_unknown_attempts`], with the message of the last error. An approver needs it to decide whether
     /// the effect happened.
     pub(crate) fn describe_unknown_with_error(&self) -> Option<String> {
-        let doubt = self.describe_unknown_attempts()?;
+        let unknown = self.describe_unknown_attempts()?;
         let failure = self.failure.as_ref();
         let failure = failure.filter(|it| self.unknown_outcomes.contains_key(&it.attempt));
         Some(match failure.and_then(|it| it.error_message.as_deref()) {
-            Some(message) => format!("{doubt} (the error was: “{}”)", sanitize_text(message)),
-            None => doubt,
+            Some(message) => format!("{unknown} (the error was: “{}”)", sanitize_text(message)),
+            None => unknown,
         })
     }
 
@@ -429,7 +433,7 @@ impl Step {
         }
     }
 
-    /// Returns the block that is awaiting votes, if any.
+    /// Returns the approval request that is awaiting votes, if any.
     pub fn open_block(&self) -> Option<&Block> {
         self.block
             .as_ref()
@@ -442,8 +446,8 @@ pub(super) fn is_unsent(code: &str, unsent: bool) -> bool {
     unsent || code == FACTS_CHANGED
 }
 
-/// Derives the key under which a step's effect happens at most once. It is the same for every attempt, but differs
-/// between executions of a plan and changes when the step is reopened.
+/// Derives a step's idempotency key, which ensures that its effect happens at most once. The key is the same for
+/// every attempt, but differs between executions of a plan and changes when the step is reopened.
 pub fn idempotency_key(execution: ExecutionId, step: &StepId, generation: u32) -> Digest {
     // Each list item is a separate step, so the item index is always zero.
     let zero = 0_u32.to_be_bytes();

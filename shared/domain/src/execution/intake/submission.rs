@@ -28,19 +28,19 @@ pub struct Submission {
     pub start: Start,
     pub mode: Mode,
     pub deadline_at: Option<Timestamp>,
-    /// The schedule occurrence that submitted it.
+    /// The schedule occurrence that submitted the intent, if any.
     pub schedule: Option<Occurrence>,
 }
 
 impl Submission {
-    /// Returns a digest of the request, used to detect a different request under the same key. The actor's grants
-    /// are excluded because they may have changed since.
+    /// Returns a digest of the request, used to detect a different request under the same idempotency key. The
+    /// actor's grants are excluded because they may change between a request and its retry.
     pub fn digest(&self) -> Digest {
         self.digest_with(&self.text)
     }
 
-    /// Returns the digest shared by requests that may join each other. If there is a draft, the text is excluded:
-    /// it is only a description, which a model may reword when it repeats a request.
+    /// Returns the digest used to recognize identical requests, which share one execution. If there is a draft, the
+    /// text is excluded: it is only a description, which a model may reword when it repeats a request.
     pub fn join_digest(&self) -> Digest {
         self.digest_with(if self.draft.is_some() { "" } else { &self.text })
     }
@@ -70,24 +70,24 @@ pub enum SubmissionEndpoint {
 /// Derives the execution ID for a submission with an idempotency key. Duplicates get the same ID.
 pub fn keyed_id(
     workspace: &WorkspaceId,
-    door: SubmissionEndpoint,
+    endpoint: SubmissionEndpoint,
     sender: &str,
     key: &str,
 ) -> ExecutionId {
     /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x1d0e_53a7_90c4_4a4e_8a55_0b1c_5e0f_7d21);
-    let door = match door {
+    let endpoint = match endpoint {
         SubmissionEndpoint::Http => "http",
         SubmissionEndpoint::CloudEvents => "ce",
     };
     ExecutionId::of(derive_uuid(
         &NAMESPACE,
-        [workspace.as_str(), door, sender, key],
+        [workspace.as_str(), endpoint, sender, key],
     ))
 }
 
-/// Derives the ID of an operation request with an idempotency key. Duplicates get the same ID. Events record it as
-/// their cause, which shows that the request was applied.
+/// Derives the ID of an operation request with an idempotency key. Duplicates get the same ID. The resulting events
+/// store this ID as their causation ID, which shows that the request was already applied.
 pub fn request_id(workspace: &WorkspaceId, operation: &str, sender: &str, key: &str) -> EventId {
     /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x7b52_0c9e_44d1_4f0b_9f6e_31a8_c2d7_605f);

@@ -125,8 +125,8 @@ pub(super) fn require_votable_block<'a>(
     now: Timestamp,
 ) -> Result<(&'a Run, &'a Block), Rejection> {
     // Votes on compensation steps are accepted while the execution is stopping, unlike most requests.
-    let undoes = step(known, &ballot.step).is_some_and(|step| step.compensates.is_some());
-    if !undoes || known.stop.is_none() {
+    let is_compensation = step(known, &ballot.step).is_some_and(|step| step.compensates.is_some());
+    if !is_compensation || known.stop.is_none() {
         check_open(known)?;
     }
     let Some((run, block)) = open_block(known, &ballot.step) else {
@@ -149,18 +149,23 @@ pub(super) fn require_votable_block<'a>(
     if !rule.is_ever_eligible(&ballot.by, known.requester(), opened) {
         return Err(Rejection::NotEligible(ballot.by.id.clone()));
     }
-    // An event's recorded time is never earlier than that of the previous event.
+    // Check eligibility at the time that the vote's event will have, which is never earlier than the previous
+    // event's time.
     let at = known.head.time.max(now);
     if at >= block.opened.expires_at {
         return Err(Rejection::ApprovalExpired(block.opened.expires_at));
     }
     if !rule.is_eligible_at(&ballot.by, known.requester(), opened, at) {
-        let own = rule
+        let deputy_periods = rule
             .deputy_periods(opened)
             .filter(|it| it.who.includes(&ballot.by));
         let voter = ballot.by.id.clone();
         return Err(
-            match own.map(|it| it.from).filter(|from| *from > at).min() {
+            match deputy_periods
+                .map(|it| it.from)
+                .filter(|from| *from > at)
+                .min()
+            {
                 Some(from) => Rejection::NotEligibleYet(voter, from),
                 None => Rejection::NoLongerEligible(voter),
             },
