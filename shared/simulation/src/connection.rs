@@ -114,13 +114,13 @@ pub struct FaultyJournal {
     link: Arc<ProcessLink>,
 }
 
-/// The part of a connection that all of its users share.
+/// The state of one process's connection, shared by its journal, deliveries and tails.
 pub struct ProcessLink {
     pub instance: Instance,
     network: Arc<Network>,
     memory: MemoryJournal,
     calls: AtomicU64,
-    /// The start number of this process, counted across all processes.
+    /// A sequence number for this process start, unique across all processes.
     start_number: u64,
     faults: Mutex<FaultState>,
     shutdown: CancellationToken,
@@ -141,19 +141,19 @@ struct FaultState {
 
 impl FaultyJournal {
     pub fn new(
-        who: Instance,
-        birth: u64,
-        sea: Arc<Network>,
+        process: Instance,
+        start_index: u64,
+        shared_network: Arc<Network>,
         memory: MemoryJournal,
         shutdown: CancellationToken,
         supervisor: Supervisor,
     ) -> Self {
-        let line = Arc::new(ProcessLink {
-            instance: who,
-            network: sea,
+        let process_link = Arc::new(ProcessLink {
+            instance: process,
+            network: shared_network,
             memory: memory.clone(),
             calls: AtomicU64::new(0),
-            start_number: birth,
+            start_number: start_index,
             faults: Mutex::new(FaultState {
                 dead: false,
                 crash_site: None,
@@ -166,7 +166,10 @@ impl FaultyJournal {
             supervisor,
             incarnation: OnceLock::new(),
         });
-        Self { memory, link: line }
+        Self {
+            memory,
+            link: process_link,
+        }
     }
 
     pub fn link(&self) -> Arc<ProcessLink> {
@@ -186,8 +189,8 @@ impl ProcessLink {
 
     /// Reports that the process has received a message.
     fn notify_delivered(&self, message: &Message) {
-        if let (Some(incarnation), Some(wake)) = (self.incarnation.get(), message.id()) {
-            self.network.notify_delivered(*incarnation, wake);
+        if let (Some(incarnation), Some(trigger)) = (self.incarnation.get(), message.id()) {
+            self.network.notify_delivered(*incarnation, trigger);
         }
     }
 
@@ -205,12 +208,12 @@ impl ProcessLink {
     }
 
     /// Reports the exit of the process to the supervisor, which starts a replacement.
-    pub fn report_exit(&self, end: ExitReason) {
+    pub fn report_exit(&self, exit_reason: ExitReason) {
         // The supervisor is gone once the simulation has ended.
         let _ = self.supervisor.send(ProcessExit {
             instance: self.instance,
             start_number: self.start_number,
-            reason: end,
+            reason: exit_reason,
         });
     }
 
@@ -229,17 +232,17 @@ impl ProcessLink {
     }
 
     pub fn disarm(&self) {
-        let mut fate = self.faults();
-        fate.crash_site = None;
-        fate.append_delay_ms = None;
-        fate.responses_to_drop = 0;
-        fate.acks_to_drop = 0;
+        let mut faults = self.faults();
+        faults.crash_site = None;
+        faults.append_delay_ms = None;
+        faults.responses_to_drop = 0;
+        faults.acks_to_drop = 0;
     }
 
     pub fn pause(&self, ms: u64) {
-        let mut fate = self.faults();
+        let mut faults = self.faults();
         let until = Some(Instant::now() + Duration::from_millis(ms));
-        fate.paused_until = fate.paused_until.max(until);
+        faults.paused_until = faults.paused_until.max(until);
     }
 
     /// Makes the process pause before its next append.
@@ -266,15 +269,15 @@ impl ProcessLink {
 
     /// Kills the process if it is set to crash at `point`, and returns whether it did.
     fn crash_if_armed(&self, point: CrashSite) -> bool {
-        let springs = self
+        let is_armed = self
             .faults()
             .crash_site
-            .take_if(|trap| *trap == point)
+            .take_if(|site| *site == point)
             .is_some();
-        if springs {
+        if is_armed {
             self.kill(point);
         }
-        springs
+        is_armed
     }
 
     fn rng_key(&self, call: u64) -> [u64; 3] {
@@ -289,11 +292,11 @@ impl ProcessLink {
     async fn wait_until_running(&self) {
         loop {
             let until = {
-                let fate = self.faults();
-                if fate.dead {
+                let faults = self.faults();
+                if faults.dead {
                     None
                 } else {
-                    Some(fate.paused_until.filter(|until| *until > Instant::now()))
+                    Some(faults.paused_until.filter(|until| *until > Instant::now()))
                 }
             };
             match until {
@@ -317,12 +320,12 @@ impl ProcessLink {
         self.memory.advance(self.network.now());
     }
 
-    /// Simulates the transit of a call to the broker, and returns the number of the call.
+    /// Applies faults and latency to a call on its way to the broker, and returns the call's sequence number.
     async fn transmit_call(&self, call: CallKind) -> u64 {
         let number = self.calls.fetch_add(2, Ordering::Relaxed);
         let is_append = matches!(call, CallKind::Append);
-        let hesitation = self.faults().append_delay_ms.take_if(|_| is_append);
-        if let Some(ms) = hesitation {
+        let delay_ms = self.faults().append_delay_ms.take_if(|_| is_append);
+        if let Some(ms) = delay_ms {
             self.pause(ms);
         }
         self.wait_until_running().await;
@@ -340,12 +343,12 @@ impl ProcessLink {
         number
     }
 
-    /// Simulates the transit of a response from the broker.
+    /// Applies faults and latency to a response on its way from the broker.
     async fn transmit_response(&self, call: CallKind, number: u64) {
         let point = match call {
             CallKind::Append => Some(CrashSite::AfterAppend),
             CallKind::Arm => Some(CrashSite::AfterArm),
-            // After a dispatch, the process crashes as soon as the worker has the request.
+            // `CrashSite::AfterDispatch` is handled in `request`, as soon as the worker has received the request.
             CallKind::Dispatch | CallKind::Ack | CallKind::Other => None,
         };
         if point.is_some_and(|point| self.crash_if_armed(point)) {
@@ -356,34 +359,34 @@ impl ProcessLink {
     }
 
     /// Fails while the broker is unavailable.
-    fn check_available(&self, doing: &str) -> Result<(), Unavailable> {
+    fn check_available(&self, operation: &str) -> Result<(), Unavailable> {
         if self.network.is_in_outage() {
-            return Err(Unavailable::new(doing, "there is no leader"));
+            return Err(Unavailable::new(operation, "there is no leader"));
         }
         Ok(())
     }
 
     /// Decides randomly whether a message is stored despite a leader change.
     fn is_stored_despite_failover(&self, number: u64) -> bool {
-        let [who, birth, call] = self.rng_key(number);
-        SeededRng::at(self.network.seed, [who, birth, call, 1]).percent(20)
+        let [process, start_index, call] = self.rng_key(number);
+        SeededRng::at(self.network.seed, [process, start_index, call, 1]).percent(20)
     }
 
     fn should_drop_response(&self) -> bool {
-        let mut fate = self.faults();
-        let loses = fate.responses_to_drop > 0;
-        fate.responses_to_drop = fate.responses_to_drop.saturating_sub(1);
-        loses
+        let mut faults = self.faults();
+        let should_drop = faults.responses_to_drop > 0;
+        faults.responses_to_drop = faults.responses_to_drop.saturating_sub(1);
+        should_drop
     }
 
     fn should_drop_ack(&self) -> bool {
         if self.network.is_in_outage() {
             return true;
         }
-        let mut fate = self.faults();
-        let loses = fate.acks_to_drop > 0;
-        fate.acks_to_drop = fate.acks_to_drop.saturating_sub(1);
-        loses
+        let mut faults = self.faults();
+        let should_drop = faults.acks_to_drop > 0;
+        faults.acks_to_drop = faults.acks_to_drop.saturating_sub(1);
+        should_drop
     }
 }
 
@@ -411,13 +414,13 @@ impl Connection for FaultyJournal {
 
 #[async_trait]
 impl Aggregates for FaultyJournal {
-    /// Returns true for odd seeds.
+    /// Returns true for odd seeds, so that both batched and individual appends are tested.
     fn supports_batches(&self) -> bool {
         self.link.network.seed % 2 == 1
     }
 
-    /// Sometimes loses the response to a commit, and then reports only the first event as stored. The caller
-    /// resends the others while it has time, so more events may be stored than it knows of.
+    /// Appends the events, and sometimes simulates a lost response by reporting only the first event as stored.
+    /// More events may then be stored than the caller knows of.
     async fn append_all(
         &self,
         envelopes: &[Envelope],
@@ -434,8 +437,8 @@ impl Aggregates for FaultyJournal {
             subject: envelope.subject.to_string(),
             source: Unavailable::new("append an event", "there was no answer"),
         };
-        let out = self.link.network.is_in_outage();
-        if out && !self.link.is_stored_despite_failover(number) {
+        let in_outage = self.link.network.is_in_outage();
+        if in_outage && !self.link.is_stored_despite_failover(number) {
             self.link.transmit_response(CallKind::Other, number).await;
             return Err(unknown());
         }
@@ -449,8 +452,8 @@ impl Aggregates for FaultyJournal {
         let stored = self.memory.append(envelope).await;
         if let Ok(_) | Err(AppendError::Conflict { .. }) = &stored {
             let aggregate = &envelope.subject.aggregate;
-            let (sea, who) = (&self.link.network, self.link.instance);
-            sea.record_race(who, aggregate, stored.is_ok());
+            let (shared_network, process) = (&self.link.network, self.link.instance);
+            shared_network.record_race(process, aggregate, stored.is_ok());
         }
         let call = if stored.is_ok() {
             CallKind::Append
@@ -458,7 +461,7 @@ impl Aggregates for FaultyJournal {
             CallKind::Other
         };
         self.link.transmit_response(call, number).await;
-        if out || (stored.is_ok() && self.link.should_drop_response()) {
+        if in_outage || (stored.is_ok() && self.link.should_drop_response()) {
             return Err(unknown());
         }
         stored
@@ -494,7 +497,7 @@ impl Aggregates for FaultyJournal {
         head
     }
 
-    /// Adds no latency, because the next request does.
+    /// Adds no latency, because the request that follows this one already does.
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
         self.memory.exists(aggregate).await
     }
@@ -589,14 +592,14 @@ impl Messaging for FaultyJournal {
         let number = self.link.transmit_call(CallKind::Dispatch).await;
         let was_paused = self.link.was_recently_paused();
         request.headers.push(SendTime { at, was_paused }.header());
-        let patience = request.timeout;
+        let time_limit = request.timeout;
         let subject = request.subject.clone();
-        let asking = async {
-            let asked = self.memory.request(request);
+        let round_trip = async {
+            let pending_reply = self.memory.request(request);
             // The process crashes once the worker has the request, regardless of the request's outcome.
-            tokio::pin!(asked);
-            let answer = std::future::poll_fn(|context| {
-                let polled = asked.as_mut().poll(context);
+            tokio::pin!(pending_reply);
+            let reply = std::future::poll_fn(|context| {
+                let polled = pending_reply.as_mut().poll(context);
                 if polled.is_pending() {
                     self.link.crash_if_armed(CrashSite::AfterDispatch);
                 }
@@ -604,15 +607,15 @@ impl Messaging for FaultyJournal {
             })
             .await;
             self.link.transmit_response(CallKind::Other, number).await;
-            answer
+            reply
         };
-        if let Ok(answer) = tokio::time::timeout(patience, asking).await {
-            return answer;
+        if let Ok(reply) = tokio::time::timeout(time_limit, round_trip).await {
+            return reply;
         }
         self.link.wait_until_running().await;
         Err(RequestError::Timeout {
             subject,
-            timeout: patience,
+            timeout: time_limit,
         })
     }
 

@@ -59,8 +59,8 @@ impl Coverage {
         let commands: Vec<Value> = self
             .commands
             .iter()
-            .map(|((command, state, answer), count)| {
-                json!({ "command": command, "state": state, "answer": answer, "count": count })
+            .map(|((command, state, response), count)| {
+                json!({ "command": command, "state": state, "answer": response, "count": count })
             })
             .collect();
         json!({
@@ -75,11 +75,11 @@ impl Coverage {
     }
 }
 
-pub fn count(into: &mut BTreeMap<String, u64>, what: &str) {
-    match into.get_mut(what) {
+pub fn count(into: &mut BTreeMap<String, u64>, name: &str) {
+    match into.get_mut(name) {
         Some(count) => *count += 1,
         None => {
-            into.insert(what.to_owned(), 1);
+            into.insert(name.to_owned(), 1);
         }
     }
 }
@@ -88,8 +88,8 @@ impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut table = |title: &str, rows: &BTreeMap<String, u64>| {
             writeln!(f, "{title}")?;
-            for (what, count) in rows {
-                writeln!(f, "  {count:>10}  {what}")?;
+            for (name, count) in rows {
+                writeln!(f, "  {count:>10}  {name}")?;
             }
             Ok(())
         };
@@ -103,8 +103,8 @@ impl fmt::Display for Coverage {
         table("worker behaviors", &self.worker_behaviors)?;
         table("crash points", &self.crashes)?;
         writeln!(f, "commands, by execution state and response")?;
-        for ((command, state, answer), count) in &self.commands {
-            writeln!(f, "  {count:>10}  {command:<28} {state:<24} {answer}")?;
+        for ((command, state, response), count) in &self.commands {
+            writeln!(f, "  {count:>10}  {command:<28} {state:<24} {response}")?;
         }
         Ok(())
     }
@@ -143,13 +143,13 @@ pub fn phase(state: &Execution) -> &'static str {
     match state {
         Execution::NeverReceived => "nothing",
         Execution::Corrupt(_) => "corrupt",
-        Execution::Valid(known) => known_phase(known),
+        Execution::Valid(execution) => known_phase(execution),
     }
 }
 
-fn known_phase(known: &ExecutionState) -> &'static str {
+fn known_phase(execution: &ExecutionState) -> &'static str {
     use contracts::events::executor::{CompletionOutcome, FailureCode};
-    match &known.stage {
+    match &execution.stage {
         Stage::Rejected { .. } => return "rejected",
         Stage::Completed { outcome, .. } => {
             return match outcome {
@@ -172,15 +172,17 @@ fn known_phase(known: &ExecutionState) -> &'static str {
         | Stage::Verified(_)
         | Stage::Running(_) => {}
     }
-    if known.stop.is_some() {
-        let in_flight = known.run().is_some_and(domain::execution::Run::in_flight);
+    if execution.stop.is_some() {
+        let in_flight = execution
+            .run()
+            .is_some_and(domain::execution::Run::in_flight);
         return if in_flight {
             "stopping, in flight"
         } else {
             "stopping"
         };
     }
-    match &known.stage {
+    match &execution.stage {
         Stage::Received => "received",
         Stage::AwaitingDraft { .. } => "awaiting a draft",
         Stage::Drafted { .. } => "drafted",
@@ -189,7 +191,7 @@ fn known_phase(known: &ExecutionState) -> &'static str {
         Stage::Verified(verified) => {
             if verified.evaluated.verdict.verdict == contracts::plan::Verdict::Blocked {
                 "verified, blocked"
-            } else if verified.mode(&known.intent).is_none() {
+            } else if verified.mode(&execution.intent).is_none() {
                 "verified, by hand"
             } else {
                 "verified"
@@ -254,50 +256,50 @@ const UNREACHABLE_EVENTS: [EventName; 4] = [
 impl Coverage {
     /// Returns the reachable cases that never occurred.
     pub fn gaps(&self) -> Vec<String> {
-        let mut holes = Vec::new();
+        let mut gaps = Vec::new();
         for verb in Action::VERBS {
             if !self.actions.contains_key(verb) {
-                holes.push(format!("action `{verb}` was never performed"));
+                gaps.push(format!("action `{verb}` was never performed"));
             }
         }
         for point in CrashSite::ALL {
             if !self.crashes.contains_key(point.as_str()) {
-                holes.push(format!("no process crashed at `{point}`"));
+                gaps.push(format!("no process crashed at `{point}`"));
             }
         }
         for event in EventName::ALL {
             let never = !self.events.contains_key(event.as_str());
             if never && !UNREACHABLE_EVENTS.contains(&event) {
-                holes.push(format!("`{event}` was never stored"));
+                gaps.push(format!("`{event}` was never stored"));
             }
         }
         for (pair, _) in self.named_pairs().iter().filter(|(_, count)| **count == 0) {
-            holes.push(format!("no execution used {pair}"));
+            gaps.push(format!("no execution used {pair}"));
         }
         if !self.events.contains_key(TAKEOVER) {
-            holes.push("no attempt was taken over".to_owned());
+            gaps.push("no attempt was taken over".to_owned());
         }
-        let asked: BTreeSet<(&str, &str)> = self
+        let requested: BTreeSet<(&str, &str)> = self
             .commands
             .keys()
             .map(|(command, state, _)| (command.as_str(), state.as_str()))
             .collect();
         for command in COMMANDS {
             for phase in PHASES {
-                if is_reachable(command, phase) && !asked.contains(&(command, phase)) {
-                    holes.push(format!(
+                if is_reachable(command, phase) && !requested.contains(&(command, phase)) {
+                    gaps.push(format!(
                         "`{command}` was never requested in state `{phase}`"
                     ));
                 }
             }
         }
-        holes
+        gaps
     }
 }
 
 fn is_reachable(command: &str, phase: &str) -> bool {
     match phase {
-        // No history reaches this state. `schemas/answers.md` lists the responses for it.
+        // No simulation produces this state. `schemas/answers.md` lists the responses for it.
         "corrupt" => false,
         // These states last only until the planner stores its next event, so other commands hit them only by
         // chance.

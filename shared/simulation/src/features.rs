@@ -17,8 +17,8 @@ pub enum Feature {
     Hold,
     GlobalHold,
     Deputy,
-    /// Scripts cannot address the runs of a schedule, so this feature counts for every execution in a simulation
-    /// that has one.
+    /// Scripts cannot send requests to scheduled executions. So if a simulation has a schedule, this feature counts
+    /// for all of its executions.
     Schedule,
     PolicyChange,
 }

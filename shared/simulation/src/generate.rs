@@ -64,142 +64,140 @@ const PLANS: &[Plan] = &[
 ];
 
 pub fn script(seed: u64) -> Script {
-    let mut chance = SeededRng::at(seed, [hash_label("script")]);
-    // Each later addition has its own generator, so that the rest of a seed's history stays the same.
+    let mut rng = SeededRng::at(seed, [hash_label("script")]);
+    // Each feature has its own random number generator, so that adding a feature does not change the rest of a
+    // seed's script.
     let mut control = SeededRng::at(seed, [hash_label("control")]);
-    let mut seldom = SeededRng::at(seed, [hash_label("seldom")]);
-    let mut undoing = SeededRng::at(seed, [hash_label("undoing")]);
-    let mut telling = SeededRng::at(seed, [hash_label("telling")]);
-    let mut choosing = SeededRng::at(seed, [hash_label("choosing")]);
+    let mut drafting_rng = SeededRng::at(seed, [hash_label("seldom")]);
+    let mut compensation_rng = SeededRng::at(seed, [hash_label("undoing")]);
+    let mut message_rng = SeededRng::at(seed, [hash_label("telling")]);
+    let mut choice_rng = SeededRng::at(seed, [hash_label("choosing")]);
     let mut actions: Vec<TimedAction> = Vec::new();
-    let executions = chance.between(1, 4);
+    let executions = rng.between(1, 4);
     for number in 1..=executions {
         let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
         let special = if control.percent(12) {
             Some(Plan::Later)
-        } else if choosing.percent(15) {
+        } else if choice_rng.percent(15) {
             Some(Plan::Choice)
-        } else if undoing.percent(12) {
+        } else if compensation_rng.percent(12) {
             Some(Plan::Undo)
         } else {
-            telling.percent(8).then_some(Plan::Gate)
+            message_rng.percent(8).then_some(Plan::Gate)
         };
-        actions.extend(execution(name, special, &mut chance));
-        actions.extend(signals_and_reports(name, special, &mut telling));
+        actions.extend(execution(name, special, &mut rng));
+        actions.extend(signals_and_reports(name, special, &mut message_rng));
     }
     // A third of the scripts inject no faults, to find bugs that occur without them.
-    let asked: Vec<When> = actions.iter().map(|timed| timed.when).collect();
-    if chance.percent(67) {
-        for _ in 0..chance.between(1, 9) {
-            let when = busy_time(&asked, executions, &mut chance);
-            actions.extend(fault(when, &mut chance));
+    let request_times: Vec<When> = actions.iter().map(|timed| timed.when).collect();
+    if rng.percent(67) {
+        for _ in 0..rng.between(1, 9) {
+            let when = busy_time(&request_times, executions, &mut rng);
+            actions.extend(fault(when, &mut rng));
         }
     }
-    for _ in 0..chance.below(4) {
-        let when = busy_time(&asked, executions, &mut chance);
-        actions.push(operator_change(when, &mut chance));
+    for _ in 0..rng.below(4) {
+        let when = busy_time(&request_times, executions, &mut rng);
+        actions.push(operator_change(when, &mut rng));
     }
     for number in 1..=executions {
         let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
         actions.extend(controls(name, &mut control));
-        if seldom.percent(25) {
-            actions.push(drafting_request(name, &mut seldom));
+        if drafting_rng.percent(25) {
+            actions.push(drafting_request(name, &mut drafting_rng));
         }
     }
-    let mut passing = SeededRng::at(seed, [hash_label("passing states")]);
+    let mut transient_rng = SeededRng::at(seed, [hash_label("passing states")]);
     for number in 1..=executions {
         let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
         let plan = actions
             .iter()
             .find_map(|timed| rare::plan_of(name, &timed.action));
-        actions
-            .extend(plan.and_then(|plan| rare::transient_state_request(name, plan, &mut passing)));
+        actions.extend(
+            plan.and_then(|plan| rare::transient_state_request(name, plan, &mut transient_rng)),
+        );
     }
-    let mut resolving = SeededRng::at(seed, [hash_label("resolving")]);
+    let mut resolution_rng = SeededRng::at(seed, [hash_label("resolving")]);
     for number in 1..=executions {
         let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
-        actions.extend(resolutions(name, &mut resolving));
+        actions.extend(resolutions(name, &mut resolution_rng));
     }
-    let mut hurried = SeededRng::at(seed, [hash_label("hurried")]);
-    if hurried.percent(5) {
+    let mut interruption_rng = SeededRng::at(seed, [hash_label("hurried")]);
+    if interruption_rng.percent(5) {
         let name = ExecutionName(u8::try_from(executions + 1).unwrap_or(u8::MAX));
-        actions.extend(interrupted_execution(name, &mut hurried));
+        actions.extend(interrupted_execution(name, &mut interruption_rng));
     }
-    let mut limited = SeededRng::at(seed, [hash_label("limited")]);
-    if limited.percent(12) {
-        actions.extend(rare::budget_contention(executions + 2, &mut limited));
+    let mut budget_rng = SeededRng::at(seed, [hash_label("limited")]);
+    if budget_rng.percent(12) {
+        actions.extend(rare::budget_contention(executions + 2, &mut budget_rng));
     }
     let mut deputies = SeededRng::at(seed, [hash_label("deputies")]);
     if deputies.percent(6) {
         let name = ExecutionName(u8::try_from(executions + 7).unwrap_or(u8::MAX));
         actions.extend(rare::deputies(name, &mut deputies));
     }
-    let mut bad = SeededRng::at(seed, [hash_label("bad days")]);
-    if bad.percent(15) {
-        for _ in 0..bad.between(1, 2) {
+    let mut hold_rng = SeededRng::at(seed, [hash_label("bad days")]);
+    if hold_rng.percent(15) {
+        for _ in 0..hold_rng.between(1, 2) {
             actions.extend(rare::hold(
-                busy_time(&asked, executions, &mut bad),
-                &mut bad,
+                busy_time(&request_times, executions, &mut hold_rng),
+                &mut hold_rng,
             ));
         }
     }
-    let mut planned = SeededRng::at(seed, [hash_label("schedules")]);
-    if planned.percent(12) {
-        actions.extend(scheduled(&mut planned));
+    let mut schedule_rng = SeededRng::at(seed, [hash_label("schedules")]);
+    if schedule_rng.percent(12) {
+        actions.extend(scheduled(&mut schedule_rng));
     }
-    let mut combining = SeededRng::at(seed, [hash_label("combined")]);
-    if combining.percent(15) {
-        actions.extend(combined::combined(executions + 8, &mut combining));
+    let mut combined_rng = SeededRng::at(seed, [hash_label("combined")]);
+    if combined_rng.percent(15) {
+        actions.extend(combined::combined(executions + 8, &mut combined_rng));
     }
     actions.sort_by_key(|timed| timed.when);
-    with_environment(seed, actions, &mut chance)
+    with_environment(seed, actions, &mut rng)
 }
 
-/// Chooses the network, workers and streams with which the actions run.
-fn with_environment(seed: u64, actions: Vec<TimedAction>, chance: &mut SeededRng) -> Script {
+/// Builds the script from `actions`, with randomly chosen latency, worker behavior and stream count.
+fn with_environment(seed: u64, actions: Vec<TimedAction>, rng: &mut SeededRng) -> Script {
     Script {
         seed,
-        latency: if chance.percent(70) {
+        latency: if rng.percent(70) {
             LatencyProfile::Noisy
         } else {
             LatencyProfile::Prompt
         },
-        workers: if chance.percent(65) {
+        workers: if rng.percent(65) {
             Workers::Moody
         } else {
             Workers::Honest
         },
-        ending: if chance.percent(80) {
+        ending: if rng.percent(80) {
             EndingBehavior::Promise
         } else {
             EndingBehavior::Silence
         },
-        streams: chance.pick(&[1, 1, 2, 4], 1),
+        streams: rng.pick(&[1, 1, 2, 4], 1),
         actions,
     }
 }
 
-fn pick_intake(chance: &mut SeededRng) -> u8 {
-    chance.pick(&[1, 2], 1)
+fn pick_intake(rng: &mut SeededRng) -> u8 {
+    rng.pick(&[1, 2], 1)
 }
 
 /// Generates the requests for one execution.
-fn execution(
-    name: ExecutionName,
-    special: Option<Plan>,
-    chance: &mut SeededRng,
-) -> Vec<TimedAction> {
-    let drawn = chance.pick(PLANS, Plan::Chain);
+fn execution(name: ExecutionName, special: Option<Plan>, rng: &mut SeededRng) -> Vec<TimedAction> {
+    let drawn = rng.pick(PLANS, Plan::Chain);
     let plan = special.unwrap_or(drawn);
-    let by_hand = chance.percent(18);
-    let submitted = chance.below(ACTIVE_PERIOD_MS / 2);
-    let keyed = chance.percent(75);
+    let is_manual = rng.percent(18);
+    let submitted = rng.below(ACTIVE_PERIOD_MS / 2);
+    let keyed = rng.percent(75);
     let mut at_ms = submitted;
     let mut actions = vec![TimedAction {
         when: When::At(at_ms),
         action: Action::Submit(Submit {
             name,
-            by: chance.pick(
+            by: rng.pick(
                 &[
                     Person::Ada,
                     Person::Ada,
@@ -211,8 +209,8 @@ fn execution(
             ),
             plan,
             keyed,
-            manual_start: by_hand,
-            mode: chance.pick(
+            manual_start: is_manual,
+            mode: rng.pick(
                 &[
                     Mode::Autonomous,
                     Mode::Autonomous,
@@ -223,19 +221,19 @@ fn execution(
                 ],
                 Mode::Autonomous,
             ),
-            deadline_ms: chance.percent(15).then_some(chance.between(100, 25_000)),
-            via: pick_intake(chance),
+            deadline_ms: rng.percent(15).then_some(rng.between(100, 25_000)),
+            via: pick_intake(rng),
         }),
     }];
     let needs_draft = plan == Plan::Absent;
     if needs_draft {
-        for _ in 0..chance.below(4) {
-            at_ms += chance.between(30, 3000);
+        for _ in 0..rng.below(4) {
+            at_ms += rng.between(30, 3000);
             actions.push(TimedAction {
                 when: When::At(at_ms),
                 action: Action::OfferDraft {
                     of: name,
-                    plan: chance.pick(
+                    plan: rng.pick(
                         &[
                             Plan::Chain,
                             Plan::Broken,
@@ -245,54 +243,54 @@ fn execution(
                         ],
                         Plan::Chain,
                     ),
-                    via: pick_intake(chance),
+                    via: pick_intake(rng),
                 },
             });
         }
     }
-    if by_hand && chance.percent(80) {
-        at_ms += chance.between(50, 4000);
+    if is_manual && rng.percent(80) {
+        at_ms += rng.between(50, 4000);
         actions.push(TimedAction {
             when: When::At(at_ms),
-            action: start(name, chance),
+            action: start(name, rng),
         });
     }
-    for _ in 0..chance.below(6) {
-        at_ms += chance.between(1, 3500);
-        let action = random_request(name, chance);
-        let when = if chance.percent(30) {
-            time_after_event(name, chance)
+    for _ in 0..rng.below(6) {
+        at_ms += rng.between(1, 3500);
+        let action = random_request(name, rng);
+        let when = if rng.percent(30) {
+            time_after_event(name, rng)
         } else {
             When::At(at_ms)
         };
         actions.push(TimedAction { when, action });
     }
-    if chance.percent(12) {
-        // A vote shortly before or after the block expires.
-        let ms = EXPIRES_MS - 20 + chance.pick(&[0, 10, 19, 20, 21, 40], 20);
+    if rng.percent(12) {
+        // Vote shortly before or after the approval request expires.
+        let ms = EXPIRES_MS - 20 + rng.pick(&[0, 10, 19, 20, 21, 40], 20);
         actions.push(TimedAction {
             when: When::After {
                 of: name,
                 event: EventName::StepBlocked,
                 ms,
             },
-            action: Action::Vote(vote(name, chance)),
+            action: Action::Vote(vote(name, rng)),
         });
     }
-    if chance.percent(5) {
-        actions.push(pause_before_dispatch(name, chance));
+    if rng.percent(5) {
+        actions.push(pause_before_dispatch(name, rng));
     }
     actions
 }
 
 /// Generates requests to pause, resume, retry or abort the runs of an execution.
-fn controls(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
-    if !chance.percent(40) {
+fn controls(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
+    if !rng.percent(40) {
         return Vec::new();
     }
     let mut actions = Vec::new();
-    for _ in 0..chance.between(1, 4) {
-        let what = chance.pick(
+    for _ in 0..rng.between(1, 4) {
+        let kind = rng.pick(
             &[
                 Control::Pause,
                 Control::Pause,
@@ -304,24 +302,28 @@ fn controls(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
             ],
             Control::Pause,
         );
-        let event = match what {
+        let event = match kind {
             Control::Resume => EventName::Paused,
             Control::Retry | Control::Again => EventName::ExecutionFailed,
-            Control::Pause | Control::Abort => chance.pick(TRIGGER_EVENTS, EventName::StepStarted),
+            Control::Pause | Control::Abort => rng.pick(TRIGGER_EVENTS, EventName::StepStarted),
         };
-        let when = match chance.below(10) {
-            0..3 => When::At(chance.below(ACTIVE_PERIOD_MS)),
-            3..6 => time_after_event(of, chance),
+        let when = match rng.below(10) {
+            0..3 => When::At(rng.below(ACTIVE_PERIOD_MS)),
+            3..6 => time_after_event(of, rng),
             _ => When::After {
                 of,
                 event,
-                ms: chance.pick(&[0, 1, 15, 400, 3000], 1),
+                ms: rng.pick(&[0, 1, 15, 400, 3000], 1),
             },
         };
-        let via = pick_intake(chance);
+        let via = pick_intake(rng);
         actions.push(TimedAction {
             when,
-            action: Action::Control { of, what, via },
+            action: Action::Control {
+                of,
+                what: kind,
+                via,
+            },
         });
     }
     actions
@@ -329,18 +331,18 @@ fn controls(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
 
 /// Generates step resolutions, usually after a run has failed. Some contradict each other, and some arrive after a
 /// rejected draft, which is otherwise rare.
-fn resolutions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
-    if !chance.percent(50) {
+fn resolutions(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
+    if !rng.percent(50) {
         return Vec::new();
     }
     let mut actions = Vec::new();
-    for _ in 0..chance.between(1, 3) {
+    for _ in 0..rng.between(1, 3) {
         let after = |event, ms| When::After { of, event, ms };
-        let ms = chance.pick(&[0, 1, 15, 400, 3000], 1);
-        let when = match chance.below(20) {
-            0..2 => When::At(chance.below(ACTIVE_PERIOD_MS)),
-            2..7 => time_after_event(of, chance),
-            7 => after(EventName::PlanRejected, chance.below(3)),
+        let ms = rng.pick(&[0, 1, 15, 400, 3000], 1);
+        let when = match rng.below(20) {
+            0..2 => When::At(rng.below(ACTIVE_PERIOD_MS)),
+            2..7 => time_after_event(of, rng),
+            7 => after(EventName::PlanRejected, rng.below(3)),
             _ => after(EventName::ExecutionFailed, ms),
         };
         let people = [
@@ -351,7 +353,7 @@ fn resolutions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
             Person::Ada,
             Person::Bot,
         ];
-        let says = [
+        let resolutions = [
             SubmittedResolution::Done,
             SubmittedResolution::Done,
             SubmittedResolution::Misfit,
@@ -362,20 +364,25 @@ fn resolutions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
             when,
             action: Action::Resolve {
                 of,
-                by: chance.pick(&people, Person::Root),
-                said: chance.pick(&says, SubmittedResolution::Done),
-                via: pick_intake(chance),
+                by: rng.pick(&people, Person::Root),
+                said: rng.pick(&resolutions, SubmittedResolution::Done),
+                via: pick_intake(rng),
             },
         });
     }
     actions
 }
 
-/// Generates a request during drafting that is otherwise so rare that thousands of simulations could miss it.
-fn drafting_request(of: ExecutionName, chance: &mut SeededRng) -> TimedAction {
-    let via = pick_intake(chance);
-    let control = |what| Action::Control { of, what, via };
-    let action = match chance.below(4) {
+/// Generates a request that arrives right after a draft is submitted or rejected. Without this, thousands of
+/// simulations could miss that case.
+fn drafting_request(of: ExecutionName, rng: &mut SeededRng) -> TimedAction {
+    let via = pick_intake(rng);
+    let control = |kind| Action::Control {
+        of,
+        what: kind,
+        via,
+    };
+    let action = match rng.below(4) {
         0 => Action::Repeat {
             of,
             other_body: true,
@@ -386,11 +393,11 @@ fn drafting_request(of: ExecutionName, chance: &mut SeededRng) -> TimedAction {
         _ => Action::AskPlan { of, via },
     };
     // A draft that does not compile is rejected, and another may follow.
-    let event = chance.pick(
+    let event = rng.pick(
         &[EventName::PlanRejected, EventName::PlanDrafted],
         EventName::PlanRejected,
     );
-    let ms = chance.pick(&[0, 1, 3], 0);
+    let ms = rng.pick(&[0, 1, 3], 0);
     TimedAction {
         when: When::After { of, event, ms },
         action,
@@ -401,13 +408,13 @@ fn drafting_request(of: ExecutionName, chance: &mut SeededRng) -> TimedAction {
 fn signals_and_reports(
     of: ExecutionName,
     plan: Option<Plan>,
-    chance: &mut SeededRng,
+    rng: &mut SeededRng,
 ) -> Vec<TimedAction> {
     let is_awaited = plan == Some(Plan::Gate);
     let count = if is_awaited {
-        chance.below(4)
+        rng.below(4)
     } else {
-        u64::from(chance.percent(6))
+        u64::from(rng.percent(6))
     };
     let kinds = [
         MessageKind::Signal,
@@ -416,48 +423,56 @@ fn signals_and_reports(
         MessageKind::Comment,
         MessageKind::Caller,
     ];
-    let mut actions = correction_and_retry(of, chance);
-    let tell = |_| TimedAction {
+    let mut actions = correction_and_retry(of, rng);
+    let message = |_| TimedAction {
         when: When::After {
             of,
             event: EventName::IntentReceived,
-            ms: chance.pick(&[0, 0, 5, 400, 3000, 8000], 400),
+            ms: rng.pick(&[0, 0, 5, 400, 3000, 8000], 400),
         },
         action: Action::Tell {
             of,
-            what: chance.pick(&kinds, MessageKind::Signal),
-            via: pick_intake(chance),
+            what: rng.pick(&kinds, MessageKind::Signal),
+            via: pick_intake(rng),
         },
     };
-    actions.extend((0..count).map(tell));
+    actions.extend((0..count).map(message));
     actions
 }
 
 /// Generates a correction of a step that is pending approval, and a retry that repeats completed steps.
-fn correction_and_retry(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
+fn correction_and_retry(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
     let after = |event, ms| When::After { of, event, ms };
     let mut actions = Vec::new();
-    if chance.percent(12) {
-        let (what, via) = (MessageKind::Correction, pick_intake(chance));
-        let ms = chance.pick(&[0, 5, 60, 900], 5);
+    if rng.percent(12) {
+        let (kind, via) = (MessageKind::Correction, pick_intake(rng));
+        let ms = rng.pick(&[0, 5, 60, 900], 5);
         actions.push(TimedAction {
             when: after(EventName::StepBlocked, ms),
-            action: Action::Tell { of, what, via },
+            action: Action::Tell {
+                of,
+                what: kind,
+                via,
+            },
         });
     }
-    if chance.percent(10) {
-        let (what, via) = (Control::Again, pick_intake(chance));
-        let ms = chance.pick(&[1, 15, 400, 3000], 1);
+    if rng.percent(10) {
+        let (kind, via) = (Control::Again, pick_intake(rng));
+        let ms = rng.pick(&[1, 15, 400, 3000], 1);
         actions.push(TimedAction {
             when: after(EventName::ExecutionFailed, ms),
-            action: Action::Control { of, what, via },
+            action: Action::Control {
+                of,
+                what: kind,
+                via,
+            },
         });
     }
     actions
 }
 
 /// Generates an execution with many fast steps, and a request that cancels or pauses it midway.
-fn interrupted_execution(name: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
+fn interrupted_execution(name: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
     let submit = Submit {
         name,
         by: Person::Ada,
@@ -466,23 +481,23 @@ fn interrupted_execution(name: ExecutionName, chance: &mut SeededRng) -> Vec<Tim
         manual_start: false,
         mode: Mode::Autonomous,
         deadline_ms: None,
-        via: pick_intake(chance),
+        via: pick_intake(rng),
     };
-    let via = pick_intake(chance);
+    let via = pick_intake(rng);
     let by = Person::Ada;
-    let action = if chance.percent(50) {
+    let action = if rng.percent(50) {
         Action::Cancel { of: name, by, via }
     } else {
-        let what = Control::Pause;
+        let kind = Control::Pause;
         Action::Control {
             of: name,
-            what,
+            what: kind,
             via,
         }
     };
     vec![
         TimedAction {
-            when: When::At(chance.below(ACTIVE_PERIOD_MS / 2)),
+            when: When::At(rng.below(ACTIVE_PERIOD_MS / 2)),
             action: Action::Submit(submit),
         },
         TimedAction {
@@ -496,8 +511,9 @@ fn interrupted_execution(name: ExecutionName, chance: &mut SeededRng) -> Vec<Tim
     ]
 }
 
-/// Pauses an executor between storing a start and sending its request, for longer than it can hold the wake-up.
-fn pause_before_dispatch(of: ExecutionName, chance: &mut SeededRng) -> TimedAction {
+/// Pauses an executor between storing `step.started` and sending the worker request, long enough for the broker to
+/// redeliver its message to another process.
+fn pause_before_dispatch(of: ExecutionName, rng: &mut SeededRng) -> TimedAction {
     TimedAction {
         when: When::After {
             of,
@@ -505,8 +521,8 @@ fn pause_before_dispatch(of: ExecutionName, chance: &mut SeededRng) -> TimedActi
             ms: 0,
         },
         action: Action::Pause {
-            who: Instance::of(Service::Executor, pick_intake(chance)),
-            ms: chance.pick(&[18_000, 24_000, 33_000], 24_000),
+            who: Instance::of(Service::Executor, pick_intake(rng)),
+            ms: rng.pick(&[18_000, 24_000, 33_000], 24_000),
         },
     }
 }
@@ -537,18 +553,18 @@ const TRIGGER_EVENTS: &[EventName] = &[
 ];
 
 /// Returns a time shortly after an event of an execution.
-fn time_after_event(of: ExecutionName, chance: &mut SeededRng) -> When {
+fn time_after_event(of: ExecutionName, rng: &mut SeededRng) -> When {
     When::After {
         of,
-        event: chance.pick(TRIGGER_EVENTS, EventName::StepStarted),
-        ms: chance.pick(&[0, 0, 0, 1, 3, 15], 0),
+        event: rng.pick(TRIGGER_EVENTS, EventName::StepStarted),
+        ms: rng.pick(&[0, 0, 0, 1, 3, 15], 0),
     }
 }
 
-fn start(of: ExecutionName, chance: &mut SeededRng) -> Action {
+fn start(of: ExecutionName, rng: &mut SeededRng) -> Action {
     Action::Start {
         of,
-        mode: chance.pick(
+        mode: rng.pick(
             &[
                 None,
                 None,
@@ -558,14 +574,14 @@ fn start(of: ExecutionName, chance: &mut SeededRng) -> Action {
             ],
             None,
         ),
-        via: pick_intake(chance),
+        via: pick_intake(rng),
     }
 }
 
-fn vote(of: ExecutionName, chance: &mut SeededRng) -> Vote {
+fn vote(of: ExecutionName, rng: &mut SeededRng) -> Vote {
     Vote {
         execution: of,
-        by: chance.pick(
+        by: rng.pick(
             &[
                 Person::Grace,
                 Person::Grace,
@@ -578,9 +594,9 @@ fn vote(of: ExecutionName, chance: &mut SeededRng) -> Vote {
             ],
             Person::Grace,
         ),
-        approves: chance.percent(88),
-        delay_ms: chance.pick(&[0, 0, 5, 200, 2500], 0),
-        reviewed: chance.pick(
+        approves: rng.percent(88),
+        delay_ms: rng.pick(&[0, 0, 5, 200, 2500], 0),
+        reviewed: rng.pick(
             &[
                 ReviewedContent::Everything,
                 ReviewedContent::Everything,
@@ -593,56 +609,53 @@ fn vote(of: ExecutionName, chance: &mut SeededRng) -> Vote {
             ],
             ReviewedContent::Everything,
         ),
-        via: pick_intake(chance),
+        via: pick_intake(rng),
     }
 }
 
 /// Generates a request for an execution.
-fn random_request(of: ExecutionName, chance: &mut SeededRng) -> Action {
-    match chance.below(100) {
-        0..48 => Action::Vote(vote(of, chance)),
+fn random_request(of: ExecutionName, rng: &mut SeededRng) -> Action {
+    match rng.below(100) {
+        0..48 => Action::Vote(vote(of, rng)),
         48..58 => Action::Cancel {
             of,
-            by: chance.pick(&[Person::Ada, Person::Grace, Person::Root], Person::Ada),
-            via: pick_intake(chance),
+            by: rng.pick(&[Person::Ada, Person::Grace, Person::Root], Person::Ada),
+            via: pick_intake(rng),
         },
         58..70 => Action::Repeat {
             of,
-            other_body: chance.percent(30),
-            via: pick_intake(chance),
+            other_body: rng.percent(30),
+            via: pick_intake(rng),
         },
         70..80 => Action::Verify {
             of,
-            via: pick_intake(chance),
+            via: pick_intake(rng),
         },
-        80..88 => start(of, chance),
+        80..88 => start(of, rng),
         88..94 => Action::AskPlan {
             of,
-            via: pick_intake(chance),
+            via: pick_intake(rng),
         },
         _ => Action::OfferDraft {
             of,
-            plan: chance.pick(&[Plan::Chain, Plan::Broken], Plan::Chain),
-            via: pick_intake(chance),
+            plan: rng.pick(&[Plan::Chain, Plan::Broken], Plan::Chain),
+            via: pick_intake(rng),
         },
     }
 }
 
 /// Returns a time at which work is likely to be in progress.
-fn busy_time(asked: &[When], executions: u64, chance: &mut SeededRng) -> When {
-    let drawn = chance.below(100);
+fn busy_time(request_times: &[When], executions: u64, rng: &mut SeededRng) -> When {
+    let drawn = rng.below(100);
     if drawn < 20 {
-        return When::At(chance.below(ACTIVE_PERIOD_MS));
+        return When::At(rng.below(ACTIVE_PERIOD_MS));
     }
     if drawn < 45 {
-        let number = chance.between(1, executions);
-        return time_after_event(
-            ExecutionName(u8::try_from(number).unwrap_or(u8::MAX)),
-            chance,
-        );
+        let number = rng.between(1, executions);
+        return time_after_event(ExecutionName(u8::try_from(number).unwrap_or(u8::MAX)), rng);
     }
-    let after = chance.pick(&[0, 1, 3, 10, 40, 150, 400, 1500, 4000], 0) + chance.below(10);
-    delay_by(chance.pick(asked, When::At(0)), after)
+    let after = rng.pick(&[0, 1, 3, 10, 40, 150, 400, 1500, 4000], 0) + rng.below(10);
+    delay_by(rng.pick(request_times, When::At(0)), after)
 }
 
 fn delay_by(when: When, by_ms: u64) -> When {

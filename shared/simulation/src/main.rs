@@ -94,7 +94,7 @@ fn main() -> ExitCode {
         Some(Verb::Planted { bug, from, threads }) => {
             planted(bug, from, threads.unwrap_or_else(cores))
         }
-        Some(Verb::Tell { what }) => match read(&what) {
+        Some(Verb::Tell { what: source }) => match read(&source) {
             Ok(script) => tell(&script),
             Err(error) => {
                 eprintln!("{error:#}");
@@ -104,16 +104,16 @@ fn main() -> ExitCode {
     }
 }
 
-fn read(what: &str) -> anyhow::Result<Script> {
+fn read(source: &str) -> anyhow::Result<Script> {
     use anyhow::Context as _;
-    if let Ok(seed) = what.parse() {
+    if let Ok(seed) = source.parse() {
         return Ok(generate::script(seed));
     }
-    let path = PathBuf::from(what);
+    let path = PathBuf::from(source);
     let text = std::fs::read_to_string(&path)
-        .with_context(|| format!("`{what}` is neither a seed nor a readable file"))?;
+        .with_context(|| format!("`{source}` is neither a seed nor a readable file"))?;
     text.parse()
-        .with_context(|| format!("invalid script `{what}`"))
+        .with_context(|| format!("invalid script `{source}`"))
 }
 
 fn tell(script: &Script) -> ExitCode {
@@ -141,42 +141,42 @@ fn many(range: &Range) -> ExitCode {
         threads: range.threads.unwrap_or_else(cores),
         read_model_every: range.read_model_every,
     };
-    let shows = std::io::stderr().is_terminal();
+    let show_progress = std::io::stderr().is_terminal();
     let progress = |done: u64| {
-        if shows && (done.is_multiple_of(100) || done == worlds.seeds) {
+        if show_progress && (done.is_multiple_of(100) || done == worlds.seeds) {
             eprint!("\r{done} of {} simulations", worlds.seeds);
             let _ = std::io::stderr().flush();
         }
     };
-    let began = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     let mut summary = run::run(worlds, &planting(range), progress);
-    let took = began.elapsed();
-    if shows {
+    let elapsed = started.elapsed();
+    if show_progress {
         eprintln!();
     }
     summary.failure = summary.failure.map(|failure| {
-        let judge = Arc::new(PolicyEvaluator::default());
+        let evaluator = Arc::new(PolicyEvaluator::default());
         planting(range)();
-        failure.shrunk(&judge)
+        failure.shrunk(&evaluator)
     });
     if range.json {
-        println!("{}", summary.to_json(took));
+        println!("{}", summary.to_json(elapsed));
     } else {
-        print(&summary, took, range.coverage);
+        print(&summary, elapsed, range.coverage);
         #[cfg(feature = "planted")]
         if let Some(bug) = range.plant {
             println!("`{bug}` was planted: add `--plant {bug}` to reproduce this run");
         }
     }
-    let holes = if range.no_holes {
+    let gaps = if range.no_holes {
         summary.coverage.gaps()
     } else {
         Vec::new()
     };
-    for hole in &holes {
-        eprintln!("{hole}");
+    for gap in &gaps {
+        eprintln!("{gap}");
     }
-    if summary.failure.is_none() && holes.is_empty() {
+    if summary.failure.is_none() && gaps.is_empty() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
@@ -228,7 +228,7 @@ fn planting(_range: &Range) -> impl Fn() + Sync + use<> {
     || {}
 }
 
-fn print(summary: &Summary, took: Duration, coverage: bool) {
+fn print(summary: &Summary, elapsed: Duration, coverage: bool) {
     if let Some(failure) = &summary.failure {
         println!("{failure}");
     }
@@ -239,7 +239,7 @@ fn print(summary: &Summary, took: Duration, coverage: bool) {
         "{} simulations with {} events in {:.1} s: {}",
         summary.simulations,
         summary.events,
-        took.as_secs_f64(),
+        elapsed.as_secs_f64(),
         if summary.failure.is_some() {
             "one failed"
         } else {

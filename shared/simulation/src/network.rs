@@ -33,8 +33,9 @@ const LATENCY_MS_MAX: u64 = 3000;
 /// A listener for each message that a process receives.
 type DeliveryListener = Box<dyn Fn(Incarnation, EventId) + Send + Sync>;
 
-/// The maximum number of consecutive races that an intake may lose for one execution. Two are typical, because the
-/// driver learns of a turn while it is writing. Without turns, fast steps would win dozens.
+/// The maximum number of consecutive write conflicts that an intake process may have on one execution. Intake
+/// announces a `Turn` to ask the executor to yield. Two conflicts are typical, because the executor receives the
+/// `Turn` while it is writing. Without it, a plan with fast steps would cause dozens.
 const LOST_RACES_MAX: u32 = 8;
 
 /// The maximum number of calls by all processes within one millisecond. Hundreds are typical, and thousands
@@ -50,7 +51,7 @@ pub struct Network {
     /// The number of calls in the latest millisecond, and that millisecond.
     calls: Mutex<(u64, u64)>,
     spinning: AtomicBool,
-    /// The number of consecutive races that each process has lost, by aggregate.
+    /// The number of consecutive write conflicts that each process has had, by aggregate.
     lost_races: Mutex<BTreeMap<(Instance, AggregateId), u32>>,
     starved: OnceLock<(Instance, AggregateId)>,
     listener: OnceLock<DeliveryListener>,
@@ -101,7 +102,7 @@ impl Network {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the true time.
+    /// Returns the true simulation time, which may differ from the clock of a process.
     pub fn now(&self) -> Timestamp {
         self.start_time.plus_ms(self.elapsed_ms())
     }
@@ -120,9 +121,9 @@ impl Network {
     }
 
     pub fn start_outage(&self, ms: u64) {
-        let mut weather = self.conditions();
+        let mut conditions = self.conditions();
         let until = Instant::now() + Duration::from_millis(ms);
-        weather.outage_until = weather.outage_until.max(until);
+        conditions.outage_until = conditions.outage_until.max(until);
     }
 
     pub fn is_in_outage(&self) -> bool {
@@ -134,9 +135,9 @@ impl Network {
     }
 
     pub fn fill_storage(&self, ms: u64) {
-        let mut weather = self.conditions();
+        let mut conditions = self.conditions();
         let until = Instant::now() + Duration::from_millis(ms);
-        weather.full_until = weather.full_until.max(until);
+        conditions.full_until = conditions.full_until.max(until);
     }
 
     pub fn is_full(&self) -> bool {
@@ -144,10 +145,10 @@ impl Network {
     }
 
     pub fn stop_faults(&self) {
-        let mut weather = self.conditions();
-        weather.full_until = Instant::now();
-        weather.zero_latency = true;
-        weather.outage_until = Instant::now();
+        let mut conditions = self.conditions();
+        conditions.full_until = Instant::now();
+        conditions.zero_latency = true;
+        conditions.outage_until = Instant::now();
     }
 
     pub fn record_pause(&self) {
@@ -156,20 +157,20 @@ impl Network {
 
     /// Returns whether the whole system was paused so recently that an old message may still arrive.
     pub fn was_recently_paused(&self) -> bool {
-        let weather = self.conditions();
-        weather
+        let conditions = self.conditions();
+        conditions
             .last_paused
             .is_some_and(|at| at.elapsed() < Duration::from_millis(WAKE_MS))
     }
 
-    pub fn set_listener(&self, ear: impl Fn(Incarnation, EventId) + Send + Sync + 'static) {
-        let _ = self.listener.set(Box::new(ear));
+    pub fn set_listener(&self, listener: impl Fn(Incarnation, EventId) + Send + Sync + 'static) {
+        let _ = self.listener.set(Box::new(listener));
     }
 
-    /// Reports that a process has received a wake-up.
-    pub fn notify_delivered(&self, by: Incarnation, wake: EventId) {
-        if let Some(ear) = self.listener.get() {
-            ear(by, wake);
+    /// Reports that a process has received an event or a timer.
+    pub fn notify_delivered(&self, by: Incarnation, trigger: EventId) {
+        if let Some(listener) = self.listener.get() {
+            listener(by, trigger);
         }
     }
 
@@ -181,17 +182,17 @@ impl Network {
         }
     }
 
-    /// Counts a race that an intake won or lost against another writer. Nothing is counted if messages have
-    /// latency, because the driver may then learn of a turn too late.
-    pub fn record_race(&self, who: Instance, aggregate: &AggregateId, has_won: bool) {
-        if self.latency_ms_max() > 0 || who.service != Service::Intake {
+    /// Records whether an intake process's append succeeded or conflicted with another writer. Nothing is recorded
+    /// if messages have latency, because the executor may then receive the `Turn` too late to yield.
+    pub fn record_race(&self, process: Instance, aggregate: &AggregateId, has_won: bool) {
+        if self.latency_ms_max() > 0 || process.service != Service::Intake {
             return;
         }
         let mut lost = self
             .lost_races
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        let key = (who, aggregate.clone());
+        let key = (process, aggregate.clone());
         if has_won {
             lost.remove(&key);
             return;
@@ -203,7 +204,7 @@ impl Network {
         }
     }
 
-    /// Returns the process that never got its turn, and the aggregate that it tried to write to.
+    /// Returns the process that exceeded `LOST_RACES_MAX`, if any, and the aggregate that it tried to write to.
     pub fn starved(&self) -> Option<&(Instance, AggregateId)> {
         self.starved.get()
     }
@@ -229,18 +230,18 @@ impl Network {
     }
 
     /// Returns the latency of a message.
-    pub fn latency(&self, place: [u64; 3]) -> Duration {
+    pub fn latency(&self, rng_key: [u64; 3]) -> Duration {
         if self.latency_profile == script::LatencyProfile::Prompt || self.conditions().zero_latency
         {
             return Duration::ZERO;
         }
-        let mut chance = SeededRng::at(self.seed, place);
-        let ms = match chance.below(1000) {
+        let mut rng = SeededRng::at(self.seed, rng_key);
+        let ms = match rng.below(1000) {
             0..700 => 0,
-            700..930 => chance.between(1, 4),
-            930..990 => chance.between(5, 60),
-            990..998 => chance.between(60, 700),
-            _ => chance.between(700, LATENCY_MS_MAX),
+            700..930 => rng.between(1, 4),
+            930..990 => rng.between(5, 60),
+            990..998 => rng.between(60, 700),
+            _ => rng.between(700, LATENCY_MS_MAX),
         };
         Duration::from_millis(ms)
     }

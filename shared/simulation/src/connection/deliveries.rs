@@ -17,16 +17,16 @@ use super::{CallKind, ProcessLink};
 pub(super) struct FaultyDeliveries {
     inner: Box<dyn Deliveries>,
     link: Arc<ProcessLink>,
-    /// A delivery that has arrived and has not been returned yet. If the process is paused in between, it receives
-    /// the delivery afterward.
+    /// A delivery that has arrived but has not been returned yet. It is kept here so that it is not lost while the
+    /// process is paused.
     waiting: Option<Delivery>,
 }
 
 impl FaultyDeliveries {
-    pub fn new(inner: Box<dyn Deliveries>, line: Arc<ProcessLink>) -> Self {
+    pub fn new(inner: Box<dyn Deliveries>, process_link: Arc<ProcessLink>) -> Self {
         Self {
             inner,
-            link: line,
+            link: process_link,
             waiting: None,
         }
     }
@@ -110,8 +110,11 @@ pub(super) struct FaultyTail {
 }
 
 impl FaultyTail {
-    pub fn new(inner: Box<dyn Tail>, line: Arc<ProcessLink>) -> Self {
-        Self { inner, link: line }
+    pub fn new(inner: Box<dyn Tail>, process_link: Arc<ProcessLink>) -> Self {
+        Self {
+            inner,
+            link: process_link,
+        }
     }
 }
 
@@ -134,8 +137,11 @@ pub(super) struct FaultyTurns {
 }
 
 impl FaultyTurns {
-    pub fn new(inner: Box<dyn Turns>, line: Arc<ProcessLink>) -> Self {
-        Self { inner, link: line }
+    pub fn new(inner: Box<dyn Turns>, process_link: Arc<ProcessLink>) -> Self {
+        Self {
+            inner,
+            link: process_link,
+        }
     }
 }
 

@@ -14,40 +14,40 @@ use crate::{
 const BUNDLES: [Bundle; 3] = [Bundle::Budgeted, Bundle::Budgeted, Bundle::BudgetedDeputies];
 
 /// Generates a budget and two executions that count against it. `first` is the number of the first execution.
-pub fn combined(first: u64, chance: &mut SeededRng) -> Vec<TimedAction> {
+pub fn combined(first: u64, rng: &mut SeededRng) -> Vec<TimedAction> {
     let mut actions = vec![TimedAction {
-        when: When::At(chance.below(500)),
-        action: activate(chance),
+        when: When::At(rng.below(500)),
+        action: activate(rng),
     }];
     for number in first..first + 2 {
         let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
         let submit = Submit {
             name,
             by: Person::Ada,
-            plan: chance.pick(&[Plan::Saga, Plan::Saga, Plan::Payout], Plan::Saga),
+            plan: rng.pick(&[Plan::Saga, Plan::Saga, Plan::Payout], Plan::Saga),
             keyed: true,
             manual_start: false,
             mode: Mode::Autonomous,
             deadline_ms: None,
-            via: pick_intake(chance),
+            via: pick_intake(rng),
         };
         actions.push(TimedAction {
-            when: When::At(chance.between(1000, 4000)),
+            when: When::At(rng.between(1000, 4000)),
             action: Action::Submit(submit),
         });
-        actions.extend(interventions(name, chance));
+        actions.extend(interventions(name, rng));
     }
     actions
 }
 
-fn activate(chance: &mut SeededRng) -> Action {
+fn activate(rng: &mut SeededRng) -> Action {
     Action::Activate {
-        bundle: chance.pick(&BUNDLES, Bundle::Budgeted),
-        via: pick_intake(chance),
+        bundle: rng.pick(&BUNDLES, Bundle::Budgeted),
+        via: pick_intake(rng),
     }
 }
 
-fn interventions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> {
+fn interventions(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
     let mut actions = Vec::new();
     let mut add = |event, ms, action| {
         actions.push(TimedAction {
@@ -60,31 +60,35 @@ fn interventions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> 
         EventName::ExecutionStopping,
         EventName::ExecutionFailed,
     );
-    if chance.percent(50) {
-        let (what, via) = (MessageKind::Correction, pick_intake(chance));
+    if rng.percent(50) {
+        let (kind, via) = (MessageKind::Correction, pick_intake(rng));
         add(
-            chance.pick(&[blocked, blocked, stopping], blocked),
-            chance.between(20, 200),
-            Action::Tell { of, what, via },
+            rng.pick(&[blocked, blocked, stopping], blocked),
+            rng.between(20, 200),
+            Action::Tell {
+                of,
+                what: kind,
+                via,
+            },
         );
     }
     // Votes are sent at intervals, because the same execution requests approval several times.
     let mut ms = 200;
     for _ in 0..8 {
-        ms += chance.between(100, 2500);
+        ms += rng.between(100, 2500);
         let vote = Vote {
             execution: of,
-            by: chance.pick(&[Person::Grace, Person::Heidi], Person::Grace),
-            approves: chance.percent(80),
-            delay_ms: chance.pick(&[0, 0, 200], 0),
+            by: rng.pick(&[Person::Grace, Person::Heidi], Person::Grace),
+            approves: rng.percent(80),
+            delay_ms: rng.pick(&[0, 0, 200], 0),
             reviewed: ReviewedContent::Everything,
-            via: pick_intake(chance),
+            via: pick_intake(rng),
         };
         add(blocked, ms, Action::Vote(vote));
     }
     for event in [EventName::StepFailed, failed] {
-        if chance.percent(40) {
-            let said = chance.pick(
+        if rng.percent(40) {
+            let resolution = rng.pick(
                 &[
                     SubmittedResolution::Done,
                     SubmittedResolution::NotDone,
@@ -92,31 +96,37 @@ fn interventions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> 
                 ],
                 SubmittedResolution::Done,
             );
-            let (by, via) = (Person::Root, pick_intake(chance));
+            let (by, via) = (Person::Root, pick_intake(rng));
             add(
                 event,
-                chance.between(5, 2500),
-                Action::Resolve { of, by, said, via },
+                rng.between(5, 2500),
+                Action::Resolve {
+                    of,
+                    by,
+                    said: resolution,
+                    via,
+                },
             );
         }
     }
-    for _ in 0..chance.below(4) {
-        let what = chance.pick(
+    for _ in 0..rng.below(4) {
+        let kind = rng.pick(
             &[Control::Again, Control::Again, Control::Retry],
             Control::Again,
         );
         add(
             failed,
-            chance.between(5, 3000),
+            rng.between(5, 3000),
             Action::Control {
                 of,
-                what,
-                via: pick_intake(chance),
+                what: kind,
+                via: pick_intake(rng),
             },
         );
     }
-    // A plan can be repeated only if its rollback has reversed nothing.
-    if chance.percent(30) {
+    // Reject the compensations first, because completed steps can be run again only if the rollback has reversed
+    // nothing.
+    if rng.percent(30) {
         for ms in [100, 300] {
             let vote = Vote {
                 execution: of,
@@ -124,23 +134,31 @@ fn interventions(of: ExecutionName, chance: &mut SeededRng) -> Vec<TimedAction> 
                 approves: false,
                 delay_ms: 0,
                 reviewed: ReviewedContent::Everything,
-                via: pick_intake(chance),
+                via: pick_intake(rng),
             };
             add(stopping, ms, Action::Vote(vote));
         }
-        let (what, via) = (Control::Again, pick_intake(chance));
-        add(failed, 1, Action::Control { of, what, via });
-    }
-    if chance.percent(30) {
+        let (kind, via) = (Control::Again, pick_intake(rng));
         add(
-            chance.pick(&[blocked, failed], blocked),
-            chance.below(300),
-            activate(chance),
+            failed,
+            1,
+            Action::Control {
+                of,
+                what: kind,
+                via,
+            },
         );
     }
-    for _ in 0..chance.pick(&[0, 0, 1, 2], 0) {
-        let event = chance.pick(&[EventName::PlanCompiled, blocked, failed], blocked);
-        actions.extend(rare::hold(When::After { of, event, ms: 0 }, chance));
+    if rng.percent(30) {
+        add(
+            rng.pick(&[blocked, failed], blocked),
+            rng.below(300),
+            activate(rng),
+        );
+    }
+    for _ in 0..rng.pick(&[0, 0, 1, 2], 0) {
+        let event = rng.pick(&[EventName::PlanCompiled, blocked, failed], blocked);
+        actions.extend(rare::hold(When::After { of, event, ms: 0 }, rng));
     }
     actions
 }

@@ -24,57 +24,57 @@ const PLANS: &[Plan] = &[
 ];
 
 /// Generates a schedule, faults in the processes that submit its runs and, usually, time jumps to later minutes.
-pub fn scheduled(chance: &mut SeededRng) -> Vec<TimedAction> {
+pub fn scheduled(rng: &mut SeededRng) -> Vec<TimedAction> {
     let mut actions = vec![TimedAction {
-        when: When::At(chance.below(MINUTE_ENDS_MS - 500)),
-        action: schedule(chance),
+        when: When::At(rng.below(MINUTE_ENDS_MS - 500)),
+        action: schedule(rng),
     }];
-    for _ in 0..chance.below(4) {
-        let who = Instance::of(Service::Intake, pick_intake(chance));
-        let action = match chance.below(10) {
+    for _ in 0..rng.below(4) {
+        let process = Instance::of(Service::Intake, pick_intake(rng));
+        let action = match rng.below(10) {
             0..7 => Action::Crash {
-                who,
-                at: chance.pick(CrashSite::ALL, CrashSite::AfterAppend),
+                who: process,
+                at: rng.pick(CrashSite::ALL, CrashSite::AfterAppend),
             },
             7 | 8 => Action::Pause {
-                who,
-                ms: chance.pick(&[300, 9000, 24_000], 9000),
+                who: process,
+                ms: rng.pick(&[300, 9000, 24_000], 9000),
             },
-            _ => Action::Restart { who },
+            _ => Action::Restart { who: process },
         };
-        let ms = MINUTE_ENDS_MS - 10 + chance.pick(&[0, 9, 10, 11, 12, 40, 900], 0);
+        let ms = MINUTE_ENDS_MS - 10 + rng.pick(&[0, 9, 10, 11, 12, 40, 900], 0);
         let when = When::At(ms);
         actions.push(TimedAction { when, action });
     }
     let mut at_ms = MINUTE_ENDS_MS;
-    for _ in 0..chance.below(3) {
-        at_ms += chance.between(20, 5000);
+    for _ in 0..rng.below(3) {
+        at_ms += rng.between(20, 5000);
         actions.push(TimedAction {
             when: When::At(at_ms),
             action: Action::Jump {
-                ms: chance.pick(&[59_000, 60_000, 130_000], 60_000),
+                ms: rng.pick(&[59_000, 60_000, 130_000], 60_000),
             },
         });
     }
-    if chance.percent(35) {
-        let when = When::At(chance.below(at_ms + 2000));
+    if rng.percent(35) {
+        let when = When::At(rng.below(at_ms + 2000));
         let action = Action::Unschedule {
-            via: pick_intake(chance),
+            via: pick_intake(rng),
         };
         actions.push(TimedAction { when, action });
     }
-    if chance.percent(35) {
-        let when = When::At(chance.below(at_ms + 2000));
-        let action = schedule(chance);
+    if rng.percent(35) {
+        let when = When::At(rng.below(at_ms + 2000));
+        let action = schedule(rng);
         actions.push(TimedAction { when, action });
     }
     actions
 }
 
-fn schedule(chance: &mut SeededRng) -> Action {
+fn schedule(rng: &mut SeededRng) -> Action {
     Action::Schedule {
-        plan: chance.pick(PLANS, Plan::Chain),
-        skips: chance.percent(75),
-        via: pick_intake(chance),
+        plan: rng.pick(PLANS, Plan::Chain),
+        skips: rng.percent(75),
+        via: pick_intake(rng),
     }
 }
