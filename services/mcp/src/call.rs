@@ -1,7 +1,8 @@
-//! Runs a tool call: submits an intent, waits for its outcome, and records that the caller received it.
+//! Runs a tool call: submits an intent, waits for its outcome, and records that the caller has received (collected)
+//! the result.
 //!
 //! A client may time out, lose a response or repeat a call. An identical call therefore joins the earlier execution
-//! until its result is collected. After that, it counts as a new call.
+//! instead of starting a new one. Once the result has been collected, an identical call starts a new execution.
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -56,8 +57,8 @@ const WORK_WAIT: Duration = Duration::from_secs(45);
 /// The delay before retrying a feed that could not be opened.
 const FEED_RETRY: Duration = Duration::from_millis(250);
 
-/// The argument that carries a caller-supplied idempotency key. It is accepted but not listed, because strict
-/// function calling would force a model to invent a value.
+/// The argument that carries a caller-supplied idempotency key. It is accepted but omitted from tool schemas,
+/// because strict function calling would force a model to invent a value.
 pub const CALL_ID: &str = "_callId";
 
 /// The text prefix of an intent that calls a single action.
@@ -88,21 +89,21 @@ pub struct Intent {
 
 /// How a repeated, identical request is treated.
 pub enum Deduplication {
-    /// As a new request.
+    /// Every request starts a new execution.
     Disabled,
     Join(Join),
-    /// As the same request, permanently, identified by this idempotency key.
+    /// Every request with this idempotency key returns the same execution, even after its result was collected.
     Keyed(String),
 }
 
 /// How long a request waits while the execution is running.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum WaitPolicy {
-    /// As long as the tool runs, like a direct call.
+    /// Wait for as long as the tool runs, as a direct call to the tool would.
     Tool,
-    /// Up to [`WORK_WAIT`].
+    /// Wait up to [`WORK_WAIT`].
     Plan,
-    /// No longer than it would wait for an approval.
+    /// Wait only for `Request::wait`, the same time as for an approval.
     Brief,
 }
 
@@ -131,7 +132,7 @@ impl Request {
         }
         // The draft omits the version, so that a call stays identical across skill upgrades.
         let mut draft = json!({ "steps": [{ "id": STEP, "uses": action.uses, "with": inputs }] });
-        let repetition = match call_id {
+        let dedup = match call_id {
             _ if action.effect == Effect::Read => Deduplication::Join(Join::IfApprovalRequired),
             Some(id) => {
                 if let Some(pinned) = self.pinned_draft(action, &draft, &id).await? {
@@ -145,14 +146,15 @@ impl Request {
             text: intent_text(action),
             draft,
             mode: None,
-            deduplication: repetition,
+            deduplication: dedup,
             wait_policy: WaitPolicy::Tool,
         })
         .await
     }
 
-    /// Returns the draft pinned to the action's version, if an execution with this key is stored in that form.
-    /// Earlier releases stored drafts that way.
+    /// Supports idempotency keys stored by earlier releases, which included the skill version in the draft. Returns
+    /// that versioned draft if an execution exists for it and `call_id`, so that the repeated call finds the same
+    /// execution.
     async fn pinned_draft(
         &self,
         action: &ActionSummary,
@@ -182,7 +184,7 @@ impl Request {
             .await
         {
             Ok(_) => Ok(Some(pinned)),
-            Err(Failure::Rejected(refusal)) if refusal.status == 404 => Ok(None),
+            Err(Failure::Rejected(rejection)) if rejection.status == 404 => Ok(None),
             Err(failure) => Err(protocol_error(&failure)),
         }
     }
@@ -207,7 +209,9 @@ impl Request {
             .call_with_key(OperationName::IntentSubmit, &body, key);
         let submitted: SubmitOutput = match submitted.await {
             Ok(submitted) => submitted,
-            Err(Failure::Rejected(refusal)) => return Ok(Outcome::Rejected(refusal.describe())),
+            Err(Failure::Rejected(rejection)) => {
+                return Ok(Outcome::Rejected(rejection.describe()));
+            }
             Err(failure) => return Err(protocol_error(&failure)),
         };
         drop(body);
@@ -223,7 +227,7 @@ impl Request {
         } else {
             Replay::No
         };
-        // Record the collection only if a later request could join this execution.
+        // Mark the result as collected only if a later request could otherwise join this execution.
         let is_joinable = match intent.deduplication {
             Deduplication::Disabled => false,
             Deduplication::Join(Join::IfApprovalRequired) => {
@@ -240,21 +244,24 @@ impl Request {
         })
     }
 
-    /// Waits until the execution finishes or the wait times out. Fails if the caller cancels or disconnects first.
+    /// Waits until the execution finishes or the wait times out, and returns its latest state. Fails if the caller
+    /// cancels or disconnects first.
     pub async fn wait_for(
         &self,
         id: ExecutionId,
-        patience: WaitPolicy,
-        is_started: bool,
+        policy: WaitPolicy,
+        started_execution: bool,
     ) -> Result<GetOutput, ErrorData> {
         if let Some(session) = &self.session {
             let request = (session, &self.context.id);
-            self.requests.add(&self.api, request, id, is_started).await;
+            self.requests
+                .add(&self.api, request, id, started_execution)
+                .await;
         }
         let followed = async {
             let stop = self.server_stop.clone().unwrap_or_default();
             let followed =
-                stop.run_until_cancelled(Box::pin(self.follow(id, patience, is_started)));
+                stop.run_until_cancelled(Box::pin(self.follow(id, policy, started_execution)));
             followed.await.unwrap_or_else(|| {
                 let message = format!(
                     "the server is shutting down, and execution {id} may still be running. Call \
@@ -264,7 +271,7 @@ impl Request {
             })
         };
         let Some(output) = self.context.ct.run_until_cancelled(followed).await else {
-            self.abandon(id, is_started).await;
+            self.abandon(id, started_execution).await;
             return Err(ErrorData::internal_error("the request was cancelled", None));
         };
         let output = output?;
@@ -315,7 +322,7 @@ impl Request {
         };
         let output = self.api.call(OperationName::ExecutionGet, &input).await;
         output.map_err(|failure| match &failure {
-            Failure::Rejected(refusal) if matches!(refusal.status, 403 | 404) => {
+            Failure::Rejected(rejection) if matches!(rejection.status, 403 | 404) => {
                 ErrorData::invalid_params(failure.to_string(), None)
             }
             Failure::Rejected(_)
@@ -354,8 +361,8 @@ impl Request {
     async fn follow(
         &self,
         id: ExecutionId,
-        patience: WaitPolicy,
-        is_started: bool,
+        policy: WaitPolicy,
+        started_execution: bool,
     ) -> Result<GetOutput, ErrorData> {
         let wait_until = self.received + self.wait;
         let work_until = wait_until.max(self.received + WORK_WAIT);
@@ -381,13 +388,13 @@ impl Request {
                 }
                 Some((Item::Event(event), reached)) => {
                     position = reached;
-                    if patience == WaitPolicy::Plan {
+                    if policy == WaitPolicy::Plan {
                         events += 1;
                         let name = event.name().to_owned();
                         self.notify_progress(f64::from(events), None, Some(name))
                             .await;
                     }
-                    let is_task = is_started
+                    let is_task = started_execution
                         && event.event_name() == Some(EventName::StepBlocked)
                         && self.supports_tasks();
                     if is_task {
@@ -406,7 +413,7 @@ impl Request {
                 Activity::Finished if is_end => return Ok(output),
                 Activity::Finished => return self.get(id, position).await,
                 _ if now < wait_until => wait_until,
-                Activity::ToolRunning if patience == WaitPolicy::Tool => now + WORK_WAIT,
+                Activity::ToolRunning if policy == WaitPolicy::Tool => now + WORK_WAIT,
                 Activity::ToolRunning | Activity::Processing
                     if patience != WaitPolicy::Brief && now < work_until =>
                 {
@@ -420,8 +427,8 @@ impl Request {
     }
 
     /// Handles a request whose caller cancelled it or disconnected.
-    async fn abandon(&self, id: ExecutionId, is_started: bool) {
-        // Over stdio, the handlers for cancellation and session close report this instead.
+    async fn abandon(&self, id: ExecutionId, started_execution: bool) {
+        // Over stdio, `Requests::cancel` and `Requests::close` handle this, so there is nothing to do here.
         let Some(stop) = &self.server_stop else {
             return;
         };
@@ -429,7 +436,7 @@ impl Request {
         let version = self.context.protocol_version();
         let is_cancel =
             version.is_some_and(|it| it.as_str() >= ProtocolVersion::V_2026_07_28.as_str());
-        if is_cancel && is_started && !stop.is_cancelled() {
+        if is_cancel && started_execution && !stop.is_cancelled() {
             let reason = "the MCP client cancelled the call by closing its stream".to_owned();
             requests::log_failure(requests::cancel(&self.api, id, reason).await);
         } else {
@@ -446,7 +453,7 @@ impl Request {
         if let Some(token) = self.context.meta.get_progress_token() {
             let mut progress = ProgressNotificationParam::new(token, done);
             (progress.total, progress.message) = (total, message);
-            // The response is sent whether or not the client accepts progress.
+            // Progress notifications are best effort: a failure must not prevent the response.
             let _ = self.context.peer.notify_progress(progress).await;
         }
     }
@@ -506,12 +513,13 @@ fn feed_items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Po
     })
 }
 
-/// The execution's current activity, which determines how long a request waits.
+/// What the execution is currently doing, which determines how long a request waits.
 enum Activity {
     Finished,
     ToolRunning,
     Processing,
-    /// Waiting for approvers, a hold, a worker, its tool or an external message.
+    /// Waiting for something that may take long: an approver, a hold, a worker, an asynchronous tool result or an
+    /// external message.
     Delayed,
 }
 
@@ -520,7 +528,7 @@ fn activity(output: &GetOutput) -> Activity {
     if record.status.is_terminal() {
         return Activity::Finished;
     }
-    let is_delay = |kind| {
+    let is_slow_wait = |kind| {
         use Standing::{Approval, Completion, Draft, Held, Paused, Start, Worker};
         [Paused, Held, Approval, Draft, Start, Worker, Completion].contains(&kind)
     };
@@ -531,7 +539,7 @@ fn activity(output: &GetOutput) -> Activity {
             .filter(|it| Some(&it.id) == reason.step_id.as_ref());
         let is_about_to_run = reason.kind == Standing::Worker
             && own.any(|step| step.error_code.as_deref() == Some(JUST_READY));
-        is_delay(reason.kind) && !is_about_to_run
+        is_slow_wait(reason.kind) && !is_about_to_run
     };
     if result::reasons(output).any(is_delayed) {
         Activity::Delayed

@@ -20,7 +20,7 @@ const MCP: &str = "mcp";
 /// The longest tool name that all clients accept.
 const NAME_BYTES_MAX: usize = 64;
 
-/// The number of digest digits appended to disambiguate names.
+/// The number of hex digits of a digest that are appended to make a name unique.
 const DIGEST_DIGITS: usize = 8;
 
 /// The separator between the skill and the action in a tool name.
@@ -76,19 +76,19 @@ pub struct McpImports {
 }
 
 pub async fn fetch_mcp_imports(api: &Api) -> Result<McpImports, ErrorData> {
-    let mut attached = McpImports::default();
+    let mut imports = McpImports::default();
     let mut cursor = None;
     loop {
         let page = query(api, Some(MCP), None, cursor).await?;
         let mut descriptions = page.skill_descriptions.unwrap_or_default();
         for action in page.items.into_iter().filter(|it| it.labels.contains(MCP)) {
             let instructions = descriptions.remove_entry(&action.skill_key);
-            attached.instructions.extend(instructions);
-            attached.actions.push(action);
+            imports.instructions.extend(instructions);
+            imports.actions.push(action);
         }
         cursor = page.next_cursor;
         if cursor.is_none() {
-            return Ok(attached);
+            return Ok(imports);
         }
     }
 }
@@ -103,7 +103,7 @@ pub fn action_tool_name(action: &ActionSummary) -> String {
     qualify_name(&action.skill_key, action.action.as_str())
 }
 
-/// Prefixes a name with its skill. Appends digest digits if the result could be ambiguous.
+/// Prefixes a name with its skill. Appends a short digest if the result could be ambiguous or too long.
 pub fn qualify_name(skill_key: &SkillKey, name: &str) -> String {
     let skill = skill_key.as_str();
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
@@ -117,16 +117,16 @@ pub fn qualify_name(skill_key: &SkillKey, name: &str) -> String {
     if is_plain && full.len() <= NAME_BYTES_MAX {
         return full;
     }
-    let kept = full
+    let prefix = full
         .chars()
         .map(|c| if plain(c) || c == '_' { c } else { '_' });
-    let kept: String = kept.take(NAME_BYTES_MAX - DIGEST_DIGITS - 1).collect();
+    let prefix: String = prefix.take(NAME_BYTES_MAX - DIGEST_DIGITS - 1).collect();
     let digits: String = Digest::of(format!("{skill_key}/{name}").as_bytes())
         .to_string()
         .chars()
         .take(DIGEST_DIGITS)
         .collect();
-    format!("{kept}_{digits}")
+    format!("{prefix}_{digits}")
 }
 
 /// Extracts the skill from a tool name. Returns `None` if the name does not identify the skill.

@@ -89,12 +89,12 @@ impl AgentServer {
         })
     }
 
-    /// Returns this server's instructions, followed by those of the attached servers. A client that connects while
-    /// the control plane is unavailable gets only the former.
+    /// Returns this server's instructions, followed by those of the imported MCP servers. If the control plane is
+    /// unavailable, returns only this server's instructions.
     async fn instructions(&self, context: RequestContext<RoleServer>) -> Result<String, ErrorData> {
-        let attached = catalogue::fetch_mcp_imports(&self.request(context)?.api).await;
+        let imports = catalogue::fetch_mcp_imports(&self.request(context)?.api).await;
         let mut all = INSTRUCTIONS.to_owned();
-        for (skill, instructions) in attached.unwrap_or_default().instructions {
+        for (skill, instructions) in imports.unwrap_or_default().instructions {
             let prefix = catalogue::qualify_name(&skill, "x");
             let prefix = prefix.split_inclusive("__").next().unwrap_or_default();
             let _ = write!(
@@ -131,7 +131,8 @@ impl ServerHandler for AgentServer {
     ) -> Result<InitializeResult, ErrorData> {
         context.peer.set_peer_info(params.clone());
         let mut info = self.negotiate_initialize(&params)?;
-        // Over HTTP, only `subscriptions/listen` has a stream for notifications.
+        // Announce list changes only over stdio. Over HTTP, notifications can be sent only through
+        // `subscriptions/listen`.
         info.capabilities = capabilities(matches!(self.transport, Transport::Stdio(_)));
         Ok(info.with_instructions(self.instructions(context).await?))
     }
@@ -179,7 +180,7 @@ impl ServerHandler for AgentServer {
                 () = context.cancelled() => return Ok(()),
                 change = changes.next() => change.map_err(|failure| protocol_error(&failure))?,
             };
-            // The sink rejects notifications that the client did not subscribe to.
+            // Ignore errors: the sink rejects notifications that the client did not subscribe to.
             let _ = context.sink().notify_tool_list_changed().await;
             let _ = context.sink().notify_prompt_list_changed().await;
             let _ = context.sink().notify_resource_list_changed().await;

@@ -77,7 +77,7 @@ pub struct McpEndpoint {
 
 impl McpEndpoint {
     pub fn new(
-        bare: TokenClient,
+        token_client: TokenClient,
         public_url: &str,
         identity_providers: Vec<String>,
     ) -> Result<Self, Failure> {
@@ -88,7 +88,7 @@ impl McpEndpoint {
             )));
         }
         Ok(Self {
-            client: bare,
+            client: token_client,
             url: public_url.trim_end_matches('/').to_owned(),
             identity_providers: identity_providers.into(),
             wait: Duration::from_secs(WAIT_S_DEFAULT),
@@ -102,7 +102,7 @@ impl McpEndpoint {
         Self { wait, ..self }
     }
 
-    /// Returns the server's routes. The API validates everything that they forward to it.
+    /// Returns the server's routes. Tool input is validated by the API, not by these routes.
     pub fn routes(self, stop: CancellationToken) -> Router {
         let agents = AgentServer {
             transport: Transport::Http { stop: stop.clone() },
@@ -122,8 +122,9 @@ impl McpEndpoint {
             .with_legacy_session_mode(false)
             .with_json_response(true)
             .with_cancellation_token(closed)
-            // Reject cross-origin pages, whichever host name they use for this address. The host is not checked,
-            // because it differs behind an ingress; the token controls access.
+            // Validate `Origin`, so that pages from other origins are rejected whichever host name they use to
+            // reach this server. Do not validate `Host`, which differs behind an ingress. The bearer token
+            // controls access.
             .with_allowed_origins(self.origins())
             .enforce_origin_validation()
             .disable_allowed_hosts();
@@ -148,7 +149,7 @@ impl McpEndpoint {
     }
 
     /// Returns an authentication challenge, which points clients to the identity providers if any are configured.
-    fn challenge(&self, why: &str) -> Response {
+    fn challenge(&self, message: &str) -> Response {
         let challenge = if self.identity_providers.is_empty() {
             "Bearer".to_owned()
         } else {
@@ -161,24 +162,28 @@ impl McpEndpoint {
         if let Ok(challenge) = HeaderValue::from_str(&challenge) {
             headers.insert(WWW_AUTHENTICATE, challenge);
         }
-        (StatusCode::UNAUTHORIZED, headers, why.to_owned()).into_response()
+        (StatusCode::UNAUTHORIZED, headers, message.to_owned()).into_response()
     }
 }
 
 /// Authenticates a request by checking its token with the API.
-async fn authenticate(State(door): State<McpEndpoint>, request: Request, next: Next) -> Response {
+async fn authenticate(
+    State(endpoint): State<McpEndpoint>,
+    request: Request,
+    next: Next,
+) -> Response {
     let header = request.headers().get(AUTHORIZATION);
     let header = header.and_then(|value| value.to_str().ok());
     let Some((scheme, token)) = header.and_then(|value| value.split_once(' ')) else {
-        return door.challenge("send a token in `Authorization: Bearer …`");
+        return endpoint.challenge("send a token in `Authorization: Bearer …`");
     };
     if !scheme.eq_ignore_ascii_case("bearer") {
-        return door.challenge("send a token in `Authorization: Bearer …`");
+        return endpoint.challenge("send a token in `Authorization: Bearer …`");
     }
-    match door.client.with_token(token.trim()).identify().await {
-        Ok(api) => handle_session(&door, api, request, next).await,
-        Err(Failure::Rejected(refusal)) if refusal.status == 401 => {
-            door.challenge("the token is invalid or has expired")
+    match endpoint.client.with_token(token.trim()).identify().await {
+        Ok(api) => handle_session(&endpoint, api, request, next).await,
+        Err(Failure::Rejected(rejection)) if rejection.status == 401 => {
+            endpoint.challenge("the token is invalid or has expired")
         }
         Err(failure) => {
             let status = StatusCode::SERVICE_UNAVAILABLE;
@@ -201,7 +206,12 @@ struct ControlMessage {
 }
 
 /// Issues session IDs, and handles cancellations and session termination.
-async fn handle_session(door: &McpEndpoint, api: Api, request: Request, next: Next) -> Response {
+async fn handle_session(
+    endpoint: &McpEndpoint,
+    api: Api,
+    request: Request,
+    next: Next,
+) -> Response {
     let wait = match Query::<Parameters>::try_from_uri(request.uri()) {
         Ok(Query(Parameters { wait })) if wait.is_none_or(|wait| wait <= WAIT_S_MAX) => wait,
         Ok(_) | Err(_) => {
@@ -213,7 +223,7 @@ async fn handle_session(door: &McpEndpoint, api: Api, request: Request, next: Ne
     let header = |name: &str| parts.headers.get(name)?.to_str().ok();
     let session = header(SESSION_ID).map(|id| SessionKey::new(&api, id));
     if let (&Method::DELETE, Some(session)) = (&parts.method, &session) {
-        door.requests.close(&api, session).await;
+        endpoint.requests.close(&api, session).await;
         return StatusCode::NO_CONTENT.into_response();
     }
     let length = header(CONTENT_LENGTH.as_str()).and_then(|it| it.parse::<usize>().ok());
@@ -245,17 +255,17 @@ async fn handle_session(door: &McpEndpoint, api: Api, request: Request, next: Ne
         && let Ok(cancelled) = serde_json::from_value::<CancelledNotificationParam>(params)
     {
         // Spawn a task, so that the cancellation completes even if the client closes this connection immediately.
-        let requests = Arc::clone(&door.requests);
+        let requests = Arc::clone(&endpoint.requests);
         let cancel = tokio::spawn(async move { requests.cancel(&api, session, cancelled).await });
         let _ = cancel.await;
     }
     response
 }
 
-async fn resource_metadata(State(door): State<McpEndpoint>) -> Json<Value> {
+async fn resource_metadata(State(endpoint): State<McpEndpoint>) -> Json<Value> {
     Json(json!({
-        "resource": format!("{}{PATH}", door.url),
-        "authorization_servers": *door.identity_providers,
+        "resource": format!("{}{PATH}", endpoint.url),
+        "authorization_servers": *endpoint.identity_providers,
         "bearer_methods_supported": ["header"],
     }))
 }
@@ -270,8 +280,8 @@ pub struct ListenSettings {
 
 /// Serves requests until `stop` is cancelled.
 pub async fn serve(
-    door: McpEndpoint,
-    place: ListenSettings,
+    endpoint: McpEndpoint,
+    settings: ListenSettings,
     screen: Screen,
     stop: CancellationToken,
 ) -> Result<(), Failure> {
@@ -279,7 +289,7 @@ pub async fn serve(
         listen,
         tls,
         address_file,
-    } = place;
+    } = settings;
     let listener = TcpListener::bind(listen).await;
     let listener =
         listener.map_err(|error| Failure::Usage(format!("cannot listen on {listen}: {error}")))?;
@@ -293,7 +303,7 @@ pub async fn serve(
     screen.print_result(&json!({ "url": url }), || {
         format!("serving agents at {url}")
     });
-    let routes = door.routes(stop.clone());
+    let routes = endpoint.routes(stop.clone());
     server::serve(listener, tls, routes, stop, ConnectionLimits::default()).await;
     Ok(())
 }

@@ -1,12 +1,13 @@
-//! Lets agents call installed actions over the Model Context Protocol. Every call is an intent with a
-//! one-step plan, so policy evaluates it, approvers vote where required, and the log records it.
+//! Lets agents call installed actions over the Model Context Protocol. Every call is an intent with a one-step
+//! plan, so policy evaluates it, approvers vote where required, and the log records it.
 //!
 //! * [`handler`]: handles MCP requests
-//! * [`catalogue`]: installed actions and their names; [`tools`] and [`schema`]: how they are listed
+//! * [`catalogue`]: installed actions and their tool names; [`tools`] and [`schema`]: how actions are listed as
+//!   tools
 //! * [`call`]: runs a call from intent to outcome; [`result`]: builds the response
 //! * [`staleness`]: detects replayed results that later changes have made stale
 //! * [`plans`]: the built-in tools
-//! * [`resources`]: resources and prompts of attached servers
+//! * [`resources`]: resources and prompts of imported MCP servers
 //! * [`requests`]: cancelled requests and closed sessions
 //! * [`http`]: the HTTP endpoint, where each caller has its own token; [`stdio`]: a single local client
 //!

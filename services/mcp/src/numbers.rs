@@ -22,7 +22,8 @@ use crate::http::REQUEST_BYTES_MAX;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// The method that replaces an unparsable request. Its `error` parameter is returned to the client.
+/// A synthetic JSON-RPC method that stands in for an unparsable request. The handler returns its `error` parameter
+/// to the client as a parse error.
 pub const UNREADABLE: &str = "control-plane/unreadable";
 
 /// Preprocesses a message from standard input. Without this, `rmcp` would never respond to a request that contains
@@ -52,7 +53,7 @@ pub fn stdio() -> ((DuplexStream, DuplexStream), JoinHandle<io::Result<()>>) {
     ((requests, responses), writing)
 }
 
-/// Applies the same number conversion as HTTP middleware.
+/// HTTP middleware that preserves long numbers: tags them in the request and removes the tags from the response.
 pub async fn convert(request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     let Ok(message) = to_bytes(body, REQUEST_BYTES_MAX).await else {
@@ -70,7 +71,7 @@ pub async fn convert(request: Request, next: Next) -> Response {
             Err(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         }
     } else {
-        // Each frame of a stream contains exactly one event.
+        // Each frame of a streamed response contains exactly one event, so frames can be converted independently.
         Body::from_stream(body.into_data_stream().map_ok(untag))
     };
     Response::from_parts(parts, body)

@@ -46,7 +46,8 @@ type Arguments = Map<String, Value>;
 
 pub fn tools() -> [Tool; 5] {
     let plan = || {
-        // An object is accepted too, but strict mode cannot describe one with arbitrary fields.
+        // Declare the plan as a JSON string, because strict mode cannot describe an object with arbitrary fields.
+        // An object is accepted too.
         let plan = json!({ "type": "string", "description": PLAN_FORMAT });
         let text = json!({ "type": "string", "description": "The goal, in plain language. Approvers read this." });
         schema(&json!({ "text": text, "plan": plan }), &["text", "plan"])
@@ -158,7 +159,7 @@ async fn submit(
     mut arguments: Arguments,
     mode: Option<Mode>,
 ) -> Result<CallToolResponse, ErrorData> {
-    let repetition = match take_call_id(&mut arguments) {
+    let dedup = match take_call_id(&mut arguments) {
         _ if mode.is_some() => Deduplication::Disabled,
         Some(id) => {
             let mut keyed = arguments.clone();
@@ -180,7 +181,7 @@ async fn submit(
         text,
         draft,
         mode,
-        deduplication: repetition,
+        deduplication: dedup,
         wait_policy: WaitPolicy::Plan,
     };
     respond(request, request.submit(intent).await?, false)
@@ -188,7 +189,7 @@ async fn submit(
 
 /// Replaces the tool names in a draft with action references.
 async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), ErrorData> {
-    /// The compiler rejects longer plans.
+    /// The maximum number of steps to resolve. The compiler rejects longer plans anyway.
     const STEPS_MAX: usize = 256;
     let steps = draft.get_mut("steps").and_then(Value::as_array_mut);
     for step in steps.into_iter().flatten().take(STEPS_MAX) {
@@ -244,7 +245,7 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
             Ok(()) | Err(_) => output = request.wait_for(id, WaitPolicy::Brief, false).await?,
         }
     }
-    // The tool may have run in the meantime, in which case the caller gets its actual result.
+    // The tool may have run before the cancellation took effect. In that case, return its actual result.
     request.record_collection(&output).await;
     Response::by_id(&output, &request.console_url)
         .cancel_result()

@@ -1,5 +1,5 @@
-//! Tracks the unfinished calls of each session, so that a cancellation or a closed session reaches their
-//! executions.
+//! Tracks the unfinished calls of each session, so that their executions can be cancelled or marked as disconnected
+//! when a request is cancelled or the session closes.
 //!
 //! This is the server's only in-memory state. If it is lost, or another replica receives the cancellation, the
 //! execution continues as if the caller had disconnected.
@@ -63,16 +63,16 @@ impl Requests {
         api: &Api,
         (session, request): (&SessionKey, &RequestId),
         execution: ExecutionId,
-        is_started: bool,
+        started_execution: bool,
     ) {
-        let state = if is_started {
+        let state = if started_execution {
             State::Started(execution)
         } else {
             State::Joined(execution)
         };
         if let Some(State::Cancelled(reason)) = self.replace(session, request, state) {
             self.replace(session, request, State::Cancelled(reason.clone()));
-            if is_started {
+            if started_execution {
                 log_failure(cancel(api, execution, reason).await);
             }
         }
@@ -95,12 +95,17 @@ impl Requests {
             .retain(|it| it.execution() != Some(execution));
     }
 
-    /// Handles `notifications/cancelled`, even if the request has already been reported as pending.
-    pub async fn cancel(&self, api: &Api, session: SessionKey, about: CancelledNotificationParam) {
-        let Some(request) = about.request_id else {
+    /// Handles `notifications/cancelled`. This also works after the call has returned a pending response.
+    pub async fn cancel(
+        &self,
+        api: &Api,
+        session: SessionKey,
+        notification: CancelledNotificationParam,
+    ) {
+        let Some(request) = notification.request_id else {
             return;
         };
-        let reason = about.reason.as_deref().unwrap_or("no reason given");
+        let reason = notification.reason.as_deref().unwrap_or("no reason given");
         let reason: String = reason.chars().take(REASON_CHARS_MAX).collect();
         let reason = format!("the MCP client cancelled the call: {reason}");
         match self.replace(&session, &request, State::Cancelled(reason.clone())) {
@@ -171,7 +176,8 @@ pub async fn cancel(api: &Api, execution_id: ExecutionId, reason: String) -> Res
     Ok(())
 }
 
-/// Records the caller's state. If this fails, an identical call returns the same result again, marked as replayed.
+/// Records on the execution whether the caller is waiting, has disconnected or has collected the result. A failure
+/// is only logged: at worst, an identical call returns the same result again, marked as replayed.
 pub async fn report(api: &Api, execution_id: ExecutionId, state: CallerState) {
     let input = CallerReportInput {
         execution_id,
@@ -183,7 +189,7 @@ pub async fn report(api: &Api, execution_id: ExecutionId, state: CallerState) {
 
 /// Returns true if a cancellation failed because the execution had already finished.
 pub fn is_already_finished(failure: &Failure) -> bool {
-    matches!(failure, Failure::Rejected(refusal) if refusal.code == "EXECUTION_ENDED")
+    matches!(failure, Failure::Rejected(rejection) if rejection.code == "EXECUTION_ENDED")
 }
 
 /// Logs a failure that cannot be returned in a response.

@@ -1,4 +1,4 @@
-//! Resources and prompts of attached MCP servers. Prompts and resource templates are listed from the signed
+//! Resources and prompts of imported MCP servers. Prompts and resource templates are listed from the signed
 //! manifest. Every request that reaches a server runs as a read action, subject to policy.
 
 use std::cmp::Reverse;
@@ -22,7 +22,7 @@ use crate::{
     result::Response,
 };
 
-/// The `_meta` field of a resource list that explains why each missing skill was omitted.
+/// The `_meta` field of a resource list that maps each skill whose resources could not be listed to the reason.
 const UNAVAILABLE: &str = "control-plane/unavailable";
 
 pub async fn list_prompts(api: &Api) -> Result<ListPromptsResult, ErrorData> {
