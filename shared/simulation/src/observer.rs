@@ -33,11 +33,11 @@ use crate::{
     transcript,
 };
 
-/// The pause after which a schedule may not catch up on every run: it runs every minute and catches up on at most
-/// ten runs.
+/// The length of a system-wide pause after which scheduled runs may be missed. A simulated schedule runs every
+/// minute and catches up on at most ten runs.
 const MISSED_AFTER_MS: u64 = 9 * 60_000;
 
-/// An elapsed time within which every clock is still on the day on which the simulation started.
+/// How long a simulation can run before some clock may pass midnight, which starts a new daily budget window.
 const SAME_DAY_MS: u64 = 4 * 60 * 60_000;
 
 pub struct Observer {
@@ -65,14 +65,15 @@ struct Observations {
     script_started: bool,
 }
 
-/// The request that was submitted under a name.
+/// The request that submitted the execution with a given [`ExecutionName`].
 #[derive(Debug, Clone)]
 pub struct SubmissionRecord {
     pub by: Person,
     pub body: Map<String, Value>,
     pub key: Option<String>,
     pub id: Option<ExecutionId>,
-    /// True if a different body was accepted with the idempotency key. `None` until a body is accepted.
+    /// Whether the first body accepted with the idempotency key was a different one than `body`. `None` until a
+    /// body is accepted.
     pub accepted_other_body: Option<bool>,
 }
 
@@ -86,11 +87,11 @@ impl Drop for InFlightGuard {
 }
 
 impl Observer {
-    pub fn new(sea: Arc<Network>, tells: bool) -> Self {
+    pub fn new(simulated_network: Arc<Network>, with_transcript: bool) -> Self {
         let mut auditor = Auditor::new();
-        auditor.set_max_latency(sea.latency_ms_max());
+        auditor.set_max_latency(simulated_network.latency_ms_max());
         Self {
-            network: sea,
+            network: simulated_network,
             records: Mutex::new(Observations {
                 auditor,
                 oracle: Oracle::default(),
@@ -104,7 +105,7 @@ impl Observer {
             }),
             requests_in_flight: AtomicUsize::new(0),
             changed: Notify::new(),
-            transcript_enabled: tells,
+            transcript_enabled: with_transcript,
         }
     }
 
@@ -139,42 +140,42 @@ impl Observer {
 
     pub fn on_stored(&self, entry: &Entry) {
         let at = self.network.now();
-        let mut books = self.records();
+        let mut observations = self.records();
         let recorded = match &entry.recorded {
             Ok(recorded) => recorded,
             Err(error) => {
                 let detail = format!("{}: {error}", entry.raw.subject);
-                books.record_violation(Rule::Unreadable, None, detail, at);
+                observations.record_violation(Rule::Unreadable, None, detail, at);
                 return;
             }
         };
-        books.auditor.on_stored(at, entry.position, recorded);
-        books.features.observe(recorded);
+        observations.auditor.on_stored(at, entry.position, recorded);
+        observations.features.observe(recorded);
         if let Some(id) = recorded.subject.aggregate.execution_id() {
-            books.seen_events.insert((id, recorded.event.name()));
+            observations.seen_events.insert((id, recorded.event.name()));
             self.changed.notify_waiters();
         }
-        if books.script_started {
+        if observations.script_started {
             let name = recorded.event.name();
-            count(&mut books.coverage.events, name.as_str());
+            count(&mut observations.coverage.events, name.as_str());
             if matches!(&recorded.event, Event::StepStarted(started) if started.takeover) {
-                count(&mut books.coverage.events, TAKEOVER);
+                count(&mut observations.coverage.events, TAKEOVER);
             }
             if self.transcript_enabled {
                 let name = recorded
                     .subject
                     .aggregate
                     .execution_id()
-                    .and_then(|id| books.name(id));
-                let said = transcript::describe_event(name, recorded);
-                let line = transcript::format_line(self.network.elapsed_ms(), &said);
-                books.transcript.push(line);
+                    .and_then(|id| observations.name(id));
+                let description = transcript::describe_event(name, recorded);
+                let line = transcript::format_line(self.network.elapsed_ms(), &description);
+                observations.transcript.push(line);
             }
         }
     }
 
-    pub fn on_delivered(&self, to: Incarnation, wake: EventId) {
-        self.records().auditor.on_delivered(to, wake);
+    pub fn on_delivered(&self, to: Incarnation, trigger: EventId) {
+        self.records().auditor.on_delivered(to, trigger);
     }
 
     /// Checks a request that reached a worker. `at` is the time at which it was sent.
@@ -196,19 +197,19 @@ impl Observer {
             .on_effect(at, key, attempt, execution, step);
     }
 
-    /// Reports a person's action to the oracle.
+    /// Gives `inform` access to the [`Oracle`], for example to record a request that a person sent.
     pub fn with_oracle(&self, inform: impl FnOnce(&mut Oracle)) {
         inform(&mut self.records().oracle);
     }
 
     /// Checks an effect against the product's guarantees.
     pub fn check_effect(&self, effect: &Effect) {
-        let mut books = self.records();
+        let mut observations = self.records();
         if self.network.elapsed_ms() > SAME_DAY_MS {
-            books.oracle.leave_window();
+            observations.oracle.leave_window();
         }
-        if let Err((rule, detail)) = books.oracle.record_effect(effect) {
-            books.record_violation(rule, Some(effect.execution), detail, self.network.now());
+        if let Err((rule, detail)) = observations.oracle.record_effect(effect) {
+            observations.record_violation(rule, Some(effect.execution), detail, self.network.now());
         }
     }
 
@@ -224,14 +225,14 @@ impl Observer {
             .record_violation(Rule::Unreadable, None, detail, at);
     }
 
-    pub fn count_worker_behavior(&self, mood: &str) {
-        let mood = mood.split('(').next().unwrap_or(mood);
-        count(&mut self.records().coverage.worker_behaviors, mood);
+    pub fn count_worker_behavior(&self, behavior: &str) {
+        let behavior = behavior.split('(').next().unwrap_or(behavior);
+        count(&mut self.records().coverage.worker_behaviors, behavior);
     }
 
-    pub fn on_crash(&self, who: Instance, at: CrashSite) {
+    pub fn on_crash(&self, instance: Instance, at: CrashSite) {
         count(&mut self.records().coverage.crashes, at.as_str());
-        self.log_line(|| transcript::describe_crash(who, at));
+        self.log_line(|| transcript::describe_crash(instance, at));
     }
 
     pub fn on_action(&self, action: &Action) {
@@ -267,8 +268,8 @@ impl Observer {
         self.records().auditor.check_idle_schedules(at);
     }
 
-    pub fn count_command(&self, command: &str, phase: &str, answer: &str) {
-        let cell = (command.to_owned(), phase.to_owned(), answer.to_owned());
+    pub fn count_command(&self, command: &str, phase: &str, response: &str) {
+        let cell = (command.to_owned(), phase.to_owned(), response.to_owned());
         *self.records().coverage.commands.entry(cell).or_default() += 1;
     }
 
@@ -276,9 +277,9 @@ impl Observer {
         self.records().auditor.pauses(run)
     }
 
-    pub fn on_confirmed(&self, answered: &Confirmation) {
+    pub fn on_confirmed(&self, confirmation: &Confirmation) {
         let at = self.network.now();
-        self.records().auditor.on_confirmed(at, answered);
+        self.records().auditor.on_confirmed(at, confirmation);
     }
 
     pub fn record_submission(
@@ -299,14 +300,14 @@ impl Observer {
         if let Some(id) = id {
             self.with_oracle(|it| it.record_submission(id, by));
         }
-        let order = SubmissionRecord {
+        let submission = SubmissionRecord {
             by,
             body,
             key,
             id,
             accepted_other_body: None,
         };
-        self.records().submissions.insert(name, order);
+        self.records().submissions.insert(name, submission);
     }
 
     pub fn submission(&self, name: ExecutionName) -> Option<SubmissionRecord> {
@@ -314,42 +315,50 @@ impl Observer {
     }
 
     pub fn bind_name(&self, name: ExecutionName, id: ExecutionId) {
-        if let Some(order) = self.records().submissions.get_mut(&name) {
-            order.id = Some(id);
+        if let Some(submission) = self.records().submissions.get_mut(&name) {
+            submission.id = Some(id);
         }
         self.changed.notify_waiters();
     }
 
-    /// Waits until an execution has an event with this name.
+    /// Waits until the execution `name` has an event of type `event`.
     pub async fn wait_for_event(&self, name: ExecutionName, event: EventName) {
         loop {
-            let mut heard = pin!(self.changed.notified());
-            heard.as_mut().enable();
+            let mut notified = pin!(self.changed.notified());
+            notified.as_mut().enable();
             if self.has_event(name, event) {
                 return;
             }
-            heard.await;
+            notified.await;
         }
     }
 
     fn has_event(&self, name: ExecutionName, event: EventName) -> bool {
-        let books = self.records();
-        let id = books.submissions.get(&name).and_then(|order| order.id);
-        id.is_some_and(|id| books.seen_events.contains(&(id, event)))
+        let observations = self.records();
+        let id = observations
+            .submissions
+            .get(&name)
+            .and_then(|submission| submission.id);
+        id.is_some_and(|id| observations.seen_events.contains(&(id, event)))
     }
 
-    /// Records that a body was accepted with an order's idempotency key. No other body may be accepted afterward.
+    /// Records that a body was accepted with a submission's idempotency key. Accepting a different body afterward
+    /// is a violation.
     pub fn record_accepted_body(&self, name: ExecutionName, other_body: bool) {
         let at = self.network.now();
-        let mut books = self.records();
-        let Some(order) = books.submissions.get_mut(&name).filter(|o| o.key.is_some()) else {
+        let mut observations = self.records();
+        let Some(submission) = observations
+            .submissions
+            .get_mut(&name)
+            .filter(|o| o.key.is_some())
+        else {
             return;
         };
-        let took_other = *order.accepted_other_body.get_or_insert(other_body);
+        let first_accepted = *submission.accepted_other_body.get_or_insert(other_body);
         if took_other != other_body {
-            let id = order.id;
+            let id = submission.id;
             let detail = "two different bodies were accepted with one key".to_owned();
-            books.record_violation(Rule::KeyReused, id, detail, at);
+            observations.record_violation(Rule::KeyReused, id, detail, at);
         }
     }
 
@@ -362,11 +371,11 @@ impl Observer {
     }
 
     pub fn ids(&self) -> Vec<ExecutionId> {
-        let books = self.records();
-        books
+        let observations = self.records();
+        observations
             .submissions
             .values()
-            .filter_map(|order| order.id)
+            .filter_map(|submission| submission.id)
             .collect()
     }
 
@@ -382,18 +391,18 @@ impl Observer {
             self.records()
                 .record_violation(Rule::Stuck, None, detail, at);
         }
-        if let Some((who, aggregate)) = self.network.starved() {
+        if let Some((instance, aggregate)) = self.network.starved() {
             let at = self.network.now();
-            let detail = format!("{who} lost every race at `{aggregate}`");
+            let detail = format!("{instance} lost every race at `{aggregate}`");
             let id = aggregate.execution_id();
             self.records()
                 .record_violation(Rule::KeptOut, id, detail, at);
         }
-        let books = self.records();
-        books.violation.is_none() && books.auditor.violation().is_none()
+        let observations = self.records();
+        observations.violation.is_none() && observations.auditor.violation().is_none()
     }
 
-    /// Checks the armed timers of an execution for which no message is pending.
+    /// Checks that an execution with no pending message has the timers that it needs to resume.
     pub fn check_idle(&self, aggregate: &AggregateId, timers: &BTreeSet<String>) {
         if let Some(id) = aggregate.execution_id() {
             self.records()
@@ -404,11 +413,13 @@ impl Observer {
 
     pub fn report_stuck(&self, open: &[AggregateId], unacknowledged: &[String]) {
         let at = self.network.now();
-        let mut books = self.records();
+        let mut observations = self.records();
         let names: Vec<String> = open
             .iter()
             .map(|aggregate| {
-                let name = aggregate.execution_id().and_then(|id| books.name(id));
+                let name = aggregate
+                    .execution_id()
+                    .and_then(|id| observations.name(id));
                 name.map_or_else(|| aggregate.to_string(), |name| name.to_string())
             })
             .collect();
@@ -418,7 +429,7 @@ impl Observer {
             names.join(", "),
             unacknowledged.join(", ")
         );
-        books.record_violation(Rule::Stuck, id, detail, at);
+        observations.record_violation(Rule::Stuck, id, detail, at);
     }
 
     pub fn report_replay_difference(&self, report: &str) {
@@ -433,19 +444,19 @@ impl Observer {
     }
 
     pub fn take_results(&self) -> (Option<Violation>, Coverage, Vec<String>) {
-        let mut books = self.records();
-        for pair in std::mem::take(&mut books.features).pairs() {
-            *books.coverage.pairs.entry(pair).or_default() += 1;
+        let mut observations = self.records();
+        for pair in std::mem::take(&mut observations.features).pairs() {
+            *observations.coverage.pairs.entry(pair).or_default() += 1;
         }
-        let violation = books
+        let violation = observations
             .auditor
             .violation()
             .cloned()
-            .or_else(|| books.violation.take());
+            .or_else(|| observations.violation.take());
         (
             violation,
-            std::mem::take(&mut books.coverage),
-            std::mem::take(&mut books.transcript),
+            std::mem::take(&mut observations.coverage),
+            std::mem::take(&mut observations.transcript),
         )
     }
 }
@@ -455,7 +466,7 @@ impl Observations {
         let named = self
             .submissions
             .iter()
-            .find(|(_, order)| order.id == Some(id));
+            .find(|(_, submission)| submission.id == Some(id));
         named.map(|(name, _)| *name)
     }
 

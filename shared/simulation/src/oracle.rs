@@ -1,8 +1,9 @@
 //! Checks the product's guarantees against what workers did and what approvers were shown.
 //!
-//! The oracle reads no events and calls no decider, so it finds bugs in the rules themselves. It knows only the
-//! requests that people sent and the calls that workers performed. A request counts from the moment it is sent,
-//! because its response may be lost. The oracle may therefore miss a violation, but never reports a false one.
+//! The oracle is independent of the code under test: it reads no events and calls no decider, so it can find bugs
+//! in the decision rules themselves. It knows only the requests that people sent and the calls that workers
+//! performed. A request counts from the moment it is sent, because its response may be lost. The oracle may
+//! therefore miss a violation, but never reports a false one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,7 @@ use crate::{
     shop::{NOTES_MAX, payments::BUDGET_MINOR},
 };
 
-/// A violated guarantee, and the evidence.
+/// A violated guarantee, with a description of the violation.
 pub type GuaranteeViolation = (Rule, String);
 
 /// An effect that a worker performed.
@@ -36,14 +37,14 @@ pub struct Effect {
 pub enum Request {
     Approval {
         step: String,
-        /// The inputs that the approver was shown. `None` if the vote is not bound to any.
+        /// The inputs that the approver was shown. `None` if the vote does not specify any inputs.
         shown: Option<Value>,
     },
     Correction {
         inputs: Value,
     },
     Resolution,
-    /// `retry --from`.
+    /// A request to run a step again (`retry --from`).
     Repetition,
 }
 
@@ -52,12 +53,14 @@ pub struct Oracle {
     effects: Vec<Effect>,
     requests: Vec<(ExecutionId, Person, Request)>,
     requesters: BTreeMap<ExecutionId, Person>,
-    /// The valid bundles whose activation was ever requested, and whether one was confirmed.
+    /// The valid bundles whose activation was ever requested. `is_activated` is true once any activation has been
+    /// confirmed.
     bundles: BTreeSet<Bundle>,
     is_activated: bool,
-    /// The executions that were submitted after that confirmation.
+    /// The executions that were submitted after a policy activation was confirmed. Only these are checked against
+    /// budgets.
     governed: BTreeSet<ExecutionId>,
-    /// True once a clock may have reached another budget window.
+    /// True once some clock may have reached the next budget window. Budgets are not checked from then on.
     has_left_window: bool,
 }
 
@@ -96,7 +99,7 @@ impl Oracle {
         self.has_left_window = true;
     }
 
-    /// Adds an effect to the ledger, and checks every guarantee that it could violate.
+    /// Records an effect, and checks every guarantee that it could violate.
     pub fn record_effect(&mut self, effect: &Effect) -> Result<(), GuaranteeViolation> {
         self.effects.push(effect.clone());
         self.check_approval(effect)?;
@@ -129,7 +132,8 @@ impl Oracle {
         approvals.map(|(by, _)| by).collect()
     }
 
-    /// Checks that irreversible effects and corrected inputs had an independent approver.
+    /// Checks that an irreversible effect, or one with corrected inputs, was approved by someone other than the
+    /// requester and the author of the correction.
     fn check_approval(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
         let corrections = self.requests_of(effect.execution).filter(
             |(_, request)| matches!(request, Request::Correction { inputs } if *inputs == effect.inputs),
@@ -160,8 +164,8 @@ impl Oracle {
             .iter()
             .filter(|it| self.governed.contains(&it.execution));
         if self.bundles.iter().all(|it| it.has_payment_budget()) {
-            // Calls with the same key are one effect. A person may have resolved the first call as not done, and
-            // corrected its inputs.
+            // Calls with the same idempotency key count as one payment, with the smallest amount. Amounts can
+            // differ if a person resolved the first call as not done and corrected its inputs.
             let mut payments: BTreeMap<Digest, i64> = BTreeMap::new();
             for payment in governed.filter(|it| it.action == "pay") {
                 let minor = payments.entry(payment.key).or_insert(i64::MAX);
@@ -177,8 +181,8 @@ impl Oracle {
         }
         let is_limited = self.bundles.iter().eq([&Bundle::Limited]);
         let notes = governed.filter(|it| {
-            let is_adas = self.requesters.get(&it.execution) == Some(&Person::Ada);
-            is_limited && is_adas && it.action == "note" && self.approvers(it).is_empty()
+            let is_from_ada = self.requesters.get(&it.execution) == Some(&Person::Ada);
+            is_limited && is_from_ada && it.action == "note" && self.approvers(it).is_empty()
         });
         let notes = notes.map(|it| it.key).collect::<BTreeSet<_>>().len();
         ensure(notes <= NOTES_MAX, Rule::OverLimit, || {
@@ -211,7 +215,7 @@ impl Oracle {
             },
         )?;
         let is_write = |it: &&Effect| !["look", "list", "measure"].contains(&it.action.as_str());
-        // An approved compensation of the step also settles its outcome.
+        // A step's outcome counts as known if the worker reported it or if its compensation was performed.
         let is_known = |it: &Effect| {
             let mut all = self.effects_of(effect.execution);
             all.any(|other| {

@@ -1,11 +1,12 @@
-//! The planted bugs, and the number of seeds within which each must be detected.
+//! The bugs that are deliberately injected to test the simulation, and the number of seeds within which each must
+//! be detected.
 
 use contracts::planted::Bug;
 
 pub struct PlantedBug {
     pub bug: Bug,
-    /// Several times the observed number of seeds, so that a change to the simulation does not fail the search by
-    /// chance.
+    /// The maximum number of seeds to try. It is several times the number needed in practice, so that an unrelated
+    /// change to the simulation does not make the test fail by chance.
     pub seeds_max: u64,
 }
 

@@ -61,26 +61,26 @@ struct RunningProcess {
 
 impl Processes {
     pub fn new(
-        sea: Arc<Network>,
+        simulated_network: Arc<Network>,
         memory: MemoryJournal,
-        judge: Arc<PolicyEvaluator>,
-        seen: Arc<Observer>,
+        policy_evaluator: Arc<PolicyEvaluator>,
+        shared_observer: Arc<Observer>,
     ) -> Arc<Self> {
-        let (supervisor, gone) = mpsc::unbounded_channel();
+        let (supervisor, exits) = mpsc::unbounded_channel();
         let processes = Arc::new(Self {
-            network: sea,
+            network: simulated_network,
             memory,
-            evaluator: judge,
+            evaluator: policy_evaluator,
             supervisor,
-            observer: seen,
+            observer: shared_observer,
             running: Mutex::new(BTreeMap::new()),
             clocks: INSTANCES
                 .into_iter()
-                .map(|who| (who, Arc::new(AtomicI64::new(0))))
+                .map(|process| (process, Arc::new(AtomicI64::new(0))))
                 .collect(),
             starts: AtomicU64::new(0),
         });
-        tokio::spawn(supervise(Arc::clone(&processes), gone));
+        tokio::spawn(supervise(Arc::clone(&processes), exits));
         processes
     }
 
@@ -89,45 +89,53 @@ impl Processes {
     }
 
     pub async fn start_all(&self) {
-        for who in INSTANCES {
-            self.start(who).await;
+        for process in INSTANCES {
+            self.start(process).await;
         }
     }
 
-    async fn start(&self, who: Instance) {
-        let birth = self.starts.fetch_add(1, Ordering::Relaxed);
+    async fn start(&self, process: Instance) {
+        let start_index = self.starts.fetch_add(1, Ordering::Relaxed);
         let shutdown = CancellationToken::new();
-        let wire = FaultyJournal::new(
-            who,
-            birth,
+        let faulty_journal = FaultyJournal::new(
+            process,
+            start_index,
             Arc::clone(&self.network),
             self.memory.clone(),
             shutdown.clone(),
             self.supervisor.clone(),
         );
-        let line = wire.link();
-        let offset = self.clocks.get(&who).map(Arc::clone).unwrap_or_default();
+        let process_link = faulty_journal.link();
+        let offset = self
+            .clocks
+            .get(&process)
+            .map(Arc::clone)
+            .unwrap_or_default();
         let ambient = Arc::new(SimulatedAmbient {
             network: Arc::clone(&self.network),
             offset,
-            rng_key: [hash_label(&who.to_string()), birth],
+            rng_key: [hash_label(&process.to_string()), start_index],
             draws: AtomicU64::new(0),
         });
         let host = Arc::new(Host::new(
-            who.service,
-            Arc::new(wire),
+            process.service,
+            Arc::new(faulty_journal),
             ambient,
             ACK_WAIT,
             shutdown.clone(),
         ));
-        line.set_incarnation(host.incarnation);
-        let started = match who.service {
+        process_link.set_incarnation(host.incarnation);
+        let started = match process.service {
             Service::Intake => {
                 let principals = Principals::of(SHOP_FIXTURE.principals.clone());
-                let door =
+                let authenticator =
                     Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
-                let (routes, schedules) =
-                    intake::with_schedules(host, door, intake::OUTCOME_TIMEOUT, QUEUED_MAX_DEFAULT);
+                let (routes, schedules) = intake::with_schedules(
+                    host,
+                    authenticator,
+                    intake::OUTCOME_TIMEOUT,
+                    QUEUED_MAX_DEFAULT,
+                );
                 tokio::spawn(schedules);
                 Ok(StartedService::Intake(routes))
             }
@@ -138,63 +146,65 @@ impl Processes {
             Service::Executor => executor::start(host, config())
                 .await
                 .map(StartedService::of),
-            // The projector writes only incidents, and its read model is checked after the simulation. The
-            // notifier makes no decisions.
+            // These services are not simulated. The projector writes only incidents, and its read model is checked
+            // after the simulation. The notifier makes no decisions.
             Service::Projector | Service::Notifier => return,
         };
         let routes = match started {
             Ok(StartedService::Intake(routes)) => Some(routes),
             Ok(StartedService::Engine(task)) => {
-                let line = Arc::clone(&line);
+                let process_link = Arc::clone(&process_link);
                 tokio::spawn(async move {
                     // The process is restarted regardless of how it exited.
                     let _ = task.await;
-                    line.report_exit(ExitReason::Stopped);
+                    process_link.report_exit(ExitReason::Stopped);
                 });
                 None
             }
             Err(_) => {
-                line.report_exit(ExitReason::Stopped);
+                process_link.report_exit(ExitReason::Stopped);
                 None
             }
         };
         let running = RunningProcess {
-            start_number: birth,
-            link: line,
+            start_number: start_index,
+            link: process_link,
             shutdown,
             routes,
         };
-        self.running().insert(who, running);
+        self.running().insert(process, running);
     }
 
-    /// Returns the HTTP routes of an intake, if it is alive.
+    /// Returns the HTTP routes of intake instance number `via`, or `None` if that process is not running.
     pub fn routes(&self, via: u8) -> Option<Router> {
-        let who = Instance::of(Service::Intake, via);
+        let process = Instance::of(Service::Intake, via);
         let running = self.running();
         let intake = running
-            .get(&who)
+            .get(&process)
             .filter(|running| !running.link.is_dead())?;
         intake.routes.clone()
     }
 
-    pub fn link(&self, who: Instance) -> Option<Arc<ProcessLink>> {
+    pub fn link(&self, process: Instance) -> Option<Arc<ProcessLink>> {
         let running = self.running();
-        running.get(&who).map(|running| Arc::clone(&running.link))
+        running
+            .get(&process)
+            .map(|running| Arc::clone(&running.link))
     }
 
-    pub fn stop(&self, who: Instance) {
+    pub fn stop(&self, process: Instance) {
         let running = self.running();
-        let Some(running) = running.get(&who) else {
+        let Some(running) = running.get(&process) else {
             return;
         };
         running.shutdown.cancel();
-        if who.service == Service::Intake {
+        if process.service == Service::Intake {
             running.link.report_exit(ExitReason::Stopped);
         }
     }
 
-    pub fn step_clock(&self, who: Instance, ms: i64) {
-        if let Some(clock) = self.clocks.get(&who) {
+    pub fn step_clock(&self, process: Instance, ms: i64) {
+        if let Some(clock) = self.clocks.get(&process) {
             clock.fetch_add(ms, Ordering::Relaxed);
         }
     }
@@ -221,35 +231,35 @@ impl StartedService {
     }
 }
 
-async fn supervise(processes: Arc<Processes>, mut gone: mpsc::UnboundedReceiver<ProcessExit>) {
+async fn supervise(processes: Arc<Processes>, mut exits: mpsc::UnboundedReceiver<ProcessExit>) {
     while let Some(ProcessExit {
-        instance: who,
-        start_number: birth,
-        reason: end,
-    }) = gone.recv().await
+        instance: process,
+        start_number: start_index,
+        reason: exit_reason,
+    }) = exits.recv().await
     {
         let is_current = processes
             .running()
-            .get(&who)
-            .is_some_and(|running| running.start_number == birth);
+            .get(&process)
+            .is_some_and(|running| running.start_number == start_index);
         if !is_current {
             continue;
         }
-        if let Some(running) = processes.running().remove(&who) {
+        if let Some(running) = processes.running().remove(&process) {
             running.shutdown.cancel();
         }
-        if let ExitReason::Killed(at) = end {
-            processes.observer.on_crash(who, at);
+        if let ExitReason::Killed(at) = exit_reason {
+            processes.observer.on_crash(process, at);
         }
         let processes = Arc::clone(&processes);
         tokio::spawn(async move {
-            if let ExitReason::Killed(_) = end {
-                let mut chance =
-                    SeededRng::at(processes.network.seed, [hash_label("restart"), birth]);
-                let ms = chance.between(RESTART_MS_MIN, RESTART_MS_MAX);
+            if let ExitReason::Killed(_) = exit_reason {
+                let mut rng =
+                    SeededRng::at(processes.network.seed, [hash_label("restart"), start_index]);
+                let ms = rng.between(RESTART_MS_MIN, RESTART_MS_MAX);
                 sleep(Duration::from_millis(ms)).await;
             }
-            processes.start(who).await;
+            processes.start(process).await;
         });
     }
 }
@@ -302,8 +312,8 @@ impl Ambient for SimulatedAmbient {
     }
 
     fn random_bytes(&self) -> [u8; 32] {
-        let [who, birth] = self.rng_key;
-        let drawn = self.draws.fetch_add(1, Ordering::Relaxed);
-        SeededRng::at(self.network.seed, [who, birth, drawn]).bytes()
+        let [process, start_index] = self.rng_key;
+        let draw_index = self.draws.fetch_add(1, Ordering::Relaxed);
+        SeededRng::at(self.network.seed, [process, start_index, draw_index]).bytes()
     }
 }

@@ -53,24 +53,26 @@ pub fn check_blocking(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals,
 /// each crash and at the end. Requires a single-threaded runtime whose clock is not paused.
 pub async fn check(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals, Difference> {
     let mut chance = SeededRng::at(seed, [hash_label("read model")]);
-    let deaths = chance.between(1, CRASHES_MAX);
+    let crashes = chance.between(1, CRASHES_MAX);
     let mut entries = entries(journal).await?;
     let before = entries.len();
-    let (mut files, mut told) = (DatabaseDir::new()?, Positions::start());
+    let (mut files, mut reported_positions) = (DatabaseDir::new()?, Positions::start());
     let mut checked = CheckTotals::default();
-    for number in 0..=deaths {
-        let death = if number < deaths {
+    for number in 0..=crashes {
+        let crash = if number < crashes {
             CrashPoint::random(&mut chance, entries.len() as u64)
         } else {
             CrashPoint::Never
         };
-        let life = ProjectorRun {
+        let projector_run = ProjectorRun {
             journal,
             entries: &entries,
-            crash_point: death,
+            crash_point: crash,
             rng: SeededRng::new(chance.next_u64()),
         };
-        let ended = life.run(&mut files, &mut told).await?;
+        let run_end = projector_run
+            .run(&mut files, &mut reported_positions)
+            .await?;
         let end = end_positions(journal).await?;
         if !ends_with(&entries, &end) {
             entries = self::entries(journal).await?;
@@ -78,13 +80,13 @@ pub async fn check(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals, Di
         let stored = ExpectedState {
             entries: &entries,
             end: &end,
-            reported: &told,
-            is_caught_up: ended == RunEnd::CaughtUp,
+            reported: &reported_positions,
+            is_caught_up: run_end == RunEnd::CaughtUp,
         };
         checked.rows += stored
             .compare(&files.database(), &journal.streams())
             .await?;
-        match ended {
+        match run_end {
             RunEnd::Died => checked.restarts += 1,
             RunEnd::CaughtUp => break,
         }
@@ -120,8 +122,11 @@ impl ExpectedState<'_> {
         let mut connection = options.connect().await?;
         let found = write::positions(&mut connection, streams).await?;
         if !found.covers(self.reported) {
-            let told = self.reported.clone();
-            return Err(Difference::Forgotten { told, found });
+            let reported_positions = self.reported.clone();
+            return Err(Difference::Forgotten {
+                told: reported_positions,
+                found,
+            });
         }
         let reached = if self.is_caught_up { self.end } else { &found };
         let entries = self.entries.iter();

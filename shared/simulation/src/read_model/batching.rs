@@ -1,5 +1,6 @@
-//! Delivers the log to the projection. The seed determines how the events are split into batches and how the
-//! streams are interleaved. The connection is lost occasionally. All other calls are forwarded to the log.
+//! A journal wrapper that delivers the log to the projection. The seed determines how the events are split into
+//! batches, how the streams are interleaved, and when the connection is lost. All other calls are forwarded to the
+//! wrapped journal.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -34,7 +35,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::rng::SeededRng;
 
-/// The possible batch sizes. Small batches are typical of a quiet log, and large ones of a long log.
+/// The possible batch sizes. Small batches are typical of low traffic, and large ones of catching up on a long log.
 const BATCH_SIZES: [u64; 6] = [1, 2, 5, 20, 100, 512];
 
 /// The percentage of batches before which the connection is lost.
@@ -56,7 +57,7 @@ impl BatchingJournal {
     pub fn new(
         journal: &MemoryJournal,
         entries: &[Entry],
-        chance: SeededRng,
+        seeded_rng: SeededRng,
         shutdown: CancellationToken,
     ) -> Self {
         let stored = entries
@@ -65,7 +66,7 @@ impl BatchingJournal {
         Self {
             journal: journal.clone(),
             stored: stored.collect(),
-            rng: chance,
+            rng: seeded_rng,
             epoch: watch::Sender::new(0),
             shutdown,
         }
@@ -83,23 +84,24 @@ struct BatchingTail {
 }
 
 impl BatchingTail {
-    /// Takes a few events from one stream at a time, because events are totally ordered only within a stream.
+    /// Builds a batch by repeatedly taking a few events from a random stream. Any interleaving is valid, because
+    /// events are ordered only within a stream.
     fn next_batch(&mut self, size: usize) -> Vec<Entry> {
-        let mut portion = Vec::new();
-        while portion.len() < size && !self.unread.is_empty() {
+        let mut batch = Vec::new();
+        while batch.len() < size && !self.unread.is_empty() {
             let streams: Vec<StreamId> = self.unread.keys().copied().collect();
             let stream = self.rng.pick(&streams, StreamId::Catalogue);
             let run = usize::try_from(self.rng.between(1, 8)).unwrap_or(1);
-            let run = run.min(size - portion.len());
+            let run = run.min(size - batch.len());
             if let Some(unread) = self.unread.get_mut(&stream) {
                 let taken = unread.drain(..run.min(unread.len()));
-                portion.extend(taken.map(|(position, stored_at, raw)| {
+                batch.extend(taken.map(|(position, stored_at, raw)| {
                     Entry::new(position, raw).stored_at(stored_at)
                 }));
             }
             self.unread.retain(|_, unread| !unread.is_empty());
         }
-        portion
+        batch
     }
 }
 

@@ -1,4 +1,4 @@
-//! The database directory.
+//! A temporary directory for the read model's SQLite database.
 
 use std::{
     fs, io,
@@ -10,7 +10,7 @@ use std::{
 /// A private temporary directory, in memory if the system supports that. It is removed on drop.
 pub struct DatabaseDir {
     directory: PathBuf,
-    /// The number of times that a process has left its files behind.
+    /// The number of calls to [`Self::switch_to_copy`], which is also the name of the current database file.
     copies: u32,
 }
 
@@ -25,7 +25,7 @@ impl DatabaseDir {
         };
         let number = PLACES.fetch_add(1, Ordering::Relaxed);
         let directory = parent.join(format!("read-model-{}-{number}", std::process::id()));
-        // A killed process with the same ID may have left stale files there.
+        // Remove any stale directory that a killed process with the same PID left behind.
         match fs::remove_dir_all(&directory) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => {}
@@ -61,7 +61,7 @@ impl DatabaseDir {
 
 impl Drop for DatabaseDir {
     fn drop(&mut self) {
-        // At worst a small directory remains.
+        // Ignore errors: at worst, a small temporary directory remains.
         let _ = fs::remove_dir_all(&self.directory);
     }
 }

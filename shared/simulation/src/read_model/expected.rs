@@ -46,15 +46,15 @@ impl Aggregate<'_> {
     }
 }
 
-/// Returns the rows of every table after exactly these entries.
+/// Returns the expected rows of every table after projecting exactly these entries.
 pub fn expected_rows(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Difference> {
     let mut events = Rows::empty(&EVENTS);
     let mut reached: BTreeMap<String, u64> = BTreeMap::new();
-    let standings = execution_statuses(entries);
+    let statuses = execution_statuses(entries);
     for entry in entries {
         let (stream, sequence) = (entry.position.stream.name(), entry.position.sequence);
-        let standing = standings.get(&entry.position);
-        let row = event_row(entry, standing)?;
+        let status_cells = statuses.get(&entry.position);
+        let row = event_row(entry, status_cells)?;
         events.insert([text(&stream), integer(sequence)], row);
         let reached = reached.entry(stream).or_default();
         *reached = sequence.max(*reached);
@@ -95,8 +95,8 @@ pub fn expected_rows(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Di
     ])
 }
 
-/// Returns the root hash of each group of 256 events in a stream. No simulated history is long enough for higher
-/// levels.
+/// Returns the rows of `subtrees`: the Merkle root of each group of 256 events in a stream. No simulated history is
+/// long enough to fill a larger subtree.
 fn subtrees(entries: &[&Entry]) -> Rows {
     let mut streams: BTreeMap<String, BTreeMap<u64, Digest>> = BTreeMap::new();
     for entry in entries {
@@ -154,10 +154,10 @@ fn aggregates<'a>(entries: &[&'a Entry]) -> BTreeMap<AggregateId, Aggregate<'a>>
 
 /// Returns the status of the execution after each of its events, and the requester for approval events.
 fn execution_statuses(entries: &[&Entry]) -> BTreeMap<Position, [ExpectedCell; 2]> {
-    let sound = aggregates(entries);
-    let sound = |id: &AggregateId| sound.get(id).is_some_and(Aggregate::is_valid);
+    let valid = aggregates(entries);
+    let valid = |id: &AggregateId| valid.get(id).is_some_and(Aggregate::is_valid);
     let mut folds: BTreeMap<AggregateId, Execution> = BTreeMap::new();
-    let mut standings = BTreeMap::new();
+    let mut statuses = BTreeMap::new();
     for entry in entries {
         let Ok(recorded) = &entry.recorded else {
             continue;
@@ -169,10 +169,10 @@ fn execution_statuses(entries: &[&Entry]) -> BTreeMap<Position, [ExpectedCell; 2
         let before = folds.remove(id).unwrap_or(Execution::NeverReceived);
         let after = before.evolve(recorded);
         let row = match &after {
-            Execution::Valid(known) if sound(id) => [
-                ExpectedCell::Is(text(known.status().as_str())),
+            Execution::Valid(execution) if valid(id) => [
+                ExpectedCell::Is(text(execution.status().as_str())),
                 if is_approval_event(&recorded.event) {
-                    ExpectedCell::Says(serde_json::json!(known.intent.actor))
+                    ExpectedCell::Says(serde_json::json!(execution.intent.actor))
                 } else {
                     ExpectedCell::Is(Cell::Null)
                 },
@@ -181,13 +181,13 @@ fn execution_statuses(entries: &[&Entry]) -> BTreeMap<Position, [ExpectedCell; 2
                 [ExpectedCell::Any, ExpectedCell::Any]
             }
         };
-        standings.insert(entry.position, row);
+        statuses.insert(entry.position, row);
         folds.insert(id.clone(), after);
     }
-    standings
+    statuses
 }
 
-/// Returns whether an event opens a block, is a vote on one, or ends the wait for votes.
+/// Returns whether an event opens an approval request, is a vote on one, or ends the wait for votes.
 fn is_approval_event(event: &Event) -> bool {
     let events = [
         EventName::StepBlocked,
@@ -202,14 +202,14 @@ fn is_approval_event(event: &Event) -> bool {
 
 fn event_row(
     entry: &Entry,
-    standing: Option<&[ExpectedCell; 2]>,
+    status_cells: Option<&[ExpectedCell; 2]>,
 ) -> Result<Vec<ExpectedCell>, Difference> {
     let subject = entry.raw.subject.parse::<Subject>().ok();
     let subject = subject.as_ref();
     let recorded = entry.recorded.as_ref().ok();
     let error = entry.recorded.as_ref().err();
-    let nothing = [Cell::Null, Cell::Null].map(ExpectedCell::Is);
-    let standing = standing.unwrap_or(&nothing).clone();
+    let nulls = [Cell::Null, Cell::Null].map(ExpectedCell::Is);
+    let status_cells = status_cells.unwrap_or(&nulls).clone();
     let row = [
         text(&entry.raw.subject),
         optional(subject, |it| text(it.aggregate.workspace())),
@@ -227,7 +227,7 @@ fn event_row(
     Ok(row
         .map(ExpectedCell::from)
         .into_iter()
-        .chain(standing)
+        .chain(status_cells)
         .collect())
 }
 
@@ -242,36 +242,36 @@ fn add_execution_rows(aggregate: &Aggregate<'_>, executions: &mut Rows, approval
             text(it.subject.aggregate.workspace())
         })
     };
-    let known = match &state {
-        Execution::Valid(known) if aggregate.is_valid() => known,
+    let execution = match &state {
+        Execution::Valid(execution) if aggregate.is_valid() => execution,
         Execution::NeverReceived | Execution::Valid(_) | Execution::Corrupt(_) => {
             executions.insert([workspace(), id()], corrupt_row());
             return;
         }
     };
-    let open = open_blocks(known);
-    // Collecting a result does not update its execution.
+    let open = open_blocks(execution);
+    // Ignore result collection events, because they do not change the execution's `updated_at`.
     let last = aggregate
         .events
         .iter()
         .rfind(|it| !it.event.is_collection());
-    let told = record::record(known);
+    let summary = record::record(execution);
     executions.insert(
         [workspace(), id()],
         [
             integer(aggregate.events.len()),
-            text(known.status().as_str()),
-            optional(told.verdict.map(Verdict::as_str), text),
-            optional(told.risk_tier.map(RiskTier::as_str), text),
-            optional(told.requires_approval, integer),
+            text(execution.status().as_str()),
+            optional(summary.verdict.map(Verdict::as_str), text),
+            optional(summary.risk_tier.map(RiskTier::as_str), text),
+            optional(summary.requires_approval, integer),
             integer(open.len()),
-            integer(unknown_outcome_bit(known) | wait_bits(known, !open.is_empty())),
+            integer(unknown_outcome_bit(execution) | wait_bits(execution, !open.is_empty())),
             text(&intent.actor.id),
             optional(intent.channel_key.as_ref(), text),
             text(&intent.text),
             text(&intent.text.to_lowercase()),
-            optional(known.compiled(), |it| text(&it.deterministic_hash)),
-            optional(error_code(known, &aggregate.events), text),
+            optional(execution.compiled(), |it| text(&it.deterministic_hash)),
+            optional(error_code(execution, &aggregate.events), text),
             integer(intent.received_at.as_millis()),
             optional(last, |it| integer(it.time().as_millis())),
             optional(intent.schedule.as_ref(), |run| text(&run.id)),
@@ -289,34 +289,37 @@ fn add_execution_rows(aggregate: &Aggregate<'_>, executions: &mut Rows, approval
     }
 }
 
-/// Returns the bit for steps with an unknown outcome. It stays set after the execution has finished.
-fn unknown_outcome_bit(known: &ExecutionState) -> i64 {
-    let mut steps = known.steps().into_iter().flat_map(BTreeMap::values);
+/// Returns bit 32 of the `waits` column, which is set if a step has an unknown outcome. It stays set after the
+/// execution has finished.
+fn unknown_outcome_bit(execution: &ExecutionState) -> i64 {
+    let mut steps = execution.steps().into_iter().flat_map(BTreeMap::values);
     i64::from(steps.any(|step| !step.unknown_outcomes.is_empty())) << 32
 }
 
-/// Returns what an execution is waiting for, with one bit per kind: draft, start, approval, resume, retry,
-/// completion, time, hold, signal.
-fn wait_bits(known: &ExecutionState, votes: bool) -> i64 {
-    let stops = known.stop.is_some();
-    if stops && !matches!(known.stage, Stage::Running(_)) {
+/// Returns the bits of the `waits` column that show what an execution is waiting for. From bit 0 upward: a draft, a
+/// manual start, approval, a resume, a retry, an asynchronous result, a `core.wait` timer, a hold to be lifted, and
+/// a signal.
+fn wait_bits(execution: &ExecutionState, votes: bool) -> i64 {
+    let is_stopping = execution.stop.is_some();
+    if is_stopping && !matches!(execution.stage, Stage::Running(_)) {
         return 0;
     }
-    match &known.stage {
+    match &execution.stage {
         Stage::AwaitingDraft { .. } => 1,
         Stage::Verified(verified) => {
-            let by_hand = known.intent.start == Start::Manual && known.intent.mode != Mode::Observe;
+            let is_manual =
+                execution.intent.start == Start::Manual && execution.intent.mode != Mode::Observe;
             let blocked = verified.evaluated.verdict.verdict == Verdict::Blocked;
-            i64::from(by_hand && verified.start.is_none() && !blocked) << 1
+            i64::from(is_manual && verified.start.is_none() && !blocked) << 1
         }
         Stage::Running(run) => {
-            let moving = run
+            let runnable = run
                 .steps
                 .iter()
-                .filter(|(_, it)| it.compensates.is_some() == stops);
-            let of_steps = moving.map(|(id, step)| match &step.state {
+                .filter(|(_, it)| it.compensates.is_some() == is_stopping);
+            let step_bits = runnable.map(|(id, step)| match &step.state {
                 StepState::Pending | StepState::RetryWait { .. } if step.held.is_some() => {
-                    i64::from(stops || !run.paused) << 7
+                    i64::from(is_stopping || !run.paused) << 7
                 }
                 StepState::RetryWait { .. } => 1 << 4,
                 StepState::Accepted { .. } => 1 << 5,
@@ -334,8 +337,8 @@ fn wait_bits(known: &ExecutionState, votes: bool) -> i64 {
                 | StepState::Failed { .. }
                 | StepState::Skipped { .. } => 0,
             });
-            let of_run = i64::from(votes) << 2 | i64::from(run.paused && !stops) << 3;
-            of_steps.fold(of_run, |all, bit| all | bit)
+            let run_bits = i64::from(votes) << 2 | i64::from(run.paused && !is_stopping) << 3;
+            step_bits.fold(run_bits, |all, bit| all | bit)
         }
         Stage::Received
         | Stage::Drafted { .. }
@@ -363,8 +366,9 @@ fn corrupt_row() -> Vec<ExpectedCell> {
     row
 }
 
-/// Returns the error code of the last final event, if only late results have followed it.
-fn error_code(known: &ExecutionState, events: &[&RecordedEvent]) -> Option<&'static str> {
+/// Returns the error code of an execution that failed or was rejected. Events that may follow the final event, such
+/// as late results and manual resolutions, are ignored.
+fn error_code(execution: &ExecutionState, events: &[&RecordedEvent]) -> Option<&'static str> {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "only these two events finish an execution unsuccessfully"
@@ -390,7 +394,7 @@ fn error_code(known: &ExecutionState, events: &[&RecordedEvent]) -> Option<&'sta
                 | Event::CallerReported(_)
         )
     });
-    let last = last.filter(|_| known.is_finished())?;
+    let last = last.filter(|_| execution.is_finished())?;
     code(&last.event)
 }
 
@@ -401,18 +405,19 @@ fn votes(block: &Block) -> serde_json::Value {
         .collect()
 }
 
-/// Returns the blocks that are waiting for votes, by step. A block is open while it lacks votes, its step is
-/// waiting, and the step can run: a regular step in a running execution, or a compensation in a stopping one.
-fn open_blocks(known: &ExecutionState) -> Vec<(String, Vec<ExpectedCell>)> {
-    let Stage::Running(run) = &known.stage else {
+/// Returns the rows for approval requests that are waiting for votes, by step. A request is open while it lacks
+/// votes, its step is waiting, and the step can run: a regular step in a running execution, or a compensation in a
+/// stopping one.
+fn open_blocks(execution: &ExecutionState) -> Vec<(String, Vec<ExpectedCell>)> {
+    let Stage::Running(run) = &execution.stage else {
         return Vec::new();
     };
-    let stops = known.stop.is_some();
-    let moving = run
+    let is_stopping = execution.stop.is_some();
+    let runnable = run
         .steps
         .iter()
-        .filter(|(_, it)| it.compensates.is_some() == stops);
-    let open = moving.filter_map(|(step, state)| {
+        .filter(|(_, it)| it.compensates.is_some() == is_stopping);
+    let open = runnable.filter_map(|(step, state)| {
         let block = state.open_block()?;
         let opened = &block.opened;
         let rule = &opened.approval;

@@ -30,8 +30,8 @@ use crate::rng::SeededRng;
 /// The time limit for projecting one history, which normally takes milliseconds.
 const RUN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How a run of the projector ends. Rows and transactions are counted from the start of the run. If the run never
-/// reaches that count, it continues until the projector has caught up.
+/// Where the projector crashes. The number is a count of rows or commits since the start of the run. If the run
+/// never reaches that count, it continues until the projector has caught up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CrashPoint {
     Never,
@@ -39,7 +39,7 @@ pub enum CrashPoint {
     AtRow(u64),
     /// Killed after all writes, before the commit.
     BeforeCommit(u64),
-    /// Killed after the commit, before the process learns of it.
+    /// Killed after the commit succeeds, but before the process receives the result.
     AfterCommit(u64),
     /// Stopped cleanly while a transaction is being stored.
     Stopped(u64),
@@ -48,11 +48,11 @@ pub enum CrashPoint {
 }
 
 impl CrashPoint {
-    pub fn random(chance: &mut SeededRng, events: u64) -> Self {
+    pub fn random(random: &mut SeededRng, events: u64) -> Self {
         // The first commit is part of startup.
-        let commit = chance.between(1, 4);
-        match chance.below(8) {
-            0..4 => Self::AtRow(chance.between(1, events / 2)),
+        let commit = random.between(1, 4);
+        match random.below(8) {
+            0..4 => Self::AtRow(random.between(1, events / 2)),
             4 => Self::BeforeCommit(commit),
             5 => Self::AfterCommit(commit),
             6 => Self::Stopped(commit + 1),
@@ -77,77 +77,81 @@ pub struct ProjectorRun<'a> {
 }
 
 impl ProjectorRun<'_> {
-    /// Runs the projector until it crashes or has caught up. `told` is the position that the read model has
-    /// reported to its readers.
+    /// Runs the projector until it crashes or has caught up. Sets `reported_positions` to the log positions that
+    /// the projector has reported to its readers as stored.
     pub async fn run(
         mut self,
-        place: &mut DatabaseDir,
-        told: &mut Positions,
+        database_dir: &mut DatabaseDir,
+        reported_positions: &mut Positions,
     ) -> Result<RunEnd, Difference> {
         let Database {
             mut writer,
             readers,
-        } = Database::open(&place.url()).await?;
+        } = Database::open(&database_dir.url()).await?;
         let shutdown = CancellationToken::new();
-        let (strike, mut struck) = oneshot::channel();
+        let (crash_sender, mut crash_receiver) = oneshot::channel();
         let (release, released) = std::sync::mpsc::channel();
         let (open, mut closed) = mpsc::channel(1);
-        let doom = CrashInjector {
-            trigger: Some(strike),
+        let injector = CrashInjector {
+            trigger: Some(crash_sender),
             released,
             shutdown: shutdown.clone(),
             _open: open,
         };
-        doom.install_hooks(&mut writer, self.crash_point).await?;
+        injector
+            .install_hooks(&mut writer, self.crash_point)
+            .await?;
         let host = self.host(shutdown);
 
-        let (mut known, mut hastened) = (None, false);
+        let (mut position_watch, mut is_clock_paused) = (None, false);
         let survives = matches!(self.crash_point, CrashPoint::Refused(_));
-        let lived = {
-            let mut life = pin!(self.until_caught_up(host, writer, &mut known));
-            let (_alarm, mut rung) = start_watchdog();
+        let outcome = {
+            let mut projection_task = pin!(self.until_caught_up(host, writer, &mut position_watch));
+            let (_alarm, mut timed_out) = start_watchdog();
             loop {
                 tokio::select! {
                     biased;
-                    Ok(()) = &mut struck, if !hastened => if survives {
+                    Ok(()) = &mut crash_receiver, if !is_clock_paused => if survives {
                         // Skip the delay before the retry.
                         tokio::time::pause();
-                        hastened = true;
+                        is_clock_paused = true;
                     } else {
                         break None;
                     },
-                    ended = &mut life => break Some(ended),
-                    Ok(()) = &mut rung => break Some(Err(self.stalled().await?)),
+                    ended = &mut projection_task => break Some(ended),
+                    Ok(()) = &mut timed_out => break Some(Err(self.stalled().await?)),
                 }
             }
         };
-        if hastened {
+        if is_clock_paused {
             tokio::time::resume();
         }
         if matches!(
             self.crash_point,
             CrashPoint::AtRow(_) | CrashPoint::BeforeCommit(_)
-        ) && lived.is_none()
+        ) && outcome.is_none()
         {
-            // Continue with the files in their current state, in the middle of the transaction.
-            place.switch_to_copy()?;
+            // Copy the database files now, in the middle of the transaction, so that the next run starts from that
+            // state.
+            database_dir.switch_to_copy()?;
         }
-        // The connection's thread resumes and finds that the process is gone.
+        // Unblock the database connection's thread, and wait until it has closed the connection.
         drop(release);
         drop(readers);
         let _ = closed.recv().await;
-        if let Some(known) = known {
-            told.clone_from(&known.borrow());
+        if let Some(position_watch) = position_watch {
+            reported_positions.clone_from(&position_watch.borrow());
         }
-        lived.unwrap_or(Ok(RunEnd::Died))
+        outcome.unwrap_or(Ok(RunEnd::Died))
     }
 
     fn host(&mut self, shutdown: CancellationToken) -> Arc<Host> {
-        let chance = SeededRng::new(self.rng.next_u64());
-        let portions = BatchingJournal::new(self.journal, self.entries, chance, shutdown.clone());
+        let random = SeededRng::new(self.rng.next_u64());
+        let batching_journal =
+            BatchingJournal::new(self.journal, self.entries, random, shutdown.clone());
         Arc::new(Host::new(
             Service::Projector,
-            Arc::new(portions),
+            Arc::new(batching_journal),
             Arc::new(FixedAmbient {
                 now: self.journal.now(),
                 bytes: self.rng.bytes(),
@@ -161,13 +165,13 @@ impl ProjectorRun<'_> {
         &self,
         host: Arc<Host>,
         writer: Writer,
-        known: &mut Option<watch::Receiver<Positions>>,
+        position_watch: &mut Option<watch::Receiver<Positions>>,
     ) -> Result<RunEnd, Difference> {
         let shutdown = host.shutdown.clone();
         let feeds = Arc::new(Feeds::default());
         let (projection, positions) =
             Projection::start(host, writer, feeds, Arc::default()).await?;
-        *known = Some(positions.clone());
+        *position_watch = Some(positions.clone());
         let mut running = pin!(projection.run());
         tokio::select! {
             biased;
@@ -178,7 +182,8 @@ impl ProjectorRun<'_> {
                 check_clean_shutdown(running.await, &shutdown)?;
             }
         }
-        // Which branch finishes first depends on thread scheduling, so the position determines the result.
+        // Derive the result from the position reached, because which `select!` branch finishes first depends on
+        // thread scheduling.
         let wanted = end_positions(self.journal).await?;
         Ok(if positions.borrow().covers(&wanted) {
             RunEnd::CaughtUp
@@ -220,8 +225,8 @@ fn check_clean_shutdown(
     }
 }
 
-/// The planned crash of a process. It triggers on the thread of the database connection, which then blocks until
-/// the process is gone.
+/// Injects the planned crash. It runs in a SQLite hook on the database connection's thread, and blocks that thread
+/// until the simulated process has been dropped.
 struct CrashInjector {
     trigger: Option<oneshot::Sender<()>>,
     released: Receiver<()>,
@@ -234,11 +239,11 @@ impl CrashInjector {
     async fn install_hooks(
         mut self,
         writer: &mut Writer,
-        death: CrashPoint,
+        crash_point: CrashPoint,
     ) -> Result<(), sqlx::Error> {
         let mut handle = writer.connection.lock_handle().await?;
         let mut count = 0;
-        match death {
+        match crash_point {
             CrashPoint::AtRow(row) => handle.set_update_hook(move |_| {
                 count += 1;
                 if count == row {
@@ -251,15 +256,15 @@ impl CrashInjector {
             | CrashPoint::Stopped(_)
             | CrashPoint::Refused(_) => handle.set_commit_hook(move || {
                 count += 1;
-                self.on_commit(death, count)
+                self.on_commit(crash_point, count)
             }),
         }
         Ok(())
     }
 
     /// Handles the commit with the number `count`, and returns whether it may proceed.
-    fn on_commit(&mut self, death: CrashPoint, count: u64) -> bool {
-        match death {
+    fn on_commit(&mut self, crash_point: CrashPoint, count: u64) -> bool {
+        match crash_point {
             CrashPoint::BeforeCommit(commit) if commit == count => {
                 self.crash_and_wait();
                 false
@@ -286,29 +291,30 @@ impl CrashInjector {
     }
 
     fn crash(&mut self) {
-        if let Some(strike) = self.trigger.take() {
+        if let Some(crash_sender) = self.trigger.take() {
             // There is no receiver if the run has already ended.
-            let _ = strike.send(());
+            let _ = crash_sender.send(());
         }
     }
 
     fn crash_and_wait(&mut self) {
         self.crash();
-        // The thread is released by dropping the sender, which yields an error.
+        // Block until [`ProjectorRun::run`] drops the sender. The resulting error is expected.
         let _ = self.released.recv();
     }
 }
 
-/// Fires after [`RUN_TIMEOUT`] of real time, even if the runtime's clock is paused. Dropping the sender cancels it.
+/// Starts a timer that fires after [`RUN_TIMEOUT`] of real time, even if the runtime's clock is paused. Dropping
+/// the returned sender cancels the timer.
 fn start_watchdog() -> (std::sync::mpsc::Sender<()>, oneshot::Receiver<()>) {
     let (cancel, cancelled) = std::sync::mpsc::channel();
-    let (bell, rung) = oneshot::channel();
+    let (timeout_sender, timed_out) = oneshot::channel();
     std::thread::spawn(move || {
         if cancelled.recv_timeout(RUN_TIMEOUT) == Err(std::sync::mpsc::RecvTimeoutError::Timeout) {
-            let _ = bell.send(());
+            let _ = timeout_sender.send(());
         }
     });
-    (cancel, rung)
+    (cancel, timed_out)
 }
 
 /// A fixed time and fixed random bytes, for a process that makes no decisions.

@@ -19,7 +19,7 @@ pub struct Table {
     select: &'static str,
 }
 
-/// Lists the columns of a table once, for both the query and the error messages.
+/// Builds a [`Table`] and its `SELECT` statement from one list of columns. Key columns come before the `;`.
 macro_rules! table {
     ($name:literal, $first_key:literal $(, $key:literal)*; $($column:literal),*) => {
         Table {
@@ -77,7 +77,7 @@ pub enum Cell {
 #[derive(Debug, Clone, PartialEq)]
 pub enum ExpectedCell {
     Is(Cell),
-    /// JSON with the same content.
+    /// Matches JSON text that parses to this value, regardless of formatting and field order.
     Says(Value),
     /// Matches any value. The state from before a history became corrupt is not checked here.
     Any,
@@ -160,7 +160,8 @@ impl Rows {
     }
 }
 
-/// Returns whether a process got far enough to list the built-in skills.
+/// Returns whether the projector has inserted the rows for the built-in skills, which it may not have done before
+/// an early crash.
 pub async fn has_builtins(connection: &mut SqliteConnection) -> Result<bool, Difference> {
     let found: Option<i64> = sqlx::query_scalar("SELECT version FROM skills WHERE version = 0")
         .fetch_optional(connection)

@@ -66,40 +66,40 @@ impl Request<'_> {
     reason = "a skill's subjects contain only these events"
 )]
 pub fn add_skill_rows(id: &AggregateId, events: &[&RecordedEvent], skills: &mut Rows) {
-    let mut asked: Vec<Request<'_>> = Vec::new();
-    // The most recently installed request, by version.
-    let mut standing: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut requests: Vec<Request<'_>> = Vec::new();
+    // Maps each version to the index of its most recent successful installation request.
+    let mut latest_installed: BTreeMap<&str, usize> = BTreeMap::new();
     for recorded in events {
         match &recorded.event {
-            Event::SkillInstallRequested(event) => asked.push(Request {
+            Event::SkillInstallRequested(event) => requests.push(Request {
                 event,
                 outcome: None,
                 disabled: false,
             }),
             Event::SkillInstalled(event) => {
-                let of = asked
+                let matching = requests
                     .iter_mut()
                     .enumerate()
                     .find(|(_, it)| it.event.installation_id == event.installation_id);
-                if let Some((index, request)) = of {
+                if let Some((index, request)) = matching {
                     request.outcome = Some(InstallOutcome::Installed(event));
-                    standing.insert(event.version.as_str(), index);
+                    latest_installed.insert(event.version.as_str(), index);
                 }
             }
             Event::SkillRejected(event) => {
-                let of = asked
+                let matching = requests
                     .iter_mut()
                     .find(|it| it.event.installation_id == event.installation_id);
-                if let Some(request) = of {
+                if let Some(request) = matching {
                     request.outcome = Some(InstallOutcome::Rejected(event));
                 }
             }
             Event::SkillDisabled(event) => {
-                let named = asked.iter_mut().filter(|request| {
+                let affected = requests.iter_mut().filter(|request| {
                     let version = event.version.as_ref();
                     version.is_none_or(|version| *version == request.event.version)
                 });
-                for request in named {
+                for request in affected {
                     // Disabling a skill does not affect a request that was already rejected.
                     request.disabled |= request.outcome.is_none() || request.is_installed();
                 }
@@ -107,16 +107,16 @@ pub fn add_skill_rows(id: &AggregateId, events: &[&RecordedEvent], skills: &mut 
             _ => {}
         }
     }
-    let mut told: BTreeMap<&str, &Request<'_>> = BTreeMap::new();
-    for request in &asked {
-        told.insert(request.event.version.as_str(), request);
+    let mut latest: BTreeMap<&str, &Request<'_>> = BTreeMap::new();
+    for request in &requests {
+        latest.insert(request.event.version.as_str(), request);
     }
-    for (version, index) in standing {
-        if let Some(request) = asked.get(index) {
-            told.insert(version, request);
+    for (version, index) in latest_installed {
+        if let Some(request) = requests.get(index) {
+            latest.insert(version, request);
         }
     }
-    for (version, request) in told {
+    for (version, request) in latest {
         let manifest = &request.event.manifest;
         let (status, digest, at) = match request.outcome {
             None => ("requested", None, None),
@@ -148,7 +148,8 @@ pub fn add_skill_rows(id: &AggregateId, events: &[&RecordedEvent], skills: &mut 
     }
 }
 
-/// Adds a row for each request, with the decision that was stored before the same bundle was requested again.
+/// Adds a row for each policy activation request. Its status comes from the first decision on that bundle, unless
+/// the same bundle was requested again before that decision.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "a policy's subjects contain only these events"
@@ -163,14 +164,14 @@ pub fn add_policy_rows(
             continue;
         };
         let mut later = events.iter().skip(index + 1).map(|it| &it.event);
-        let answer = later.find(|event| match event {
-            Event::PolicyActivationRequested(again) => again.hash == request.hash,
+        let decision = later.find(|event| match event {
+            Event::PolicyActivationRequested(repeated) => repeated.hash == request.hash,
             Event::PolicyActivated(it) => it.hash == request.hash,
             Event::PolicyRefused(it) => it.hash == request.hash,
             _ => false,
         });
         let none = serde_json::json!([]);
-        let (status, findings, answered, replaced) = match answer {
+        let (status, findings, decided_at, replaced) = match decision {
             Some(Event::PolicyActivated(it)) => {
                 let next = later.find_map(|event| match event {
                     Event::PolicyActivated(next) => Some(next.activated_at),
@@ -194,7 +195,7 @@ pub fn add_policy_rows(
                 ExpectedCell::Says(findings),
                 integer(request.requested_at.as_millis()).into(),
                 text(&request.by.id).into(),
-                optional(answered, |at| integer(at.as_millis())).into(),
+                optional(decided_at, |at| integer(at.as_millis())).into(),
                 optional(replaced, |at| integer(at.as_millis())).into(),
             ],
         );
