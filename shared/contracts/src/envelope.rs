@@ -1,8 +1,8 @@
 //! The wire format of events: `CloudEvents` 1.0 in the binary mode of the NATS binding, with a `MessagePack`
 //! payload. Each event is hashed and chained to its predecessor.
 //!
-//! Headers add overhead at every hop, so there are few of them and none duplicates the subject. This module always
-//! operates on the stored bytes, never on re-encoded ones.
+//! Headers add overhead to every transfer, so there are few of them and none duplicates the subject. This module
+//! always operates on the stored bytes, never on re-encoded ones.
 
 use std::{borrow::Cow, collections::BTreeMap, fmt::Write as _, str::FromStr};
 
@@ -47,7 +47,7 @@ pub struct Envelope {
 pub struct Attributes {
     pub id: EventId,
     pub event: EventName,
-    /// `/control-plane/<service>`.
+    /// The service that wrote the event, as `/control-plane/<service>`.
     pub source: String,
     pub time: Timestamp,
     /// W3C trace context, as it was received.
@@ -128,7 +128,7 @@ impl<'a> BorrowedHeaders<'a> {
             check(name, value)?;
             match search_sorted(&fields, name) {
                 Ok(_) => return Err(InvalidHeaders::Duplicate(name.to_owned())),
-                Err(place) => fields.insert(place, (name, value)),
+                Err(index) => fields.insert(index, (name, value)),
             }
             if fields.len() > HEADERS_MAX {
                 return Err(InvalidHeaders::TooMany);
@@ -157,8 +157,8 @@ impl<'a> BorrowedHeaders<'a> {
     }
 }
 
-/// Returns the index of a name in a list sorted by name, or its insertion index. Names almost always arrive in
-/// order.
+/// Returns the index of a name in a list sorted by name, or its insertion index. Checks the end of the list first,
+/// because names almost always arrive in order.
 fn search_sorted<N: AsRef<str>, V>(sorted: &[(N, V)], name: &str) -> Result<usize, usize> {
     match sorted.last() {
         Some((last, _)) if last.as_ref() >= name => {
@@ -190,8 +190,8 @@ fn check(name: &str, value: &str) -> Result<(), InvalidHeaders> {
 }
 
 /// Returns whether `holds` is true for every byte. The loop does not short-circuit, so that it can be vectorized.
-fn all_bytes(text: &str, holds: impl Fn(u8) -> bool) -> bool {
-    text.bytes().fold(true, |all, byte| all & holds(byte))
+fn all_bytes(text: &str, predicate: impl Fn(u8) -> bool) -> bool {
+    text.bytes().fold(true, |all, byte| all & predicate(byte))
 }
 
 /// Returns whether the header is added or read by the broker. Such headers are not part of the event.
@@ -241,8 +241,8 @@ impl Attributes {
         );
         for (name, value) in &self.extensions {
             let name = format!("ce-{name}");
-            if let Err(place) = search_sorted(&headers, &name) {
-                headers.insert(place, (name.into(), percent_encode(value)));
+            if let Err(index) = search_sorted(&headers, &name) {
+                headers.insert(index, (name.into(), percent_encode(value)));
             }
         }
         Headers(headers)
@@ -257,15 +257,15 @@ impl Attributes {
         if version != SPEC_VERSION {
             return Err(invalid_value("ce-specversion", version));
         }
-        // Drafts of the NATS binding use both names.
+        // Accept both header names, because drafts of the CloudEvents NATS binding use both.
         let spellings = ["ce-datacontenttype", "content-type"];
-        let mut given = spellings
+        let mut present = spellings
             .into_iter()
             .filter_map(|name| Some((name, headers.get(name)?)));
-        if let Some((name, value)) = given.clone().find(|(_, value)| *value != CONTENT_TYPE) {
+        if let Some((name, value)) = present.clone().find(|(_, value)| *value != CONTENT_TYPE) {
             return Err(invalid_value(name, value));
         }
-        given
+        present
             .next()
             .ok_or(InvalidHeaders::Missing("ce-datacontenttype"))?;
         let text = |name: &'static str| {

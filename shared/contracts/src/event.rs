@@ -262,7 +262,8 @@ impl fmt::Display for EventName {
 }
 
 impl Event {
-    /// Returns the catalog position that the decision was based on, or `None` if it did not use the catalog.
+    /// Returns the log position of the catalog (installed skills and active policy) that the decision was based on,
+    /// or `None` if the decision did not use the catalog.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the other events originate externally or depend only on their own aggregate"

@@ -1,8 +1,8 @@
-//! Event payloads, with one module per writer.
+//! Event payloads, with one module for each service that writes events.
 //!
-//! Fields from the reference contract come first and keep their names. Fields added by this project are optional
-//! for readers of the reference contract, so minor versions are purely additive. `rules` is the version of the
-//! decider that wrote the event.
+//! Fields from the reference contract (the specification that this project implements) come first and keep their
+//! names. Fields added by this project are optional for readers of the reference contract, so minor versions are
+//! purely additive. `rules` is the version of the decider that wrote the event.
 
 /// The version of the deciders in this build. It is incremented whenever the same state and input produce a
 /// different decision. Services use this version. Replay evaluates each event under the version recorded in it, so

@@ -36,8 +36,8 @@ pub struct Actor {
 }
 
 impl Actor {
-    /// Returns the principal that actually acted. Acting on behalf of another principal does not change who that
-    /// is.
+    /// Returns the principal that sent the request: `via` if it acted on behalf of another principal, and otherwise
+    /// `id`.
     pub fn acting_principal(&self) -> &PrincipalId {
         self.via.as_ref().unwrap_or(&self.id)
     }
@@ -45,11 +45,11 @@ impl Actor {
     /// Returns whether both actors are the same person, or one is acting on behalf of the other.
     pub fn shares_principal_with(&self, other: &Self) -> bool {
         let names = |actor: &'_ Self| [Some(actor.id.clone()), actor.via.clone()];
-        let theirs = names(other);
+        let other_names = names(other);
         names(self)
             .into_iter()
             .flatten()
-            .any(|name| theirs.contains(&Some(name)))
+            .any(|name| other_names.contains(&Some(name)))
     }
 }
 
@@ -105,7 +105,7 @@ pub struct StepFacts {
     pub inputs_known: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Amount>,
-    /// The reasons an amount could not be read from the inputs that the action declares for it.
+    /// The inputs that the action declares as its amount or currency but that have invalid values.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unread_amount: Vec<Unread>,
     /// Risk signals detected in the step's string inputs.
@@ -196,7 +196,7 @@ pub struct Sighting {
     pub unreadable: bool,
 }
 
-/// An input that should contain part of an amount but has an invalid value.
+/// An input that should contain an amount or a currency but has an invalid value.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -303,9 +303,9 @@ pub fn is_digest_of(digest: &Digest, inputs: &Value) -> bool {
 fn stringify_unsafe_numbers(value: Value) -> Value {
     match value {
         Value::Array(items) => items.into_iter().map(stringify_unsafe_numbers).collect(),
-        Value::Object(members) => {
-            let members = members.into_iter();
-            members
+        Value::Object(fields) => {
+            let fields = fields.into_iter();
+            fields
                 .map(|(key, item)| (key, stringify_unsafe_numbers(item)))
                 .collect()
         }

@@ -29,7 +29,7 @@ pub(super) struct CanonicalWriter {
 enum Container {
     /// The index of the current item.
     Array(usize),
-    /// The index in `members` of the object's first field.
+    /// The index in `CanonicalWriter::fields` of the object's first field.
     Object(usize),
 }
 
@@ -81,23 +81,23 @@ impl CanonicalWriter {
 
     /// Returns the JSON pointer to the value being written.
     fn path(&self) -> String {
-        let mut members = self.fields.len();
-        let mut places: Vec<String> = Vec::with_capacity(self.within.len());
-        for within in self.within.iter().rev() {
-            places.push(match within {
+        let mut fields = self.fields.len();
+        let mut tokens: Vec<String> = Vec::with_capacity(self.within.len());
+        for container in self.within.iter().rev() {
+            tokens.push(match container {
                 Container::Array(index) => format!("/{index}"),
                 Container::Object(first) => {
                     // The last field is the one being written.
-                    let member = members.checked_sub(1).and_then(|it| self.fields.get(it));
-                    members = *first;
-                    let key = member.map(|member| self.unquoted_key(member));
+                    let field = fields.checked_sub(1).and_then(|it| self.fields.get(it));
+                    fields = *first;
+                    let key = field.map(|field| self.unquoted_key(field));
                     let key = key.unwrap_or_default();
                     format!("/{}", key.replace('~', "~0").replace('/', "~1"))
                 }
             });
         }
-        places.reverse();
-        places.concat()
+        tokens.reverse();
+        tokens.concat()
     }
 
     fn written(&self, range: Range<usize>) -> &[u8] {
@@ -105,18 +105,18 @@ impl CanonicalWriter {
     }
 
     /// Returns the key without its quotes.
-    fn key(&self, member: &FieldSpan) -> &[u8] {
-        self.written(member.start + 1..member.key_end - 1)
+    fn key(&self, field: &FieldSpan) -> &[u8] {
+        self.written(field.start + 1..field.key_end - 1)
     }
 
-    fn unquoted_key(&self, member: &FieldSpan) -> String {
+    fn unquoted_key(&self, field: &FieldSpan) -> String {
         // This module wrote the key, so it always parses.
-        serde_json::from_slice(self.written(member.start..member.key_end)).unwrap_or_default()
+        serde_json::from_slice(self.written(field.start..field.key_end)).unwrap_or_default()
     }
 
     fn mark_key_not_plain(&mut self) {
-        if let Some(member) = self.fields.last_mut() {
-            member.is_plain = false;
+        if let Some(field) = self.fields.last_mut() {
+            field.is_plain = false;
         }
     }
 
@@ -126,39 +126,39 @@ impl CanonicalWriter {
             let rank = a.sort_prefix.cmp(&b.sort_prefix);
             rank.then_with(|| self.key(a).cmp(self.key(b)))
         } else {
-            let [a, b] = [a, b].map(|member| self.unquoted_key(member));
+            let [a, b] = [a, b].map(|field| self.unquoted_key(field));
             a.encode_utf16().cmp(b.encode_utf16())
         }
     }
 
     /// Sorts the fields of a completed object by key. For duplicate keys, the last field wins, as in a map.
     fn sort_fields(&mut self, first: usize) {
-        let members = self.fields.get(first..).unwrap_or_default();
-        if members.is_sorted_by(|a, b| self.order(a, b).is_lt()) {
+        let fields = self.fields.get(first..).unwrap_or_default();
+        if fields.is_sorted_by(|a, b| self.order(a, b).is_lt()) {
             self.fields.truncate(first);
             return;
         }
-        let mut members = self.fields.split_off(first);
-        let start = members.first().map_or(self.out.len(), |it| it.start);
-        if members.iter().all(|member| member.is_plain) {
-            members.sort_by(|a, b| self.order(a, b));
+        let mut fields = self.fields.split_off(first);
+        let start = fields.first().map_or(self.out.len(), |it| it.start);
+        if fields.iter().all(|field| field.is_plain) {
+            fields.sort_by(|a, b| self.order(a, b));
         } else {
-            // Each key is decoded only once.
+            // Cache the decoded keys, so that each is decoded only once.
             let units =
-                |member: &FieldSpan| self.unquoted_key(member).encode_utf16().collect::<Vec<_>>();
-            members.sort_by_cached_key(units);
+                |field: &FieldSpan| self.unquoted_key(field).encode_utf16().collect::<Vec<_>>();
+            fields.sort_by_cached_key(units);
         }
         let mut arranged = Vec::with_capacity(self.out.len() - start);
-        let mut members = members.iter().peekable();
-        while let Some(member) = members.next() {
-            let is_same = |next: &&FieldSpan| self.order(member, next).is_eq();
-            if members.peek().is_some_and(is_same) {
+        let mut fields = fields.iter().peekable();
+        while let Some(field) = fields.next() {
+            let is_same = |next: &&FieldSpan| self.order(field, next).is_eq();
+            if fields.peek().is_some_and(is_same) {
                 continue;
             }
             if !arranged.is_empty() {
                 arranged.push(b',');
             }
-            arranged.extend_from_slice(self.written(member.start..member.end));
+            arranged.extend_from_slice(self.written(field.start..field.end));
         }
         self.out.truncate(start);
         self.out.append(&mut arranged);
@@ -197,7 +197,7 @@ impl Formatter for &mut CanonicalWriter {
     /// Never receives non-finite numbers, because `serde_json` writes them as null.
     fn write_f64<W: ?Sized + io::Write>(&mut self, _: &mut W, value: f64) -> io::Result<()> {
         if self.is_in_key {
-            // Other languages would format this key differently.
+            // Reject a float as a key, because other languages would format it differently.
             return self.reject_number(value.to_string());
         }
         if value.fract() != 0.0 || self.version == Version::Lossless {
@@ -325,14 +325,14 @@ impl Formatter for &mut CanonicalWriter {
     fn end_object_key<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
         self.is_in_key = false;
         let end = self.out.len();
-        if let Some(mut member) = self.fields.pop() {
-            member.key_end = end;
+        if let Some(mut field) = self.fields.pop() {
+            field.key_end = end;
             let mut first = [0; 8];
-            for (first, byte) in first.iter_mut().zip(self.key(&member)) {
+            for (first, byte) in first.iter_mut().zip(self.key(&field)) {
                 *first = *byte;
             }
-            member.sort_prefix = u64::from_be_bytes(first);
-            self.fields.push(member);
+            field.sort_prefix = u64::from_be_bytes(first);
+            self.fields.push(field);
         }
         Ok(())
     }
@@ -344,8 +344,8 @@ impl Formatter for &mut CanonicalWriter {
 
     fn end_object_value<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
         let end = self.out.len();
-        if let Some(member) = self.fields.last_mut() {
-            member.end = end;
+        if let Some(field) = self.fields.last_mut() {
+            field.end = end;
         }
         Ok(())
     }

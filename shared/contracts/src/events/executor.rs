@@ -150,7 +150,8 @@ payload! {
         step_id: StepId,
         reason: String,
         skipped_at: Timestamp,
-        /// The catalog position. Present if the step was skipped because of the catalog.
+        /// The log position of the catalog that the decision used. Present only if the catalog caused the step to
+        /// be skipped.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]
@@ -175,7 +176,8 @@ payload! {
         step_id: Option<StepId>,
         cause: String,
         stopping_at: Timestamp,
-        /// The catalog position. Present if the execution is stopping because of the catalog.
+        /// The log position of the catalog that the decision used. Present only if the catalog caused the execution
+        /// to stop.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]
@@ -203,7 +205,7 @@ payload! {
         /// The step that caused the failure.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         step_id: Option<StepId>,
-        /// The catalog position. Present if the execution failed because of the catalog.
+        /// The log position of the catalog that the decision used. Present only if the catalog caused the failure.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]

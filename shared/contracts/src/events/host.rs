@@ -1,4 +1,4 @@
-//! Events written by the host of any service, for problems that require an operator's attention.
+//! Events that any service may write, for problems that require an operator's attention.
 
 use crate::{ids::EventId, time::Timestamp};
 

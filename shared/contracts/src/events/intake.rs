@@ -165,7 +165,7 @@ payload! {
         reason: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<StepId>,
-        /// Steps with an unknown outcome that were confirmed to run again.
+        /// The steps with an unknown outcome that the operator agreed to run again.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         confirmed: Vec<StepId>,
         /// The compensation steps to run again. Present if the retry resumes the rollback instead of the plan.
@@ -174,7 +174,7 @@ payload! {
         requested_at: Timestamp,
     }
 
-    /// A user corrected a step's inputs, either before the vote on them or after the run failed.
+    /// A user corrected a step's inputs, either before the step was approved or after the run failed.
     StepCorrected {
         execution_id: ExecutionId,
         run_id: RunId,
@@ -195,7 +195,7 @@ payload! {
         reopened_at: Timestamp,
     }
 
-    /// An external signal was received. A step is waiting for it or will do so later.
+    /// An external signal was received, for a step that is waiting for it or will wait for it later.
     ExecutionSignalled {
         execution_id: ExecutionId,
         name: SignalName,
@@ -223,8 +223,8 @@ payload! {
     }
 
     /// An operator recorded the outcome of a step, during a rollback or after the run failed. This is a separate
-    /// event, not a field of the subsequent retry, because an older service would ignore the field and repeat the
-    /// step.
+    /// event, not a field of `execution.retry.requested`, because an older service would ignore the field and
+    /// repeat the step.
     StepResolved {
         execution_id: ExecutionId,
         /// The run that failed.

@@ -32,7 +32,7 @@ payload! {
         pins: Vec<Pin>,
         source: PlanSource,
         compiler_version: u32,
-        /// The catalog position that the plan was compiled against.
+        /// The log position of the catalog that the plan was compiled against.
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
@@ -50,7 +50,7 @@ payload! {
         /// Whether the rejection ends the execution. If not, the execution waits for another draft.
         #[serde(rename = "final")]
         is_final: bool,
-        /// The catalog position that the decision was based on. Omitted if no draft was received.
+        /// The log position of the catalog that the decision was based on. Omitted if no draft was received.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]
