@@ -119,11 +119,11 @@ async fn me(State(api): State<Arc<Api>>, caller: Caller) -> Result<Response, Htt
     let me = json!({
         "id": actor.id, "type": actor.kind, "workspace": workspace, "grants": actor.grants,
     });
-    let asked = RequestHead {
+    let request = RequestHead {
         method: &Method::GET,
         headers: &caller.headers,
     };
-    Ok(respond_with_etag(asked, &me)?)
+    Ok(respond_with_etag(request, &me)?)
 }
 
 /// Handles a query addressed by operation name. The input comes from the body or the query string.
@@ -149,11 +149,11 @@ async fn handle_named_query(
         Method::POST => admitted.read_object(&caller.headers, body).await?,
         _ => return Err(HttpRejection::method_not_allowed("GET, POST")),
     };
-    let asked = RequestHead {
+    let request = RequestHead {
         method: &method,
         headers: &caller.headers,
     };
-    run_query_in_span(&api, &admitted.principal, name, input, asked).await
+    run_query_in_span(&api, &admitted.principal, name, input, request).await
 }
 
 /// Handles a query at a resource path. Path parameters become input fields.
@@ -166,14 +166,14 @@ async fn handle_resource_query(
 ) -> Result<Response, HttpRejection> {
     let admitted = api.authenticator.admit(caller).await?;
     let mut input = input::from_query(name.entry(), uri)?;
-    for (member, id) in &ids.map_err(|error| invalid_path_error(&error))? {
-        input.insert(member.to_owned(), id.into());
+    for (field, id) in &ids.map_err(|error| invalid_path_error(&error))? {
+        input.insert(field.to_owned(), id.into());
     }
-    let asked = RequestHead {
+    let request = RequestHead {
         method: &Method::GET,
         headers: &caller.headers,
     };
-    run_query_in_span(api, &admitted.principal, name, input, asked).await
+    run_query_in_span(api, &admitted.principal, name, input, request).await
 }
 
 /// Runs a query in a logging context that identifies the operation and its execution.
@@ -182,21 +182,21 @@ async fn run_query_in_span(
     principal: &Principal,
     name: OperationName,
     input: Input,
-    asked: RequestHead<'_>,
+    request: RequestHead<'_>,
 ) -> Result<Response, HttpRejection> {
-    let about = input.get("executionId").and_then(Value::as_str);
-    let about: Option<ExecutionId> = about.and_then(|id| id.parse().ok());
-    let answering = async {
-        if let Some(execution) = about {
+    let execution_id = input.get("executionId").and_then(Value::as_str);
+    let execution_id: Option<ExecutionId> = execution_id.and_then(|id| id.parse().ok());
+    let query_future = async {
+        if let Some(execution) = execution_id {
             logging::record_execution(&execution.to_string());
         }
-        dispatch_query(api, principal, name, input, asked).await
+        dispatch_query(api, principal, name, input, request).await
     };
-    let answered = answering.instrument(logging::operation_span(name.entry().key));
-    let mut response = answered
+    let result = query_future.instrument(logging::operation_span(name.entry().key));
+    let mut response = result
         .await
-        .map_err(|refused| attach_execution(refused, about))?;
-    if let Some(execution) = about {
+        .map_err(|rejection| attach_execution(rejection, execution_id))?;
+    if let Some(execution) = execution_id {
         let began = None;
         response.extensions_mut().insert(ExecutionTrace {
             execution,
@@ -207,10 +207,12 @@ async fn run_query_in_span(
 }
 
 /// Adds the execution to an error response, if the request specified one.
-fn attach_execution(refused: HttpRejection, about: Option<ExecutionId>) -> HttpRejection {
-    match about {
-        Some(about) => refused.map(|problem| problem.with_instance(execution_path(about))),
-        None => refused,
+fn attach_execution(rejection: HttpRejection, execution_id: Option<ExecutionId>) -> HttpRejection {
+    match execution_id {
+        Some(execution_id) => {
+            rejection.map(|problem| problem.with_instance(execution_path(execution_id)))
+        }
+        None => rejection,
     }
 }
 
@@ -234,29 +236,29 @@ async fn handle_feed(
     let feed = name.entry();
     // Check the grant first, so that an unauthorized caller learns nothing about the input.
     principal.require(feed.grant)?;
-    let mut asked = feed::parameters::FeedParameters::of(feed, uri)?;
-    let after = asked.resume_position(headers);
+    let mut request = feed::parameters::FeedParameters::of(feed, uri)?;
+    let after = request.resume_position(headers);
     match name {
         FeedName::Execution => {
-            let progress = asked.flag("progress");
-            asked.finish()?;
+            let progress = request.flag("progress");
+            request.finish()?;
             let ids = ids.map_err(|error| invalid_path_error(&error))?;
             let id = execution_id(&ids)?;
-            let watched =
+            let response =
                 feed::execution::watch(api, principal, id, after, progress, headers).await;
-            watched.map_err(|refused| attach_execution(refused, Some(id)))
+            response.map_err(|rejection| attach_execution(rejection, Some(id)))
         }
         FeedName::Workspace => {
-            let (filter, back) = (asked.filter(principal), asked.rewind_count());
-            asked.finish()?;
-            let after = match back {
+            let (filter, rewind_count) = (request.filter(principal), request.rewind_count());
+            request.finish()?;
+            let after = match rewind_count {
                 Some(events) => Some(api.rewind_position(after, events).await?),
                 None => after,
             };
             feed::workspace::watch(api, principal, feed, filter, after, headers).await
         }
         FeedName::Approvals => {
-            asked.finish()?;
+            request.finish()?;
             let filter = feed::parameters::approval_filter(principal);
             feed::workspace::watch(api, principal, feed, filter, after, headers).await
         }
@@ -264,7 +266,8 @@ async fn handle_feed(
 }
 
 impl Api {
-    /// Returns the position `events` events before `position`, or before the end of the read model.
+    /// Returns the position that is `events` events earlier than `position`. Without `position`, counts back from
+    /// the end of the read model.
     async fn rewind_position(
         &self,
         position: Option<Positions>,

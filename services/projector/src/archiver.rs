@@ -1,9 +1,10 @@
-//! The archiver, which seals events that have left the live window and purges those that every service has
-//! consumed.
+//! The archiver, which moves old events from the live streams to the archive. It works in windows, which are fixed
+//! ranges of a stream. A window is sealed (copied to the archive) once it is older than the `LiveWindow`, and
+//! purged from the stream once every service has consumed it.
 //!
-//! It wakes when the projection advances, and on a timer for events that are not old enough yet. A failed step is
-//! retried, and nothing is purged in the meantime. The read model does not wait for the archiver. Every stage is
-//! idempotent, so any number of projectors can archive concurrently.
+//! The archiver runs when the projection advances, and on a timer for events that are not old enough yet. A failed
+//! step is retried, and nothing is purged in the meantime. The read model does not wait for the archiver. Every
+//! stage is idempotent, so any number of projectors can archive concurrently.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -28,18 +29,20 @@ use tokio::{
 
 use crate::{history::FORKED, store};
 
-/// The interval for rechecking a consumer that blocks a purge. Its acknowledgments are not events, so they do not
-/// wake the archiver.
+/// The interval for rechecking a consumer that blocks a purge. Polling is needed because the archiver is not
+/// notified of acknowledgments.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The delays before a failed step is retried: the first applies to transient errors, the second to errors that an
+/// The delay before retrying after a transient error. `OPERATOR_RETRY_AFTER` is the delay after an error that an
 /// operator must fix.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 const OPERATOR_RETRY_AFTER: Duration = Duration::from_mins(10);
 
-/// The minimum interval between purges, during which sealed windows accumulate. It is the larger of the first value
-/// and the last purge's duration times the second. During each purge, the broker writes out every live subject and
-/// appends are blocked. This takes 0.3 µs per subject, however few events are purged, plus 1 µs per purged event.
+/// The minimum interval between purges, during which sealed windows accumulate. The actual interval is the larger
+/// of this value and the last purge's duration times `PURGE_INTERVAL_FACTOR`.
+///
+/// Purges are spaced out because each one blocks appends while the broker writes out every live subject. This takes
+/// 0.3 µs per subject, however few events are purged, plus 1 µs per purged event.
 const PURGE_INTERVAL_MIN: Duration = Duration::from_secs(10);
 const PURGE_INTERVAL_FACTOR: u32 = 100;
 
@@ -63,7 +66,7 @@ struct Progress {
     verified: BTreeMap<u64, VerifiedRange>,
 }
 
-/// The conditions that a stream is waiting for. The wait ends when either is met.
+/// The conditions for a stream's next archiving pass, which starts when either is met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Wait {
     /// The sequence number that the projection must reach.
@@ -165,7 +168,7 @@ async fn follow(
         age_seconds = age.as_secs(),
         "archiving events outside the live window"
     );
-    let begins = |stream| {
+    let initial_progress = |stream| {
         let progress = Progress {
             wait: Wait::NOTHING,
             purge_at: Instant::now(),
@@ -174,7 +177,7 @@ async fn follow(
         (stream, progress)
     };
     let streams = archiver.streams().into_iter();
-    let mut streams: BTreeMap<StreamId, Progress> = streams.map(begins).collect();
+    let mut streams: BTreeMap<StreamId, Progress> = streams.map(initial_progress).collect();
     loop {
         let reached = positions.borrow_and_update().clone();
         let (mut failing, mut has_worked) = (false, false);
@@ -229,17 +232,22 @@ impl ArchivePass<'_> {
     async fn run(&self, progress: &mut Progress) -> Result<Wait, ArchiveError> {
         let (archiver, stream) = (self.archiver, self.stream);
         // The wait condition of the first sealed window that cannot be purged yet.
-        let mut held = Wait::FOREVER;
+        let mut blocker = Wait::FOREVER;
         loop {
-            let standing = archiver.progress(stream).await?;
+            let stream_state = archiver.progress(stream).await?;
             let archiving = &self.host.metrics.archiving;
-            archiving.set_progress(stream, standing.first, standing.last, standing.sealed);
-            let oldest = archiver.first_live(&standing);
+            archiving.set_progress(
+                stream,
+                stream_state.first,
+                stream_state.last,
+                stream_state.sealed,
+            );
+            let oldest = archiver.first_live(&stream_state);
             progress.verified.retain(|index, _| *index >= oldest);
-            if held.is_over(standing.last, Instant::now()) {
-                held = Wait::FOREVER;
+            if blocker.is_over(stream_state.last, Instant::now()) {
+                blocker = Wait::FOREVER;
             }
-            let mut to_purge = standing.sealed.saturating_sub(oldest);
+            let mut to_purge = stream_state.sealed.saturating_sub(oldest);
             if held != Wait::FOREVER {
                 to_purge = 0;
             }
@@ -251,44 +259,49 @@ impl ArchivePass<'_> {
                     PurgeOutcome::UpTo(sequence) => {
                         tracing::info!(stream = stream.name(), sequence, "archived and purged");
                     }
-                    PurgeOutcome::StillLive(due) => held = wait_until_due(due, standing.last),
+                    PurgeOutcome::StillLive(due) => {
+                        blocker = wait_until_due(due, stream_state.last)
+                    }
                     PurgeOutcome::AwaitingConsumer { consumer, floor } => {
                         let stream = stream.name();
                         tracing::debug!(stream, consumer, floor, "purge is blocked by a consumer");
-                        held = Wait::until(Instant::now() + RECHECK_INTERVAL);
+                        blocker = Wait::until(Instant::now() + RECHECK_INTERVAL);
                     }
                 }
                 continue;
             }
-            let due = archiver.due(stream, standing.sealed, standing.last).await?;
+            let due = archiver
+                .due(stream, stream_state.sealed, stream_state.last)
+                .await?;
             if due == SealDue::Now {
-                match self.seal(standing.sealed).await {
+                match self.seal(stream_state.sealed).await {
                     Ok(()) => {
-                        // The window may have been sealed before, if the archive has since been restored.
-                        progress.verified.remove(&standing.sealed);
-                        self.verify_window(standing.sealed, progress).await?;
+                        // Discard any earlier verification: if the archive was restored from a backup, this window
+                        // may have been sealed before.
+                        progress.verified.remove(&stream_state.sealed);
+                        self.verify_window(stream_state.sealed, progress).await?;
                         continue;
                     }
                     Err(ArchiveError::ConcurrentlyArchived { .. }) => continue,
                     Err(error) => return Err(error),
                 }
             }
-            if !matches!(due, SealDue::AfterTime(left) if left < KEEP_BUFFERED_WITHIN) {
+            if !matches!(due, SealDue::AfterTime(remaining) if remaining < KEEP_BUFFERED_WITHIN) {
                 archiver.stop_reading();
             }
-            let more = if to_purge > 0 {
+            let next_purge = if to_purge > 0 {
                 Wait::until(progress.purge_at)
             } else {
                 Wait::FOREVER
             };
-            let crowded_at = archiver.early_purge_sequence(standing.sealed);
-            let crowded = if crowded_at > standing.last {
-                Wait::for_sequence(crowded_at)
+            let early_purge_at = archiver.early_purge_sequence(stream_state.sealed);
+            let early_purge = if early_purge_at > stream_state.last {
+                Wait::for_sequence(early_purge_at)
             } else {
                 Wait::FOREVER
             };
-            let due = wait_until_due(due, standing.last);
-            return Ok(due.or(held).or(more).or(crowded));
+            let due = wait_until_due(due, stream_state.last);
+            return Ok(due.or(blocker).or(next_purge).or(early_purge));
         }
     }
 
@@ -297,7 +310,7 @@ impl ArchivePass<'_> {
         let written = || failpoint::reach("archive-part-written");
         while sealing.write_next(written).await? {}
         for subject in sealing.detached() {
-            // The projection raises the incident.
+            // Only log a warning here, because the projection raises the incident.
             tracing::warn!(
                 subject,
                 "event archived separately because it does not continue its aggregate's history"
@@ -314,9 +327,9 @@ impl ArchivePass<'_> {
         index: u64,
         progress: &mut Progress,
     ) -> Result<VerifiedRange, ArchiveError> {
-        let known = progress.verified.get(&index);
-        if let Some(known) = known.filter(|it| self.archiver.is_current(it)) {
-            return Ok(known.clone());
+        let cached = progress.verified.get(&index);
+        if let Some(cached) = cached.filter(|it| self.archiver.is_current(it)) {
+            return Ok(cached.clone());
         }
         let verified = self.archiver.verify(self.stream, index).await?;
         progress.verified.insert(index, verified.clone());
@@ -334,8 +347,8 @@ impl ArchivePass<'_> {
         let (archiver, stream) = (self.archiver, self.stream);
         let mut last = first + at_most - 1;
         // Check the consumers first, because verification may read all of these windows.
-        while let Some(held) = archiver.purge_blocker(stream, first, last).await? {
-            match held {
+        while let Some(blocker) = archiver.purge_blocker(stream, first, last).await? {
+            match blocker {
                 PurgeOutcome::AwaitingConsumer {
                     floor: Some(floor), ..
                 } if archiver.complete_windows(floor) > first => {
@@ -343,7 +356,7 @@ impl ArchivePass<'_> {
                 }
                 PurgeOutcome::AwaitingConsumer { .. }
                 | PurgeOutcome::StillLive(_)
-                | PurgeOutcome::UpTo(_) => return Ok(held),
+                | PurgeOutcome::UpTo(_) => return Ok(blocker),
             }
         }
         let mut verified = self.verify_window(first, progress).await?;
@@ -351,12 +364,13 @@ impl ArchivePass<'_> {
             verified = verified.extended_by(&self.verify_window(index, progress).await?);
         }
         failpoint::reach("archive-verified");
-        let begun = Instant::now();
+        let started = Instant::now();
         let purged = archiver.purge(verified).await?;
-        let took = begun.elapsed();
-        progress.purge_at = Instant::now() + PURGE_INTERVAL_MIN.max(took * PURGE_INTERVAL_FACTOR);
-        if took > LONG_PURGE {
-            let (stream, took_ms) = (stream.name(), took.as_millis());
+        let elapsed = started.elapsed();
+        progress.purge_at =
+            Instant::now() + PURGE_INTERVAL_MIN.max(elapsed * PURGE_INTERVAL_FACTOR);
+        if elapsed > LONG_PURGE {
+            let (stream, took_ms) = (stream.name(), elapsed.as_millis());
             tracing::warn!(
                 stream,
                 took_ms,
@@ -383,14 +397,14 @@ fn wait_until_due(due: SealDue, last: u64) -> Wait {
 /// Logs an error, raises an incident if the log has forked, and returns the wait before the next attempt.
 async fn handle_failure(host: &Host, stream: StreamId, error: &ArchiveError) -> Wait {
     let (stream, reason) = (stream.name(), format_error_chain(error));
-    let passes = match error {
+    let is_transient = match error {
         ArchiveError::Unavailable(error) => !error.is_permanent(),
         ArchiveError::ConcurrentlyArchived { .. } | ArchiveError::OutOfOrder { .. } => true,
         ArchiveError::Forked { .. }
         | ArchiveError::Missing { .. }
         | ArchiveError::Mismatch { .. } => false,
     };
-    if passes {
+    if is_transient {
         tracing::warn!(stream, reason, "archiving failed, will retry");
         return Wait::until(Instant::now() + RETRY_AFTER);
     }

@@ -79,9 +79,9 @@ async fn method_not_allowed() -> HttpRejection {
 }
 
 /// Builds the response: the file, or a 304 if the browser's cached copy is current.
-fn serve_file(file: EmbeddedFile, asked: &HeaderMap) -> Response {
+fn serve_file(file: EmbeddedFile, request_headers: &HeaderMap) -> Response {
     let tag = format!("\"{}\"", Digest::from_bytes(file.metadata.sha256_hash()));
-    let mut response = if matches_etag(asked, &tag) {
+    let mut response = if matches_etag(request_headers, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
         let kind = match file.metadata.mimetype() {

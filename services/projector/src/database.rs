@@ -35,8 +35,8 @@ const WRITER_CACHE: &str = "-16384";
 /// remaining space.
 const PAGE_BYTES: u32 = 8192;
 
-/// The write-ahead log size that triggers a checkpoint, in pages (32 MiB). A page that was written many times
-/// between checkpoints is copied only once.
+/// The write-ahead log size that triggers a checkpoint, in pages (32 MiB). A large value reduces I/O, because a
+/// page that was written many times between checkpoints is copied only once.
 const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
@@ -136,19 +136,19 @@ impl Database {
             .create_if_missing(false)
             .page_size(PAGE_BYTES)
             .journal_mode(SqliteJournalMode::Wal)
-            // A power loss may roll back the last transactions together with their positions. The log still has
-            // the events.
+            // This mode can lose the last transactions on power loss. That is safe, because their log positions
+            // are rolled back too and the events are projected again.
             .synchronous(SqliteSynchronous::Normal)
             .busy_timeout(BUSY_TIMEOUT);
-        let opened = |source| OpenError::Open {
+        let open_error = |source| OpenError::Open {
             path: path.clone(),
             source,
         };
-        let writing = options.clone();
-        let writing = writing
+        let writer_options = options.clone();
+        let writer_options = writer_options
             .pragma("cache_size", WRITER_CACHE)
             .pragma("wal_autocheckpoint", CHECKPOINT_PAGES);
-        let mut writer = writing.connect().await.map_err(opened)?;
+        let mut writer = writer_options.connect().await.map_err(open_error)?;
         migrations()
             .run(&mut writer)
             .await
@@ -156,7 +156,9 @@ impl Database {
                 path: path.clone(),
                 source,
             })?;
-        clear_if_other_version(&mut writer).await.map_err(opened)?;
+        clear_if_other_version(&mut writer)
+            .await
+            .map_err(open_error)?;
         let readers = SqlitePoolOptions::new()
             .max_connections(READERS)
             .acquire_timeout(BUSY_TIMEOUT)
@@ -166,9 +168,9 @@ impl Database {
                     .read_only(true),
             )
             .await
-            .map_err(opened)?;
+            .map_err(open_error)?;
         let writer = Writer {
-            options: writing,
+            options: writer_options,
             connection: writer,
         };
         Ok(Self { writer, readers })
@@ -201,9 +203,15 @@ fn create(path: &Path) -> io::Result<()> {
 }
 
 fn migrations() -> Migrator {
-    let migration = |version, what: &'static str, sql: &'static str| {
+    let migration = |version, description: &'static str, sql: &'static str| {
         let sql = sql.into_sql_str();
-        Migration::new(version, what.into(), MigrationType::Simple, sql, false)
+        Migration::new(
+            version,
+            description.into(),
+            MigrationType::Simple,
+            sql,
+            false,
+        )
     };
     Migrator::with_migrations(vec![
         migration(

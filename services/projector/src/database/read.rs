@@ -116,7 +116,7 @@ fn parse_optional<T: DeserializeOwned>(text: Option<String>) -> Result<Option<T>
 
 /// Parses a value whose JSON form is a string.
 fn parse_json_string<T: DeserializeOwned>(text: String) -> Result<T, ReadError> {
-    let described = text.clone();
+    let original = text.clone();
     serde_json::from_value(serde_json::Value::String(text))
-        .map_err(|error| serde_json::Error::custom(format!("`{described}`: {error}")).into())
+        .map_err(|error| serde_json::Error::custom(format!("`{original}`: {error}")).into())
 }

@@ -62,21 +62,21 @@ impl Reader {
     /// Lists pending approvals, ordered by earliest expiry.
     pub async fn approvals(
         &self,
-        wanted: &ApprovalFilter,
+        criteria: &ApprovalFilter,
         after: Option<&ApprovalCursor>,
         limit: u32,
     ) -> Result<Page<PendingApproval>, ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
         let mut count = QueryBuilder::new("SELECT COUNT(*) FROM approvals a");
-        filter(&mut count, wanted);
+        filter(&mut count, criteria);
         let total: i64 = count.build_query_scalar().fetch_one(&mut *snapshot).await?;
         let mut query = QueryBuilder::new("SELECT a.*, e.actor, e.via, e.text, (");
-        push_eligibility(&mut query, wanted);
+        push_eligibility(&mut query, criteria);
         query.push(
             ") AS may_vote FROM approvals a \
              LEFT JOIN executions e ON e.workspace = a.workspace AND e.id = a.execution",
         );
-        filter(&mut query, wanted);
+        filter(&mut query, criteria);
         if let Some(after) = after {
             let (expires, execution) = (after.expires.as_millis(), after.execution.to_string());
             query.push(" AND (a.expires_at > ").push_bind(expires);
@@ -98,41 +98,42 @@ impl Reader {
             .collect::<Result<_, _>>()?;
         let mut page = Page::truncate_to_limit(items, limit, total, position);
         for item in &mut page.items {
-            // Authors of the inputs still see the step in their list, because they can reject or correct it.
+            // Input authors cannot approve, so clear `may_vote`. The step stays in their list, because they can
+            // still reject or correct it.
             let mut excluded = item.summary.approval.excluded.iter().flatten();
             let is_voter = |id: &contracts::ids::PrincipalId| {
-                wanted
+                criteria
                     .voter
                     .as_ref()
                     .is_some_and(|it| it.id == *id || it.acting_principal() == id)
             };
             item.summary.may_vote &= !excluded.any(is_voter);
-            item.summary.alike = find_duplicates(&mut snapshot, wanted, &item.summary).await?;
+            item.summary.alike = find_duplicates(&mut snapshot, criteria, &item.summary).await?;
         }
         Ok(page)
     }
 }
 
-fn filter(query: &mut QueryBuilder<Sqlite>, wanted: &ApprovalFilter) {
+fn filter(query: &mut QueryBuilder<Sqlite>, criteria: &ApprovalFilter) {
     query.push(" WHERE a.workspace = ");
-    query.push_bind(wanted.workspace.as_str());
+    query.push_bind(criteria.workspace.as_str());
     query.push(" AND a.expires_at > ");
-    query.push_bind(wanted.now.as_millis());
-    if let Some(execution) = wanted.execution {
+    query.push_bind(criteria.now.as_millis());
+    if let Some(execution) = criteria.execution {
         query.push(" AND a.execution = ");
         query.push_bind(execution.to_string());
     }
-    if !wanted.all {
+    if !criteria.all {
         query.push(" AND ");
-        push_eligibility(query, wanted);
+        push_eligibility(query, criteria);
     }
 }
 
 /// Adds the SQL equivalent of `ApprovalRule::admits`, and excludes principals that have already voted.
-fn push_eligibility(query: &mut QueryBuilder<Sqlite>, wanted: &ApprovalFilter) {
+fn push_eligibility(query: &mut QueryBuilder<Sqlite>, criteria: &ApprovalFilter) {
     const NAMED: &str = "EXISTS (SELECT 1 FROM approval_names n WHERE n.workspace = a.workspace \
                          AND n.execution = a.execution AND n.step = a.step AND (";
-    let Some(voter) = &wanted.voter else {
+    let Some(voter) = &criteria.voter else {
         query.push("1 = 0");
         return;
     };
@@ -144,7 +145,7 @@ fn push_eligibility(query: &mut QueryBuilder<Sqlite>, wanted: &ApprovalFilter) {
         "n.kind = 'grant' AND n.name",
     );
     // Timestamps have a fixed width, so they can be compared as strings.
-    let now = wanted.now.to_string();
+    let now = criteria.now.to_string();
     query.push(")) OR EXISTS (SELECT 1 FROM json_each(a.deputies) d WHERE d.value ->> 'from' <= ");
     query.push_bind(&now).push(" AND d.value ->> 'until' > ");
     query.push_bind(&now).push(" AND (");
@@ -179,14 +180,14 @@ fn push_voter_match(query: &mut QueryBuilder<Sqlite>, voter: &Actor, principal: 
 
 async fn find_duplicates(
     snapshot: &mut SqliteConnection,
-    wanted: &ApprovalFilter,
+    criteria: &ApprovalFilter,
     item: &ApprovalSummary,
 ) -> Result<Option<Vec<AlikeStep>>, ReadError> {
     let rows: Vec<(String, String, String, i64)> = sqlx::query_as(SELECT_DUPLICATES)
-        .bind(wanted.workspace.as_str())
+        .bind(criteria.workspace.as_str())
         .bind(item.execution_id.to_string())
         .bind(item.step_id.as_str())
-        .bind(wanted.now.as_millis().saturating_sub(DUPLICATE_WINDOW_MS))
+        .bind(criteria.now.as_millis().saturating_sub(DUPLICATE_WINDOW_MS))
         .bind(DUPLICATES_MAX)
         .fetch_all(snapshot)
         .await?;
@@ -210,8 +211,8 @@ fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError>
 }
 
 fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
-    let asked: Option<String> = row.try_get("asked")?;
-    let asked: Option<VoteSubject> = asked.as_deref().map(serde_json::from_str).transpose()?;
+    let subject: Option<String> = row.try_get("asked")?;
+    let subject: Option<VoteSubject> = subject.as_deref().map(serde_json::from_str).transpose()?;
     let (votes, eligible): (String, String) = (row.try_get("votes")?, row.try_get("eligible")?);
     let deputies: Option<&str> = row.try_get("deputies")?;
     let quorum = unsigned(row.try_get("quorum")?);
@@ -227,7 +228,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
             quorum: u32::try_from(quorum).unwrap_or(u32::MAX),
             eligible: serde_json::from_str(&eligible)?,
             deputies: deputies.map(serde_json::from_str).transpose()?,
-            excluded: asked.as_ref().and_then(|it| it.excluded.clone()),
+            excluded: subject.as_ref().and_then(|it| it.excluded.clone()),
             plan_hash_required: row.try_get("plan_hash_required")?,
             votes: serde_json::from_str(&votes)?,
             expires_at: Timestamp::from_millis(row.try_get("expires_at")?),
@@ -236,25 +237,28 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         may_vote: row.try_get("may_vote")?,
         actor_id: parse_optional(row.try_get("actor")?)?,
         text: row.try_get("text")?,
-        uses: asked.as_ref().map(|asked| asked.uses.clone()),
-        action: asked.as_ref().map(|asked| asked.action.clone()),
-        amount: asked.as_ref().and_then(|asked| asked.amount.clone()),
-        amount_text: asked
+        uses: subject.as_ref().map(|subject| subject.uses.clone()),
+        action: subject.as_ref().map(|subject| subject.action.clone()),
+        amount: subject.as_ref().and_then(|subject| subject.amount.clone()),
+        amount_text: subject
             .as_ref()
             .and_then(|it| it.amount.as_ref())
             .map(format_money),
-        changes: asked.as_ref().and_then(|it| unless_empty(&it.changes)),
-        earlier_effects: asked
+        changes: subject.as_ref().and_then(|it| unless_empty(&it.changes)),
+        earlier_effects: subject
             .as_ref()
             .and_then(|it| unless_empty(&it.earlier_effects)),
-        comments: asked.as_ref().and_then(|it| unless_empty(&it.comments)),
-        comment_count: asked
+        comments: subject.as_ref().and_then(|it| unless_empty(&it.comments)),
+        comment_count: subject
             .as_ref()
             .map(|it| it.comment_count)
             .filter(|it| *it > 0),
-        inputs_are_cut: asked.as_ref().filter(|asked| asked.is_cut).map(|_| true),
-        caller_disconnected_at: asked.as_ref().and_then(|it| it.caller_disconnected_at),
-        inputs: asked.and_then(|asked| asked.inputs),
+        inputs_are_cut: subject
+            .as_ref()
+            .filter(|subject| subject.is_cut)
+            .map(|_| true),
+        caller_disconnected_at: subject.as_ref().and_then(|it| it.caller_disconnected_at),
+        inputs: subject.and_then(|subject| subject.inputs),
         alike: None,
     })
 }

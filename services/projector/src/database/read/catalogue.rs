@@ -128,7 +128,7 @@ fn parse_submitted_bundle(row: &SqliteRow) -> Result<SubmittedBundle, ReadError>
 }
 
 fn bundle(row: &SqliteRow) -> Result<BundleSummary, ReadError> {
-    let instant = |column| {
+    let timestamp = |column| {
         let ms: Option<i64> = row.try_get(column)?;
         Ok::<_, ReadError>(ms.map(Timestamp::from_millis))
     };
@@ -137,8 +137,8 @@ fn bundle(row: &SqliteRow) -> Result<BundleSummary, ReadError> {
         status: parse_json_string(row.try_get("status")?)?,
         requested_at: Timestamp::from_millis(row.try_get("requested_at")?),
         requested_by: parse_json_string(row.try_get("requested_by")?)?,
-        answered_at: instant("answered_at")?,
-        replaced_at: instant("replaced_at")?,
+        answered_at: timestamp("answered_at")?,
+        replaced_at: timestamp("replaced_at")?,
     })
 }
 

@@ -26,10 +26,10 @@ use crate::database::{
 const PAGE: usize = 64;
 const PAGE_BYTES: usize = 512 * 1024;
 
-/// The maximum number of events, matching or not, that one page scans in a workspace or aggregate. A full scan
-/// occupies a reader thread for a few milliseconds, during which other queries wait. The next page continues where
-/// the scan stopped. Finding the end of the scan range costs as much as reading a page, so it is recomputed only
-/// after a page reaches it.
+/// The maximum number of events, matching or not, that one page scans in a workspace or aggregate. Scanning this
+/// many occupies a reader thread for a few milliseconds, during which other queries wait. The next page continues
+/// where the scan stopped. Finding the end of the scan range costs as much as reading a page, so it is cached in
+/// `EventCursor::until`.
 pub const SCAN_LIMIT: u32 = 10_000;
 
 /// A filter for the events of a workspace.
@@ -46,8 +46,8 @@ pub struct EventFilter {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EventCursor {
     ordinal: i64,
-    /// The end of the range that pages from this position scan. It is computed once and reused for each page in the
-    /// range.
+    /// The last ordinal of the current scan range (see [`SCAN_LIMIT`]). It is computed once and reused for each
+    /// page in the range.
     until: Option<i64>,
 }
 
@@ -72,16 +72,16 @@ pub struct StoredEventRow {
 pub struct EventPage {
     pub events: Vec<StoredEventRow>,
     pub cursor: EventCursor,
-    /// The event at that position, if the page stopped at the scan limit. All events in its stream up to this one
-    /// have been scanned.
+    /// The log position of the event at `cursor`, if the page stopped at the scan limit. All earlier events in the
+    /// same stream have been scanned.
     pub scanned_to: Option<Position>,
     /// The log positions that have been read, if the page reached the current end of the read model.
     pub end: Option<Positions>,
 }
 
 impl Reader {
-    /// Returns the position just before the first event that `after` does not cover. `after` may still cover some
-    /// later events.
+    /// Returns a cursor just before the first stored event that is newer than `after`. Streams are interleaved, so
+    /// some events after the cursor may still be older than `after`.
     pub async fn cursor_after(&self, after: &Positions) -> Result<EventCursor, ReadError> {
         let (mut snapshot, _) = self.snapshot().await?;
         let mut first = QueryBuilder::<Sqlite>::new("SELECT MIN(ordinal) FROM (");
@@ -113,18 +113,18 @@ impl Reader {
     /// Returns the next page of matching events. Events that cannot be decoded are skipped.
     pub async fn events(
         &self,
-        wanted: &EventFilter,
+        filter: &EventFilter,
         place: EventCursor,
     ) -> Result<EventPage, ReadError> {
         let (mut snapshot, positions) = self.snapshot().await?;
         let end = last_ordinal(&mut snapshot).await?;
         let until = match place.until.filter(|until| *until > place.ordinal) {
             Some(until) => until,
-            None => find_scan_end(&mut snapshot, wanted, place)
+            None => find_scan_end(&mut snapshot, filter, place)
                 .await?
                 .unwrap_or(end),
         };
-        let mut query = filtered_query(wanted, place, until);
+        let mut query = filtered_query(filter, place, until);
         let mut rows = query.build().fetch(&mut *snapshot);
         let mut page = EventPage {
             events: Vec::new(),
@@ -157,14 +157,15 @@ impl Reader {
         Ok(page)
     }
 
-    /// Finds an aggregate's last event at or before a position, and returns its predecessor. Returns `None` unless
-    /// the read model has both events, exactly once and in order.
+    /// Finds an aggregate's last event at or before a position, and returns the head of the event before it.
+    /// Returns `None` unless the read model has both events, exactly once and in order.
     pub async fn head_before(
         &self,
         aggregate: &AggregateId,
         Position { stream, sequence }: Position,
     ) -> Result<Option<Head>, ReadError> {
-        // Events stored after a fork or a gap in an execution have the status `corrupt`.
+        // Exclude the status `corrupt`, which marks events stored after a duplicate or missing version in an
+        // execution.
         let found: Option<(i64, Option<Vec<u8>>, Option<i64>)> = sqlx::query_as(
             "SELECT before.version, before.hash, before.time FROM events AS this \
              CROSS JOIN events AS before INDEXED BY events_of_aggregate \
@@ -225,7 +226,7 @@ impl Reader {
         };
         let status: Option<String> = row.try_get("status")?;
         let requester: Option<String> = row.try_get("requester")?;
-        let standing = status
+        let state = status
             .map(|status| {
                 Ok::<_, ReadError>(StateAfterEvent {
                     status: parse_json_string(status)?,
@@ -239,7 +240,7 @@ impl Reader {
         let stored = StoredEventRow {
             position,
             recorded,
-            execution_state: standing,
+            execution_state: state,
             requester: build_requester(row.try_get("asker")?, row.try_get("asker_via")?)?,
         };
         Ok(Some((stored, size)))
@@ -253,14 +254,14 @@ async fn last_ordinal(snapshot: &mut sqlx::SqliteConnection) -> Result<i64, Read
     Ok(last.unwrap_or(0))
 }
 
-/// Returns the last ordinal that pages from this position scan, or `None` if they scan all remaining events.
+/// Returns the ordinal that is [`SCAN_LIMIT`] events after the cursor, or `None` if fewer events remain.
 async fn find_scan_end(
     snapshot: &mut sqlx::SqliteConnection,
-    wanted: &EventFilter,
-    place: EventCursor,
+    filter: &EventFilter,
+    cursor: EventCursor,
 ) -> Result<Option<i64>, ReadError> {
     let mut query = QueryBuilder::new("SELECT ordinal");
-    push_scan_range(&mut query, wanted, place);
+    push_scan_range(&mut query, filter, cursor);
     query.push(" ORDER BY ordinal LIMIT 1 OFFSET ");
     query.push_bind(i64::from(SCAN_LIMIT - 1));
     Ok(query.build_query_scalar().fetch_optional(snapshot).await?)
@@ -268,21 +269,21 @@ async fn find_scan_end(
 
 /// Adds the range of events to scan. The index covers all filter columns. It is specified explicitly, because
 /// SQLite's planner does not know how small the range is and would prefer an index by event name.
-fn push_scan_range(query: &mut QueryBuilder<Sqlite>, wanted: &EventFilter, place: EventCursor) {
+fn push_scan_range(query: &mut QueryBuilder<Sqlite>, filter: &EventFilter, cursor: EventCursor) {
     query.push(" FROM events INDEXED BY ");
-    query.push(match &wanted.aggregate {
+    query.push(match &filter.aggregate {
         None => "events_by_workspace",
         Some(_) => "events_of_aggregate",
     });
     query.push(" WHERE workspace = ");
-    query.push_bind(wanted.workspace.as_str());
-    if let Some(aggregate) = &wanted.aggregate {
+    query.push_bind(filter.workspace.as_str());
+    if let Some(aggregate) = &filter.aggregate {
         query.push(" AND aggregate = ").push_bind(aggregate);
     }
-    query.push(" AND ordinal > ").push_bind(place.ordinal);
+    query.push(" AND ordinal > ").push_bind(cursor.ordinal);
 }
 
-fn filtered_query(wanted: &EventFilter, place: EventCursor, until: i64) -> QueryBuilder<Sqlite> {
+fn filtered_query(filter: &EventFilter, cursor: EventCursor, until: i64) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(
         "SELECT ordinal, stream, sequence, subject, headers, payload, status, requester, \
          (SELECT actor FROM executions WHERE executions.workspace = events.workspace \
@@ -290,24 +291,24 @@ fn filtered_query(wanted: &EventFilter, place: EventCursor, until: i64) -> Query
          (SELECT via FROM executions WHERE executions.workspace = events.workspace \
          AND executions.id = events.aggregate) AS asker_via",
     );
-    push_scan_range(&mut query, wanted, place);
+    push_scan_range(&mut query, filter, cursor);
     query.push(" AND ordinal <= ").push_bind(until);
     query.push(" AND fault IS NULL");
-    if wanted.events.is_empty() {
+    if filter.events.is_empty() {
         query.push(" AND 1 = 0");
-    } else if wanted.events.len() < EventName::ALL.len() {
+    } else if filter.events.len() < EventName::ALL.len() {
         query.push(" AND event IN (");
         let mut names = query.separated(", ");
-        for event in &wanted.events {
+        for event in &filter.events {
             names.push_bind(event.as_str());
         }
         query.push(")");
     }
-    if let Some(statuses) = &wanted.statuses {
+    if let Some(statuses) = &filter.statuses {
         query.push(" AND status IN (");
-        let mut words = query.separated(", ");
+        let mut values = query.separated(", ");
         for status in statuses {
-            words.push_bind(status.as_str());
+            values.push_bind(status.as_str());
         }
         query.push(")");
     }

@@ -1,5 +1,5 @@
-//! The streams' Merkle roots, inclusion proofs, and an execution's events with everything its decisions were based
-//! on.
+//! Lookups for evidence: the streams' Merkle roots, inclusion proofs, and an execution's events together with the
+//! skill, policy and hold events that its decisions used.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -98,8 +98,8 @@ impl LogSnapshot {
         Position { stream, sequence }: Position,
     ) -> Result<Vec<Digest>, ReadError> {
         let size = self.position.get(stream);
-        let beside = tree::inclusion_ranges(sequence.saturating_sub(1), size);
-        self.range_hashes(stream, beside).await
+        let ranges = tree::inclusion_ranges(sequence.saturating_sub(1), size);
+        self.range_hashes(stream, ranges).await
     }
 
     /// Returns the consistency proof that a stream has only been appended to since it ended at this position.
@@ -107,8 +107,8 @@ impl LogSnapshot {
         &mut self,
         Position { stream, sequence }: Position,
     ) -> Result<Vec<Digest>, ReadError> {
-        let beside = tree::consistency_ranges(sequence, self.position.get(stream));
-        self.range_hashes(stream, beside).await
+        let ranges = tree::consistency_ranges(sequence, self.position.get(stream));
+        self.range_hashes(stream, ranges).await
     }
 
     async fn range_hashes(
@@ -129,8 +129,8 @@ impl LogSnapshot {
         range: Range<u64>,
     ) -> Result<Digest, ReadError> {
         let key = (stream, range);
-        if let Some(known) = self.hash_cache.get(&key) {
-            return Ok(*known);
+        if let Some(cached) = self.hash_cache.get(&key) {
+            return Ok(*cached);
         }
         let hash = trees::range_hash(&mut self.transaction, stream, key.1.clone()).await?;
         let hash = hash.ok_or_else(|| ReadError::Missing(stream.name()))?;
@@ -176,10 +176,10 @@ impl LogSnapshot {
         let mut events = Vec::new();
         while let Some(row) = rows.try_next().await? {
             let raw = raw(&row)?;
-            let Some(left) = bytes_max.checked_sub(raw.bytes()) else {
+            let Some(remaining) = bytes_max.checked_sub(raw.bytes()) else {
                 return Ok(None);
             };
-            *bytes_max = left;
+            *bytes_max = remaining;
             let name: &str = row.try_get("stream")?;
             let Some(stream) = StreamId::parse_name(name) else {
                 continue;

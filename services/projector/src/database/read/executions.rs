@@ -94,22 +94,22 @@ pub type Counts = BTreeMap<Status, u64>;
 impl Reader {
     pub async fn executions(
         &self,
-        wanted: &ExecutionFilter,
+        filter: &ExecutionFilter,
         from: PageStart,
         limit: u32,
-        is_counted: bool,
+        with_counts: bool,
     ) -> Result<(Page<ExecutionSummary>, Option<Counts>), ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
-        let (total, counts) = if is_counted {
-            let counts = counts(&mut snapshot, wanted).await?;
-            (sum_counts(&counts, &wanted.statuses), Some(counts))
+        let (total, counts) = if with_counts {
+            let counts = counts(&mut snapshot, filter).await?;
+            (sum_counts(&counts, &filter.statuses), Some(counts))
         } else {
-            let mut query = filtered_query("SELECT COUNT(*) FROM executions", wanted);
+            let mut query = filtered_query("SELECT COUNT(*) FROM executions", filter);
             let total = query.build_query_scalar();
             (total.fetch_one(&mut *snapshot).await?, None)
         };
-        let mut query = filtered_query("SELECT * FROM executions", wanted);
-        push_order_and_limit(&mut query, wanted, from, i64::from(limit) + 1);
+        let mut query = filtered_query("SELECT * FROM executions", filter);
+        push_order_and_limit(&mut query, filter, from, i64::from(limit) + 1);
         let rows = query.build().fetch_all(&mut *snapshot).await?;
         let items = rows.iter().map(summary).collect::<Result<_, _>>()?;
         Ok((
@@ -122,13 +122,13 @@ impl Reader {
 /// Counts the executions in each status, ignoring the status filter.
 async fn counts(
     snapshot: &mut SqliteConnection,
-    wanted: &ExecutionFilter,
+    filter: &ExecutionFilter,
 ) -> Result<Counts, ReadError> {
-    let wanted = ExecutionFilter {
+    let filter = ExecutionFilter {
         statuses: Vec::new(),
-        ..wanted.clone()
+        ..filter.clone()
     };
-    let mut query = filtered_query("SELECT status, COUNT(*) FROM executions", &wanted);
+    let mut query = filtered_query("SELECT status, COUNT(*) FROM executions", &filter);
     query.push(" GROUP BY status");
     let found: Vec<(String, i64)> = query.build_query_as().fetch_all(snapshot).await?;
     let counts = found.into_iter();
@@ -139,18 +139,18 @@ async fn counts(
 
 /// Returns the number of executions with one of these statuses, or the total if `statuses` is empty.
 fn sum_counts(counts: &Counts, statuses: &[Status]) -> i64 {
-    let wanted = |status: &Status| statuses.is_empty() || statuses.contains(status);
-    let counts = counts.iter().filter(|(status, _)| wanted(status));
+    let filter = |status: &Status| statuses.is_empty() || statuses.contains(status);
+    let counts = counts.iter().filter(|(status, _)| filter(status));
     signed(counts.map(|(_, count)| count).sum())
 }
 
 pub(super) fn push_order_and_limit(
     query: &mut QueryBuilder<Sqlite>,
-    wanted: &ExecutionFilter,
+    filter: &ExecutionFilter,
     from: PageStart,
     limit: i64,
 ) {
-    let column = match wanted.sort {
+    let column = match filter.sort {
         Sort::CreatedAt => "created_at",
         Sort::UpdatedAt => "updated_at",
     };
@@ -162,7 +162,7 @@ pub(super) fn push_order_and_limit(
     }
     // The unary plus stops SQLite from scanning all executions in sort order to find the few with the specified
     // IDs.
-    let sign = if wanted.ids.is_empty() { "" } else { "+" };
+    let sign = if filter.ids.is_empty() { "" } else { "+" };
     query.push(" ORDER BY ").push(sign).push(column);
     query.push(" DESC, id DESC LIMIT ");
     query.push_bind(limit);
@@ -183,7 +183,8 @@ impl Reader {
         found.map_or(Ok(None), |(id, via)| build_requester(id, via))
     }
 
-    /// Returns the record of an execution with a long history. The record may lag behind the log.
+    /// Returns the precomputed record of an execution. Records are stored only for long histories, and may lag
+    /// behind the log.
     pub async fn record(&self, aggregate: &AggregateId) -> Result<Option<RecordRow>, ReadError> {
         let found: Option<(i64, i64, Vec<u8>, String)> = sqlx::query_as(
             "SELECT version, sequence, hash, record FROM records \
@@ -220,67 +221,67 @@ impl Reader {
     }
 }
 
-pub(super) fn filtered_query(select: &str, wanted: &ExecutionFilter) -> QueryBuilder<Sqlite> {
+pub(super) fn filtered_query(select: &str, filter: &ExecutionFilter) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(select);
     query
         .push(" WHERE workspace = ")
-        .push_bind(wanted.workspace.as_str());
-    let ids = wanted.ids.iter().map(ToString::to_string);
+        .push_bind(filter.workspace.as_str());
+    let ids = filter.ids.iter().map(ToString::to_string);
     push_one_of(&mut query, "id", ids);
     push_one_of(
         &mut query,
         "status",
-        wanted.statuses.iter().map(|it| it.as_str()),
+        filter.statuses.iter().map(|it| it.as_str()),
     );
     push_one_of(
         &mut query,
         "verdict",
-        wanted.verdicts.iter().map(|it| it.as_str()),
+        filter.verdicts.iter().map(|it| it.as_str()),
     );
     push_one_of(
         &mut query,
         "risk_tier",
-        wanted.tiers.iter().map(|it| it.as_str()),
+        filter.tiers.iter().map(|it| it.as_str()),
     );
     push_one_of(
         &mut query,
         "mode",
-        wanted.modes.iter().map(|it| it.as_str()),
+        filter.modes.iter().map(|it| it.as_str()),
     );
-    push_one_of(&mut query, "error_code", wanted.errors.iter().cloned());
-    if !wanted.waits.is_empty() {
+    push_one_of(&mut query, "error_code", filter.errors.iter().cloned());
+    if !filter.waits.is_empty() {
         // The first condition lets SQLite use the index of waiting executions. The second one tests the bits.
         query.push(" AND waits <> 0 AND (waits & ");
-        query.push_bind(wait_bits(&wanted.waits)).push(") <> 0");
+        query.push_bind(wait_bits(&filter.waits)).push(") <> 0");
     }
-    if let Some(skill) = &wanted.skill {
+    if let Some(skill) = &filter.skill {
         query.push(" AND id IN (SELECT execution FROM execution_skills WHERE workspace = ");
-        query.push_bind(wanted.workspace.as_str());
+        query.push_bind(filter.workspace.as_str());
         query
             .push(" AND skill = ")
             .push_bind(skill.as_str())
             .push(")");
     }
-    if let Some(actor) = &wanted.actor {
+    if let Some(actor) = &filter.actor {
         query.push(" AND actor = ").push_bind(actor.as_str());
     }
-    if let Some(channel) = &wanted.channel {
+    if let Some(channel) = &filter.channel {
         query.push(" AND channel = ").push_bind(channel);
     }
-    if let Some(schedule) = &wanted.schedule {
+    if let Some(schedule) = &filter.schedule {
         query.push(" AND schedule = ").push_bind(schedule.as_str());
     }
-    if let Some(text) = &wanted.text {
+    if let Some(text) = &filter.text {
         push_text_search(&mut query, &normalize_for_search(text));
     }
     for (column, span) in [
-        ("created_at", wanted.created),
-        ("updated_at", wanted.updated),
+        ("created_at", filter.created),
+        ("updated_at", filter.updated),
     ] {
-        for (compared, instant) in [(" >= ", span.from), (" < ", span.to)] {
-            if let Some(instant) = instant {
-                query.push(" AND ").push(column).push(compared);
-                query.push_bind(instant.as_millis());
+        for (operator, timestamp) in [(" >= ", span.from), (" < ", span.to)] {
+            if let Some(timestamp) = timestamp {
+                query.push(" AND ").push(column).push(operator);
+                query.push_bind(timestamp.as_millis());
             }
         }
     }

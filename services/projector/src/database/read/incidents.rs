@@ -32,23 +32,23 @@ impl Reader {
     /// Lists incidents, newest first, and counts the open ones regardless of the status filter.
     pub async fn incidents(
         &self,
-        wanted: &IncidentFilter,
+        filter: &IncidentFilter,
         after: Option<&IncidentCursor>,
         limit: u32,
     ) -> Result<(Page<IncidentSummary>, u64), ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
         let mut count = filtered_query(
             "SELECT COUNT(*), COUNT(*) FILTER (WHERE resolved_at IS NULL) FROM incidents",
-            wanted,
+            filter,
         );
         let (all, open): (i64, i64) = count.build_query_as().fetch_one(&mut *snapshot).await?;
-        let total = match wanted.status {
+        let total = match filter.status {
             None => all,
             Some(IncidentStatus::Open) => open,
             Some(IncidentStatus::Resolved) => all - open,
         };
-        let mut query = filtered_query("SELECT * FROM incidents", wanted);
-        match wanted.status {
+        let mut query = filtered_query("SELECT * FROM incidents", filter);
+        match filter.status {
             None => {}
             Some(IncidentStatus::Open) => {
                 query.push(" AND resolved_at IS NULL");
@@ -74,19 +74,19 @@ impl Reader {
     }
 }
 
-fn filtered_query(select: &str, wanted: &IncidentFilter) -> QueryBuilder<Sqlite> {
+fn filtered_query(select: &str, filter: &IncidentFilter) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(select);
     query.push(" WHERE workspace = ");
-    query.push_bind(wanted.workspace.as_str().to_owned());
-    if let Some(execution) = wanted.execution {
+    query.push_bind(filter.workspace.as_str().to_owned());
+    if let Some(execution) = filter.execution {
         query
             .push(" AND subject = ")
             .push_bind(execution.to_string());
     }
-    if !wanted.codes.is_empty() {
+    if !filter.codes.is_empty() {
         query.push(" AND code IN (");
         let mut codes = query.separated(", ");
-        for code in &wanted.codes {
+        for code in &filter.codes {
             codes.push_bind(code.clone());
         }
         query.push(")");
