@@ -10,14 +10,14 @@ impl SeededRng {
         Self(seed)
     }
 
-    /// Returns the generator for one point in a history. It is independent of all other generators, so its numbers
-    /// stay the same while the history is being shrunk.
-    pub fn at(seed: u64, place: impl IntoIterator<Item = u64>) -> Self {
-        let mut chance = Self(seed);
-        for part in place {
-            chance.0 = chance.next_u64() ^ part.wrapping_mul(0xd6e8_feb8_6659_fd93);
+    /// Returns a generator derived from `seed` and a key, such as a process and call number. It is independent of
+    /// all other generators, so its numbers stay the same when other actions are removed from a failing script.
+    pub fn at(seed: u64, key: impl IntoIterator<Item = u64>) -> Self {
+        let mut rng = Self(seed);
+        for part in key {
+            rng.0 = rng.next_u64() ^ part.wrapping_mul(0xd6e8_feb8_6659_fd93);
         }
-        chance
+        rng
     }
 
     pub fn next_u64(&mut self) -> u64 {
@@ -41,9 +41,9 @@ impl SeededRng {
         self.below(100) < percent
     }
 
-    pub fn pick<T: Copy>(&mut self, from: &[T], otherwise: T) -> T {
+    pub fn pick<T: Copy>(&mut self, from: &[T], fallback: T) -> T {
         let at = usize::try_from(self.below(from.len() as u64)).unwrap_or(0);
-        from.get(at).copied().unwrap_or(otherwise)
+        from.get(at).copied().unwrap_or(fallback)
     }
 
     pub fn bytes(&mut self) -> [u8; 32] {

@@ -56,13 +56,13 @@ pub fn run(worlds: SimulationBatch, begin: &(impl Fn() + Sync), progress: impl F
     world::prepare();
     let next = AtomicU64::new(0);
     let failed = AtomicBool::new(false);
-    let judge = Arc::new(PolicyEvaluator::default());
-    let (told, heard) = mpsc::channel();
+    let evaluator = Arc::new(PolicyEvaluator::default());
+    let (sender, receiver) = mpsc::channel();
     let mut summary = Summary::default();
     thread::scope(|scope| {
         for _ in 0..worlds.threads.max(1) {
-            let (next, failed, told) = (&next, &failed, told.clone());
-            let judge = Arc::clone(&judge);
+            let (next, failed, sender) = (&next, &failed, sender.clone());
+            let evaluator = Arc::clone(&evaluator);
             scope.spawn(move || {
                 begin();
                 while !failed.load(Ordering::Relaxed) {
@@ -70,22 +70,22 @@ pub fn run(worlds: SimulationBatch, begin: &(impl Fn() + Sync), progress: impl F
                     if number >= worlds.seeds {
                         return;
                     }
-                    let lived = run_seed(worlds, number, &judge);
-                    if lived.failure.is_some() {
+                    let result = run_seed(worlds, number, &evaluator);
+                    if result.failure.is_some() {
                         failed.store(true, Ordering::Relaxed);
                     }
-                    if told.send(lived).is_err() {
+                    if sender.send(result).is_err() {
                         return;
                     }
                 }
             });
         }
-        drop(told);
-        for lived in heard {
+        drop(sender);
+        for result in receiver {
             summary.simulations += 1;
-            summary.events += lived.events;
-            summary.coverage.add(&lived.coverage);
-            if let Some(failure) = lived.failure {
+            summary.events += result.events;
+            summary.coverage.add(&result.coverage);
+            if let Some(failure) = result.failure {
                 let is_first = summary
                     .failure
                     .as_ref()
@@ -106,13 +106,14 @@ struct SeedResult {
     failure: Option<Failure>,
 }
 
-fn run_seed(worlds: SimulationBatch, number: u64, judge: &Arc<PolicyEvaluator>) -> SeedResult {
+fn run_seed(worlds: SimulationBatch, number: u64, evaluator: &Arc<PolicyEvaluator>) -> SeedResult {
     let seed = worlds.from.wrapping_add(number);
     let script = generate::script(seed);
-    let outcome = world::run(&script, judge, false);
+    let outcome = world::run(&script, evaluator, false);
     let violation = outcome.violation.or_else(|| {
-        let compares = worlds.read_model_every > 0 && seed.is_multiple_of(worlds.read_model_every);
-        if !compares {
+        let should_compare =
+            worlds.read_model_every > 0 && seed.is_multiple_of(worlds.read_model_every);
+        if !should_compare {
             return None;
         }
         let difference = read_model::check_blocking(&outcome.journal, seed).err()?;
@@ -135,11 +136,11 @@ fn run_seed(worlds: SimulationBatch, number: u64, judge: &Arc<PolicyEvaluator>) 
 }
 
 impl Summary {
-    pub fn to_json(&self, took: Duration) -> Value {
+    pub fn to_json(&self, elapsed: Duration) -> Value {
         json!({
             "worlds": self.simulations,
             "events": self.events,
-            "seconds": took.as_secs_f64(),
+            "seconds": elapsed.as_secs_f64(),
             "failure": self.failure.as_ref().map(|failure| json!({
                 "seed": failure.seed,
                 "rule": failure.violation.rule.to_string(),
@@ -154,10 +155,10 @@ impl Summary {
 impl Failure {
     /// Replaces the script with a shorter one that violates the same rule, if there is one.
     #[must_use]
-    pub fn shrunk(self, judge: &Arc<PolicyEvaluator>) -> Self {
-        let script = shrink(&self.script, self.violation.rule, judge);
-        let again = world::run(&script, judge, false).violation;
-        match again {
+    pub fn shrunk(self, evaluator: &Arc<PolicyEvaluator>) -> Self {
+        let script = shrink(&self.script, self.violation.rule, evaluator);
+        let rerun = world::run(&script, evaluator, false).violation;
+        match rerun {
             Some(violation) => Self {
                 violation,
                 script,

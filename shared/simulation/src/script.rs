@@ -12,7 +12,7 @@ use contracts::{
     plan::Mode,
 };
 
-/// Everything that determines a run.
+/// Everything that determines the outcome of a simulation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Script {
     /// The seed for latencies, worker behavior, and the messages that an outage drops.
@@ -63,9 +63,9 @@ pub enum Workers {
 /// The behavior of users after the faults have stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EndingBehavior {
-    /// Users respond to everything that is waiting for them.
+    /// Users respond to every pending request, such as an approval.
     Promise,
-    /// Users never respond, so everything that waits for them expires.
+    /// Users never respond, so every pending request expires.
     Silence,
 }
 
@@ -116,7 +116,7 @@ pub enum Action {
         of: ExecutionName,
         via: u8,
     },
-    /// Controls the active run, or else the last one, by its run ID.
+    /// Pauses, resumes, retries or aborts the active run, or else the last one, by its run ID.
     Control {
         of: ExecutionName,
         what: Control,
@@ -147,7 +147,7 @@ pub enum Action {
         skill: Skill,
         via: u8,
     },
-    /// Places a hold on all new work, or on part of it.
+    /// Places a hold on the work that [`HoldTarget`] selects.
     Hold {
         what: HoldTarget,
         via: u8,
@@ -176,7 +176,7 @@ pub enum Action {
         who: Instance,
         ms: u64,
     },
-    /// Pauses a process as soon as it is about to store something.
+    /// Pauses a process just before its next append.
     Hesitate {
         who: Instance,
         ms: u64,
@@ -190,7 +190,7 @@ pub enum Action {
         who: Instance,
         ms: i64,
     },
-    /// A leader change: no request gets a response, although some are stored.
+    /// Simulates a broker leader change: no request gets a response, although some appends are still stored.
     Outage {
         ms: u64,
     },
@@ -242,7 +242,7 @@ pub struct Vote {
     pub execution: ExecutionName,
     pub by: Person,
     pub approves: bool,
-    /// The delay between reading the block and voting.
+    /// The delay between reading the approval request and voting.
     pub delay_ms: u64,
     pub reviewed: ReviewedContent,
     pub via: u8,
@@ -271,7 +271,7 @@ pub enum SubmittedResolution {
 /// The content that a voter claims to have reviewed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReviewedContent {
-    /// The actual plan, inputs and block.
+    /// The actual plan, inputs and approval request.
     Everything,
     Nothing,
     OtherPlan,
@@ -301,7 +301,7 @@ pub enum CrashSite {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Person {
-    /// Submits intents and can vote, except on her own.
+    /// Submits intents and can vote, except on her own executions.
     Ada,
     /// Submits intents and cannot vote.
     Bob,
@@ -322,7 +322,7 @@ pub enum Person {
 /// The work that an intent requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Plan {
-    /// A built-in step, then a note of its output.
+    /// A built-in `echo` step, then a `shop/note` step that uses its output.
     Echo,
     /// Two sequential steps. The second uses the output of the first.
     Chain,
@@ -348,13 +348,13 @@ pub enum Plan {
     Forbidden,
     /// A draft that does not compile.
     Broken,
-    /// A playbook of the shop.
+    /// A playbook of the `shop` skill.
     Playbook,
     /// No draft, so one is requested from an external planner.
     Absent,
     /// Many fast, sequential steps.
     Quick,
-    /// Steps that run only if the amount found is large, and steps that follow them.
+    /// Conditional steps that depend on an amount that an earlier step looks up, and steps that follow them.
     Choice,
     /// Steps that are compensated if a later one fails, which it usually does.
     Undo,
@@ -370,7 +370,7 @@ pub enum Plan {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MessageKind {
     Signal,
-    /// A signal with the same name and different data.
+    /// A signal with the same name as `Signal` but different data.
     Other,
     Comment,
     /// The requester disconnects, and then collects the result if there is one.
@@ -384,15 +384,15 @@ pub enum Bundle {
     Base,
     /// Requires two approvers instead of one, and has a lower threshold for large payments.
     Strict,
-    /// Requires approval for every note, and blocks payments.
+    /// Requires approval for every step that writes, and blocks payments.
     Closed,
-    /// Allows only a few notes a day to run automatically.
+    /// Allows only a few `shop/note` steps a day to run automatically.
     Limited,
-    /// Lets Grace vote during a fixed period, and Heidi after half of the voting time has elapsed.
+    /// Lets Grace vote as a deputy during a fixed period, and Heidi after half of the voting time has elapsed.
     Deputies,
     /// Limits the daily total of payments.
     Budgeted,
-    /// Has the same budget, and the approvers of `Deputies`.
+    /// Combines the budget of `Budgeted` with the approvers of `Deputies`.
     BudgetedDeputies,
     /// A bundle that fails validation.
     Broken,
@@ -401,7 +401,7 @@ pub enum Bundle {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Skill {
     Shop,
-    /// A newer version of the shop.
+    /// A newer version of the `shop` skill.
     Shop2,
     Mail,
     /// A manifest signed with an untrusted key.
@@ -423,7 +423,7 @@ pub enum HoldTarget {
 }
 
 impl Action {
-    /// The first word of each action's text.
+    /// The keyword that starts each action in a script's text form.
     pub const VERBS: [&str; 36] = [
         "submit",
         "repeat",

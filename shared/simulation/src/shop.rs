@@ -24,26 +24,26 @@ use skills::{
 
 use crate::script::{Bundle, HoldTarget, Person, Plan, Skill};
 
-/// The key of the skill, which is also the last part of its subject.
+/// The key of the skill, which is also the last token of its NATS subject.
 pub const SHOP: &str = "shop";
 pub const MAIL: &str = "mail";
 
-/// The timeouts of steps, in milliseconds. The time after which the broker redelivers an unacknowledged message is
-/// between these two.
+/// The short and long step timeouts, in milliseconds. The broker's redelivery delay lies between them, so that
+/// timeouts occur both before and after a redelivery.
 const TIMEOUT_MS: u64 = 3_000;
 const TIMEOUT_MS_LONG: u64 = 40_000;
 
-/// How long a block stays open for votes, in milliseconds. It is short, so that most histories include an expiry.
+/// How long an approval request stays open, in milliseconds. It is short, so that most histories include an expiry.
 pub const EXPIRES_MS: u64 = 20_000;
 
-/// The number of steps in the plan of fast steps. It is large enough for another writer to lose many consecutive
-/// races.
+/// The number of steps in `Plan::Quick`. It is large enough that a concurrent writer could hit many consecutive
+/// write conflicts.
 const QUICK_STEPS: u32 = 40;
 
 /// The schedule that runs every minute.
 pub const SCHEDULE: &str = "minutely";
 
-/// The step that a worker always accepts.
+/// The ID of the step that a worker always accepts for asynchronous completion.
 pub const DEFERRED_STEP: &str = "later";
 
 pub struct Shop {
@@ -185,8 +185,8 @@ pub fn workspace_of(person: Person) -> WorkspaceId {
 
 /// Returns the scope of a hold, as a request specifies it.
 #[expect(clippy::expect_used, reason = "fixed values")]
-pub fn scope(what: HoldTarget) -> HoldScope {
-    let scope = match what {
+pub fn scope(target: HoldTarget) -> HoldScope {
+    let scope = match target {
         HoldTarget::All | HoldTarget::Everywhere => "all",
         HoldTarget::Shop => "skill:shop",
         HoldTarget::Publisher => "publisher:acme",
@@ -284,7 +284,7 @@ forbid (principal, action in Action::"run", resource)
 when { resource.effect == Effect::"money" };
 "#;
 
-/// The number of notes per person and day that run automatically, under the bundle that limits them.
+/// The number of `shop/note` steps per person and day that run automatically under `Bundle::Limited`.
 pub const NOTES_MAX: usize = 2;
 
 fn note_limit_policy() -> String {
@@ -428,7 +428,7 @@ fn conditional_steps(step: impl Fn(&str, &str, &[&str]) -> Value) -> Vec<Value> 
     ]
 }
 
-/// The name of the signal that a gate waits for.
+/// The name of the signal that `Plan::Gate` waits for.
 pub const GATE: &str = "gate";
 
 /// Returns steps that are compensated if the last one fails.

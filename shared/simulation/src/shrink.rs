@@ -14,19 +14,19 @@ use crate::{
 const TRIES_MAX: u32 = 400;
 
 /// Removes every action that is not needed to violate `rule`, and simplifies the environment.
-pub fn shrink(script: &Script, rule: Rule, judge: &Arc<PolicyEvaluator>) -> Script {
-    let mut shrinking = Shrinker {
+pub fn shrink(script: &Script, rule: Rule, policy_evaluator: &Arc<PolicyEvaluator>) -> Script {
+    let mut shrinker = Shrinker {
         rule,
-        evaluator: judge,
+        evaluator: policy_evaluator,
         tries: 0,
         best: script.clone(),
     };
-    shrinking.simplify_world();
-    let mut size = shrinking.best.actions.len().div_ceil(2).max(1);
+    shrinker.simplify_world();
+    let mut size = shrinker.best.actions.len().div_ceil(2).max(1);
     loop {
-        let shorter = shrinking.try_removing(size);
-        if shrinking.tries >= TRIES_MAX || (!shorter && size == 1) {
-            return shrinking.best;
+        let shorter = shrinker.try_removing(size);
+        if shrinker.tries >= TRIES_MAX || (!shorter && size == 1) {
+            return shrinker.best;
         }
         if !shorter {
             size = size.div_ceil(2);
@@ -47,8 +47,8 @@ impl Shrinker<'_> {
             return false;
         }
         self.tries += 1;
-        let broken = world::run(&candidate, self.evaluator, false).violation;
-        let same = broken.is_some_and(|violation| violation.rule == self.rule);
+        let found = world::run(&candidate, self.evaluator, false).violation;
+        let same = found.is_some_and(|violation| violation.rule == self.rule);
         if same {
             self.best = candidate;
         }

@@ -14,42 +14,50 @@ use contracts::{
 use crate::script::{Action, CrashSite, ExecutionName, Instance, RedeliveryScope};
 
 /// Formats a line of a transcript, such as `1.250  something happened`.
-pub fn format_line(at_ms: u64, said: &str) -> String {
-    format!("{:>5}.{:03}  {said}", at_ms / 1000, at_ms % 1000)
+pub fn format_line(at_ms: u64, message: &str) -> String {
+    format!("{:>5}.{:03}  {message}", at_ms / 1000, at_ms % 1000)
 }
 
 /// Describes an injected fault.
 pub fn describe_action(action: &Action) -> String {
     let seconds = |ms: u64| format!("{}.{:03} s", ms / 1000, ms % 1000);
     match action {
-        Action::Crash { who, at } => {
+        Action::Crash { who: process, at } => {
             if *at == CrashSite::Now {
-                return format!("{who} is to be killed now");
+                return format!("{process} is to be killed now");
             }
-            format!("{who} is to be killed {}", describe_crash_site(*at))
+            format!("{process} is to be killed {}", describe_crash_site(*at))
         }
-        Action::Pause { who, ms } => format!("{who} stands still for {}", seconds(*ms)),
-        Action::Hesitate { who, ms } => {
+        Action::Pause { who: process, ms } => {
+            format!("{process} stands still for {}", seconds(*ms))
+        }
+        Action::Hesitate { who: process, ms } => {
             format!(
-                "{who} is to stand still before its next append, for {}",
+                "{process} is to stand still before its next append, for {}",
                 seconds(*ms)
             )
         }
-        Action::Restart { who } => format!("{who} is told to stop, and started again"),
-        Action::StepClock { who, ms } => {
-            let way = if *ms < 0 { "back" } else { "forward" };
+        Action::Restart { who: process } => format!("{process} is told to stop, and started again"),
+        Action::StepClock { who: process, ms } => {
+            let direction = if *ms < 0 { "back" } else { "forward" };
             format!(
-                "the clock of {who} is set {way} by {}",
+                "the clock of {process} is set {direction} by {}",
                 seconds(ms.unsigned_abs())
             )
         }
         Action::Outage { ms } => format!("the broker has no leader for {}", seconds(*ms)),
         Action::Full { ms } => format!("the broker has no room for {}", seconds(*ms)),
-        Action::LoseAnswers { who, count } => {
-            format!("the answers to the next {count} appends of {who} will be lost")
+        Action::LoseAnswers {
+            who: process,
+            count,
+        } => {
+            format!("the answers to the next {count} appends of {process} will be lost")
         }
-        Action::LoseAcks { who, count } => {
-            format!("the next {count} acknowledgements of {who} will be lost")
+        Action::LoseAcks {
+            who: process,
+            count,
+        } => {
+            format!("the next {count} acknowledgements of {process} will be lost")
         }
         Action::DeliverAgain {
             what: RedeliveryScope::Held,
@@ -86,22 +94,22 @@ fn describe_crash_site(at: CrashSite) -> String {
     at.as_str().replace('-', " its next ")
 }
 
-pub fn describe_crash(who: Instance, at: CrashSite) -> String {
+pub fn describe_crash(process: Instance, at: CrashSite) -> String {
     if at == CrashSite::Now {
-        return format!("{who} dies");
+        return format!("{process} dies");
     }
-    format!("{who} dies {}", describe_crash_site(at))
+    format!("{process} dies {}", describe_crash_site(at))
 }
 
 /// Describes an event. `name` is the execution's name in the script.
 pub fn describe_event(name: Option<ExecutionName>, recorded: &RecordedEvent) -> String {
     let aggregate = &recorded.subject.aggregate;
-    let about = name.map_or_else(
+    let label = name.map_or_else(
         || format!("{} {}", aggregate.kind().as_str(), aggregate.id()),
         |name| name.to_string(),
     );
     format!(
-        "{about} v{}: {}",
+        "{label} v{}: {}",
         recorded.version(),
         describe_payload(&recorded.event)
     )
@@ -206,8 +214,12 @@ fn describe_payload(event: &Event) -> String {
         Event::Resumed(e) => format!("{} lets it go on", describe_actor(&e.by)),
         Event::RetryRequested(e) => format!("{} wants it tried again", describe_actor(&e.by)),
         Event::StepResolved(e) => {
-            let what = e.resolution.told();
-            format!("{} says that `{}` {what}", describe_actor(&e.by), e.step_id)
+            let outcome = e.resolution.told();
+            format!(
+                "{} says that `{}` {outcome}",
+                describe_actor(&e.by),
+                e.step_id
+            )
         }
         Event::ExecutionCompleted(_) => "it is completed".to_owned(),
         Event::ExecutionFailed(e) => format!("it has failed: {}", e.error_code.as_str()),

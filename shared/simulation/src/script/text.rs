@@ -239,8 +239,8 @@ impl fmt::Display for Action {
                     by,
                     plan,
                     keyed,
-                    manual_start: by_hand,
-                    mode: asked,
+                    manual_start: is_manual,
+                    mode: requested_mode,
                     deadline_ms,
                     via,
                 } = submit;
@@ -248,11 +248,11 @@ impl fmt::Display for Action {
                 if *keyed {
                     f.write_str(" keyed=yes")?;
                 }
-                if *by_hand {
+                if *is_manual {
                     f.write_str(" by-hand=yes")?;
                 }
                 if *asked != Mode::Autonomous {
-                    write!(f, " mode={asked}")?;
+                    write!(f, " mode={requested_mode}")?;
                 }
                 if let Some(ms) = deadline_ms {
                     write!(f, " deadline={ms}")?;
@@ -282,12 +282,12 @@ impl fmt::Display for Action {
             Self::Cancel { of, by, via } => write!(f, "cancel {of} by={by} via={via}"),
             Self::Start {
                 of,
-                mode: asked,
+                mode: requested_mode,
                 via,
             } => {
                 write!(f, "start {of}")?;
-                if let Some(asked) = asked {
-                    write!(f, " mode={asked}")?;
+                if let Some(requested_mode) = requested_mode {
+                    write!(f, " mode={requested_mode}")?;
                 }
                 write!(f, " via={via}")
             }
@@ -333,7 +333,12 @@ impl FromStr for Script {
             .zip(text.lines())
             .map(|(line, text)| (line, text.trim()))
             .filter(|(_, text)| !text.is_empty() && !text.starts_with('#'));
-        let at = |line: usize| move |why: String| InvalidScript { line, reason: why };
+        let at = |line: usize| {
+            move |message: String| InvalidScript {
+                line,
+                reason: message,
+            }
+        };
         let (line, head) = lines
             .next()
             .ok_or_else(|| at(1)("a script must start with `world …`".to_owned()))?;
@@ -366,29 +371,29 @@ impl<'a> Words<'a> {
     fn parse(text: &'a str) -> Result<Self, String> {
         let mut words = text.split_whitespace();
         let verb = words.next().ok_or("missing action")?;
-        let mut about = None;
+        let mut argument = None;
         let mut named = BTreeMap::new();
         for word in words {
             match word.split_once('=') {
                 Some((name, value)) => {
                     named.insert(name, value);
                 }
-                None if about.is_none() => about = Some(word),
+                None if argument.is_none() => argument = Some(word),
                 None => return Err(format!("unexpected word `{word}`: expected `name=value`")),
             }
         }
         Ok(Self {
             verb,
-            object: about,
+            object: argument,
             named,
         })
     }
 
     fn object<T: FromStr<Err = String>>(&self) -> Result<T, String> {
-        let about = self
+        let argument = self
             .object
             .ok_or_else(|| format!("`{}` requires an argument", self.verb))?;
-        about.parse()
+        argument.parse()
     }
 
     fn text(&mut self, name: &str) -> Result<&'a str, String> {
