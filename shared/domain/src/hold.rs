@@ -28,7 +28,7 @@ pub struct Holds {
     pub lifted: Option<Arc<HoldLifted>>,
 }
 
-/// The rejection of a request to lift a hold that is not placed.
+/// The error for lifting a hold that is not active.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("this workspace has no hold on `{0}`")]
 pub struct NotPlaced(pub HoldScope);
@@ -133,17 +133,17 @@ impl ActiveHolds {
         self.0.values().map(|entry| &entry.hold)
     }
 
-    /// Returns the first hold that covers a step using this skill, in an execution requested by `asker`.
+    /// Returns the first hold that covers a step using this skill, in an execution submitted by `requester`.
     pub fn covering(
         &self,
-        asker: &Actor,
+        requester: &Actor,
         skill: &SkillKey,
         publisher: Option<&str>,
     ) -> Option<&Arc<Hold>> {
         let covering = self.0.values().find(|entry| match &entry.hold.scope {
             HoldScope::All => true,
-            // The hold also applies to a client acting on someone else's behalf.
-            HoldScope::Actor(id) => *id == asker.id || Some(id) == asker.via.as_ref(),
+            // A hold on a client also applies when that client acts on someone else's behalf.
+            HoldScope::Actor(id) => *id == requester.id || Some(id) == requester.via.as_ref(),
             HoldScope::Publisher(id) => Some(id.as_str()) == publisher,
             HoldScope::Skill(key) => {
                 key == skill

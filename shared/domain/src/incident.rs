@@ -1,4 +1,4 @@
-//! The incidents about one aggregate. They are stored in a separate history alongside it.
+//! The incidents raised for one aggregate. Incidents have their own event history, separate from that aggregate's.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -31,10 +31,10 @@ pub struct Notices {
     pub destinations: BTreeMap<DestinationName, Destination>,
 }
 
-/// A destination's subscription to a trigger.
+/// A destination's subscription to one kind of event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct TriggerSubscription {
-    /// The start of the subscription. Unrelated rule changes do not reset it.
+    /// The time at which the subscription was created. Unrelated rule changes do not reset it.
     since: Timestamp,
     minutes_before: Option<u32>,
 }
@@ -67,19 +67,21 @@ impl Notices {
         self.set.as_ref().map_or(&[], |set| &set.notices)
     }
 
-    /// Returns the destinations subscribed to a trigger that occurred at `at`.
+    /// Returns the destinations to notify of a `trigger` that occurred at `at`. Destinations that subscribed later
+    /// are excluded.
     pub fn subscribers(
         &self,
-        happening: Happening,
+        trigger: Happening,
         at: Timestamp,
     ) -> impl Iterator<Item = &DestinationName> {
-        let told = self.subscriptions.iter();
-        told.filter(move |((of, _), told)| *of == happening && told.since <= at)
+        let subscription = self.subscriptions.iter();
+        subscription
+            .filter(move |((of, _), subscription)| *of == trigger && subscription.since <= at)
             .map(|((_, destination), _)| destination)
     }
 
-    pub fn is_subscribed(&self, happening: Happening, destination: &DestinationName) -> bool {
-        let pair = (happening, destination.clone());
+    pub fn is_subscribed(&self, trigger: Happening, destination: &DestinationName) -> bool {
+        let pair = (trigger, destination.clone());
         self.subscriptions.contains_key(&pair)
     }
 
@@ -92,11 +94,11 @@ impl Notices {
         expires: Timestamp,
     ) -> Timestamp {
         let pair = (Happening::ApprovalExpires, destination.clone());
-        let told = self.subscriptions.get(&pair);
-        let minutes = told.and_then(|told| told.minutes_before);
+        let subscription = self.subscriptions.get(&pair);
+        let minutes = subscription.and_then(|subscription| subscription.minutes_before);
         let before = u64::from(minutes.unwrap_or(REMINDER_MINUTES_DEFAULT)) * MINUTE_MS;
-        let whole = expires.since_ms(opened);
-        opened.plus_ms(whole - before.min(whole / 2))
+        let duration = expires.since_ms(opened);
+        opened.plus_ms(duration - before.min(duration / 2))
     }
 
     /// Returns the distinct destinations that the rules reference.
@@ -112,13 +114,15 @@ fn build_subscriptions(
     before: &BTreeMap<(Happening, DestinationName), TriggerSubscription>,
     set: &NoticesSet,
 ) -> BTreeMap<(Happening, DestinationName), TriggerSubscription> {
-    let mut told: BTreeMap<_, TriggerSubscription> = BTreeMap::new();
+    let mut subscription: BTreeMap<_, TriggerSubscription> = BTreeMap::new();
     for rule in &set.notices {
-        for happening in &rule.on {
+        for trigger in &rule.on {
             for destination in &rule.to {
-                let pair = (*happening, destination.clone());
-                let since = before.get(&pair).map_or(set.set_at, |told| told.since);
-                let entry = told.entry(pair).or_insert(TriggerSubscription {
+                let pair = (*trigger, destination.clone());
+                let since = before
+                    .get(&pair)
+                    .map_or(set.set_at, |subscription| subscription.since);
+                let entry = subscription.entry(pair).or_insert(TriggerSubscription {
                     since,
                     minutes_before: None,
                 });
@@ -127,7 +131,7 @@ fn build_subscriptions(
             }
         }
     }
-    told
+    subscription
 }
 
 /// Replaces the rules. Setting the same rules again refreshes the status of their destinations.
@@ -152,8 +156,9 @@ pub fn test(destination: &DestinationName, by: &Actor, now: Timestamp) -> Event 
     .into()
 }
 
-/// Returns a status report for destinations, either in response to a request or unsolicited. An unsolicited report
-/// is produced only if a status changed, so a destination that keeps failing is reported once.
+/// Returns an event that reports the status of destinations. If `answers` is set, the report responds to a request
+/// and is always produced. Otherwise it is produced only if a status changed, so a destination that keeps failing
+/// is reported once.
 pub fn report(
     notices: &Notices,
     answers: Option<u64>,
@@ -164,8 +169,8 @@ pub fn report(
         let known = notices.destinations.get(name);
         known.map_or(DestinationState::Ready, |known| known.state)
     };
-    let is_news = destinations.iter().any(|it| state(&it.name) != it.state);
-    (answers.is_some() || is_news).then(|| {
+    let has_changed = destinations.iter().any(|it| state(&it.name) != it.state);
+    (answers.is_some() || has_changed).then(|| {
         NoticesReported {
             answers,
             destinations,

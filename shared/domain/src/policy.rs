@@ -98,13 +98,14 @@ pub fn request_activation(
     now: Timestamp,
 ) -> Result<(Vec<Event>, Digest), NotCanonical> {
     let hash = bundle.hash()?;
-    // The last request wins, so a bundle is requested again if another one was requested after it.
+    // The last request wins, so compare with the last pending request if there is one, and otherwise with the
+    // active bundle.
     let waiting = policy.pending_requests();
-    let stands = match waiting.last() {
+    let is_current = match waiting.last() {
         Some(last) => last.event.hash == hash,
         None => policy.active == Some(hash),
     };
-    if stands {
+    if is_current {
         return Ok((Vec::new(), hash));
     }
     let event = PolicyActivationRequested {

@@ -2,7 +2,7 @@
 //!
 //! * [`waiting`]: the external input that an execution is waiting for
 //! * [`progress`]: when each step was blocked, started and finished
-//! * [`explanation`]: the same information as sentences
+//! * [`explanation`]: a plain-language explanation of the execution's state
 //! * [`review`]: what approvers are shown
 //! * `rollback`: the status of a rollback
 
@@ -49,13 +49,13 @@ pub fn from_events(events: &[RecordedEvent]) -> Option<ExecutionRecord> {
             let legal = events
                 .iter()
                 .take_while(|event| event.version() < corruption.version);
-            let sound = record(Execution::fold(legal).valid_state()?);
+            let last_valid = record(Execution::fold(legal).valid_state()?);
             let illegal = events
                 .iter()
                 .find(|event| event.version() == corruption.version);
-            let at = illegal.map_or(sound.updated_at, RecordedEvent::time);
+            let at = illegal.map_or(last_valid.updated_at, RecordedEvent::time);
             Some(corrupt_record(
-                sound,
+                last_valid,
                 corruption.version,
                 at,
                 corruption.to_string(),
@@ -67,7 +67,7 @@ pub fn from_events(events: &[RecordedEvent]) -> Option<ExecutionRecord> {
 /// Returns the record of an execution whose history is illegal from `version` on. It shows the
 /// state before that version.
 pub fn corrupt_record(
-    sound: ExecutionRecord,
+    last_valid: ExecutionRecord,
     version: u64,
     at: Timestamp,
     message: String,
@@ -83,7 +83,7 @@ pub fn corrupt_record(
             step_id: None,
         }),
         version: Some(version),
-        ..sound
+        ..last_valid
     }
 }
 
@@ -91,7 +91,7 @@ pub fn corrupt_record(
 pub fn record(known: &ExecutionState) -> ExecutionRecord {
     let intent = &known.intent;
     let compiled = known.compiled();
-    let standing = strictest_verdict(known);
+    let strictest = strictest_verdict(known);
     ExecutionRecord {
         execution_id: known.id,
         status: known.status(),
@@ -106,8 +106,8 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
         intent_id: Some(intent.intent_id),
         plan_id: compiled.map(|compiled| compiled.plan_id),
         run_id: known.run_id(),
-        risk_tier: standing.map(|(_, tier)| tier),
-        requires_approval: standing.map(|(verdict, _)| verdict == Verdict::Assist),
+        risk_tier: strictest.map(|(_, tier)| tier),
+        requires_approval: strictest.map(|(verdict, _)| verdict == Verdict::Assist),
         lane: None,
         text: Some(intent.text.clone()),
         actor: Some(intent.actor.clone()),
@@ -117,10 +117,10 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
         deadline_at: intent.deadline_at,
         schedule: intent.schedule.clone(),
         plan_hash: compiled.map(|compiled| compiled.deterministic_hash),
-        verdict: standing.map(|(verdict, _)| verdict),
+        verdict: strictest.map(|(verdict, _)| verdict),
         policy_version: known
             .evaluated_plan()
-            .and_then(|judged| judged.verdict.policy_version),
+            .and_then(|evaluated| evaluated.verdict.policy_version),
         steps: compiled.map(|compiled| {
             let steps = compiled.plan.steps.iter();
             steps.map(|step| summarize_step(known, step)).collect()
@@ -151,8 +151,8 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
 
 /// Returns the strictest of the current step verdicts.
 fn strictest_verdict(known: &ExecutionState) -> Option<(Verdict, RiskTier)> {
-    let judged = known.evaluated_plan()?;
-    let verdicts = judged
+    let evaluated = known.evaluated_plan()?;
+    let verdicts = evaluated
         .verdict
         .steps
         .keys()
@@ -160,7 +160,7 @@ fn strictest_verdict(known: &ExecutionState) -> Option<(Verdict, RiskTier)> {
     let (verdict, tier) = verdicts
         .map(|verdict| (verdict.verdict, verdict.tier))
         .reduce(|(verdict, tier), (other, other_tier)| (verdict.max(other), tier.max(other_tier)))
-        .unwrap_or((judged.verdict.verdict, judged.verdict.risk_tier));
+        .unwrap_or((evaluated.verdict.verdict, evaluated.verdict.risk_tier));
     // Mode `assist` and corrections require approval even for steps that policy would allow.
     let mut steps = known.steps().into_iter().flatten();
     let assisted =
@@ -175,11 +175,11 @@ fn strictest_verdict(known: &ExecutionState) -> Option<(Verdict, RiskTier)> {
 
 /// Returns the current policy verdict on a step: the verdict on its last proposal, or else the plan's verdict.
 fn verdict<'a>(known: &'a ExecutionState, id: &StepId) -> Option<&'a StepVerdict> {
-    let judgement = known
+    let evaluation = known
         .steps()
         .and_then(|steps| steps.get(id)?.evaluation.as_ref());
-    match judgement {
-        Some(judgement) => Some(&judgement.event.verdict),
+    match evaluation {
+        Some(evaluation) => Some(&evaluation.event.verdict),
         None => known.evaluated_plan()?.verdict.steps.get(id),
     }
 }
@@ -204,12 +204,12 @@ fn failure(known: &ExecutionState) -> Option<Failure> {
         Stage::Failed { stop, .. } => Some(Failure {
             code: stop.code.as_str().to_owned(),
             message: {
-                // The message alone must report an unknown outcome and a missing compensation.
-                let doubt = steps_with_unknown_outcome(known)
+                // Include unknown outcomes and failed compensations, because some clients show only this message.
+                let unknown = steps_with_unknown_outcome(known)
                     .next()
-                    .map(|(id, doubt)| format!("step `{id}` {doubt}"));
+                    .map(|(id, unknown)| format!("step `{id}` {unknown}"));
                 let parts = [
-                    doubt,
+                    unknown,
                     rollback::describe_failed_compensation(known),
                     Some(stop.message.clone()),
                 ];
@@ -297,10 +297,10 @@ fn may_retry(known: &ExecutionState) -> Option<bool> {
     let Stage::Failed { stop, run, .. } = &known.stage else {
         return None;
     };
-    let has_room = known.head.version < known.rules.events_max();
-    let goes_on = run.as_ref().is_some_and(|run| !run.has_compensated());
+    let is_below_limit = known.head.version < known.rules.events_max();
+    let can_resume = run.as_ref().is_some_and(|run| !run.has_compensated());
     let resumes_rollback = !intake::retried_compensations(known, None).is_empty();
-    Some(((goes_on && stop.code.may_retry()) || resumes_rollback) && has_room)
+    Some(((can_resume && stop.code.may_retry()) || resumes_rollback) && is_below_limit)
 }
 
 fn summarize_resolution(said: &StepResolved) -> Resolved {
@@ -440,9 +440,9 @@ fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> StepSummary {
         StepState::Started(attempt) => {
             summary.status = StepStatus::Started;
             let is_wait = steps::is_wait_only(plan_step);
-            let over = is_wait.then(|| steps::wait_ends_at(known, plan_step, attempt));
+            let ends_at = is_wait.then(|| steps::wait_ends_at(known, plan_step, attempt));
             summary.awaited_signal = known.effective_for(plan_step).signal_name();
-            summary.due_at = Some(over.unwrap_or(attempt.timeout_at));
+            summary.due_at = Some(ends_at.unwrap_or(attempt.timeout_at));
         }
         StepState::Accepted { expires_at, .. } => {
             summary.status = StepStatus::Waiting;
@@ -481,12 +481,12 @@ fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> StepSummary {
     summary
 }
 
-/// Prefixes the error message with the unknown outcome, so that the message alone makes it clear.
+/// Prefixes the step's error message with a note about its unknown outcome, for clients that show only the message.
 fn prefix_unknown_outcome(summary: &mut StepSummary) {
-    if let Some(doubt) = &summary.may_have_been_done {
+    if let Some(unknown) = &summary.may_have_been_done {
         let later = summary.error_message.take();
         let later = later.map_or_else(String::new, |message| format!("; {message}"));
-        summary.error_message = Some(format!("{}{later}", doubt.message));
+        summary.error_message = Some(format!("{}{later}", unknown.message));
     }
 }
 
@@ -526,7 +526,7 @@ fn summarize_unknown_outcome(step: &Step) -> Option<Doubt> {
         since: step
             .unknown_outcomes
             .values()
-            .map(|doubt| doubt.since)
+            .map(|unknown| unknown.since)
             .min()?,
         message: step.describe_unknown_outcome()?,
     })
@@ -554,8 +554,8 @@ fn inputs_digest(step: &Step) -> Option<contracts::canonical::Digest> {
         | StepState::Completed { .. }
         | StepState::Failed { .. }
         | StepState::Skipped { .. } => of_block().or_else(|| {
-            let judgement = step.evaluation.as_ref();
-            judgement.map(|judgement| judgement.event.inputs_digest)
+            let evaluation = step.evaluation.as_ref();
+            evaluation.map(|evaluation| evaluation.event.inputs_digest)
         }),
     }
 }

@@ -58,7 +58,8 @@ pub use crate::execution::step::idempotency_key;
 /// The next transition of a step.
 pub(super) enum Transition {
     Idle,
-    /// The step is started, taken over, proposed or blocked.
+    /// The step starts, is taken over from another process, is proposed for a verdict, or opens an approval
+    /// request.
     Advance(Event),
     /// The step is ready but must wait until the hold is lifted.
     Held(Arc<Hold>),
@@ -92,7 +93,7 @@ pub(super) fn next_transition(
             // Approval requests expire even while the run is paused, because voting remains open during a pause.
             Some(block) => check_approval_expiry(step, block, context)
                 .map_or(Transition::Idle, Transition::Stop),
-            // Stopping overrides a pause, and a compensation step has no other dependencies to wait for.
+            // A compensation step starts even if the run is paused, and it has no dependencies to wait for.
             None if step.undoes.is_some() => try_start(known, run, step, state, context),
             None if run.paused || !is_ready(run, step) => Transition::Idle,
             None => match skip_reason(known.rules, run, step) {
@@ -107,7 +108,7 @@ pub(super) fn next_transition(
             attempt,
             expires_at,
         } if context.now >= *expires_at => timed_out(known, run, step, state, *attempt, context),
-        // The verifier acts next, the step completes asynchronously, or it has finished.
+        // Nothing to do: the step is waiting for a verdict or an asynchronous result, or has finished.
         StepState::Proposed { .. }
         | StepState::Accepted { .. }
         | StepState::Completed { .. }
@@ -127,10 +128,10 @@ pub(super) fn finish_from_report(
     let report = state.last_report()?;
     let skill = context.catalogue.skill(&known.workspace, &step.uses);
     let outcome = Outcome::of_report(known.rules, report, skill, step);
-    // A reported success with an invalid output is a failure. It finishes the current attempt, because the report
-    // has already been accepted.
-    let is_none = matches!(outcome, Outcome::Failed(_));
-    let attempt = if is_none {
+    // A reported success with an invalid output becomes a failure. Failures apply only to the current attempt, so
+    // use that attempt: the report was already accepted and must not be discarded.
+    let is_failure = matches!(outcome, Outcome::Failed(_));
+    let attempt = if is_failure {
         state.attempts
     } else {
         report.attempt
@@ -177,8 +178,8 @@ fn check_approval_expiry(
     })
 }
 
-/// Returns the next transition of a step that only holds and policy can still prevent from starting. Policy is not
-/// evaluated while a block is open, because its verdict may change before the votes arrive.
+/// Returns the next transition of a ready step, after checking holds, inputs and policy. Not called while an
+/// approval request is open, because the policy's verdict may change again before the votes arrive.
 fn try_start(
     known: &ExecutionState,
     run: &Run,
@@ -217,7 +218,7 @@ fn try_start(
             ..StopReason::of_step(FailureCode::SkillUnavailable, &step.id, message)
         });
     };
-    // Corrected inputs were validated when they were submitted.
+    // Skip validation for corrected inputs, which were validated when they were submitted.
     if let Some(reason) =
         validate_inputs(step, skill, &inputs).filter(|_| state.corrected.is_none())
     {
@@ -293,16 +294,16 @@ fn validate_inputs(step: &PlanStep, skill: &InstalledSkill, inputs: &Value) -> O
         Ok(_) | Err(_) => None,
     });
     let secrets: Vec<&str> = secrets.collect();
-    let faults = match compile::inputs::find_violations(&action.input, inputs, &secrets) {
-        Ok(faults) if faults.is_empty() => return None,
-        Ok(faults) => faults
+    let violations = match compile::inputs::find_violations(&action.input, inputs, &secrets) {
+        Ok(violations) if violations.is_empty() => return None,
+        Ok(violations) => violations
             .iter()
-            .map(|fault| format!("{} {}", fault.path, fault.message))
+            .map(|violation| format!("{} {}", violation.path, violation.message))
             .collect::<Vec<_>>()
             .join("; "),
         Err(error) => error.to_string(),
     };
-    let message = format!("the inputs of step `{}` are invalid: {faults}", step.id);
+    let message = format!("the inputs of step `{}` are invalid: {violations}", step.id);
     Some(StopReason::of_step(
         FailureCode::StepFailed,
         &step.id,
@@ -355,7 +356,7 @@ fn entry_point<'a>(
     Some(&skill.entry_point)
 }
 
-/// Returns when a started `core.wait` completes, or when a `core.signal` times out.
+/// Returns the time at which a started `core.wait` completes or a `core.signal` times out.
 pub fn wait_ends_at(
     known: &ExecutionState,
     step: &PlanStep,
@@ -370,8 +371,8 @@ pub fn wait_ends_at(
     attempt.started_at.plus_ms(ms.unwrap_or(0))
 }
 
-/// Returns whether a step only waits. No process owns such a step or takes it over. The keys of these skills are
-/// reserved.
+/// Returns whether a step only waits for a timer or a signal. No process owns such a step or takes it over.
+/// Comparing skill keys is enough, because the `core.wait` and `core.signal` keys are reserved.
 pub fn is_wait_only(step: &PlanStep) -> bool {
     step.uses.key.as_str() == "core.wait" || awaits_signal(step)
 }
@@ -388,11 +389,11 @@ fn finish_wait(
     attempt: &Attempt,
     context: &Context<'_>,
 ) -> Transition {
-    let over = wait_ends_at(known, step, attempt);
+    let ends_at = wait_ends_at(known, step, attempt);
     let signal = awaits_signal(step).then(|| received_signal(known, step));
     let output = match signal {
         Some(Some(signal)) => json!({ "data": signal.data }),
-        Some(None) | None if context.now < over => return Transition::Idle,
+        Some(None) | None if context.now < ends_at => return Transition::Idle,
         Some(None) => {
             let Some(state) = run.steps.get(&step.id) else {
                 return Transition::Idle;
@@ -403,7 +404,7 @@ fn finish_wait(
                 known, run, step, state, number, &failure, now,
             ));
         }
-        None => json!({ "waitedMs": over.since_ms(attempt.started_at) }),
+        None => json!({ "waitedMs": ends_at.since_ms(attempt.started_at) }),
     };
     Transition::Finished(
         StepCompleted {
@@ -446,7 +447,7 @@ fn drive_in_flight(
         return finish_wait(known, run, step, attempt, context);
     }
     if !is_abandoned(&step.id, attempt, context) {
-        // The attempt's owner stores its result.
+        // Leave the attempt to the process that started it, which will store the result.
         return Transition::Idle;
     }
     let Some(state) = run.steps.get(&step.id) else {
@@ -466,21 +467,23 @@ fn drive_in_flight(
     Transition::Advance(take_over(known, run, step, attempt, context))
 }
 
-/// Returns whether an attempt was abandoned: its trigger was redelivered to this process, its owner let it time
-/// out, or this process lost track of its own attempt.
+/// Returns whether no process is running the attempt anymore. This is the case if the broker redelivered the
+/// attempt's trigger event to this process, the owning process let the attempt time out, or this process lost track
+/// of its own attempt.
 fn is_abandoned(step: &StepId, attempt: &Attempt, context: &Context<'_>) -> bool {
     if attempt.owner == context.owner {
         return !(context.in_flight)(step, attempt.number);
     }
-    let given_here = attempt
+    let was_redelivered = attempt
         .trigger
-        .is_some_and(|wake| context.fresh_triggers.contains(&wake));
+        .is_some_and(|trigger| context.fresh_triggers.contains(&trigger));
     // This process's clock may be ahead, so the broker's timer must also have fired.
-    given_here || (context.now >= attempt.timeout_at && (context.overdue)(step, attempt.number))
+    was_redelivered
+        || (context.now >= attempt.timeout_at && (context.overdue)(step, attempt.number))
 }
 
-/// Takes over an attempt: this process repeats the call under the same key. This does not count as a retry.
-/// Permission is not checked again, because the effect may already have happened.
+/// Takes over an abandoned attempt: this process repeats the call with the same idempotency key. This does not
+/// count as a retry. Policy and approvals are not checked again, because the effect may already have happened.
 fn take_over(
     known: &ExecutionState,
     run: &Run,
@@ -518,10 +521,10 @@ pub(super) fn finish_while_stopping(
     known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
-    why: &Stop,
+    stop: &Stop,
     context: &Context<'_>,
 ) -> Option<Event> {
-    let code = why.code.as_str();
+    let code = stop.code.as_str();
     let state = run.steps.get(&step.id)?;
     if let Some(event) = finish_from_report(known, run, step, context) {
         return Some(event);

@@ -1,5 +1,5 @@
-//! The verifier's pending work for an execution, and its verdicts as events. Policy does the evaluation. This
-//! module only defines what is evaluated and what follows from a verdict.
+//! Determines what the verifier must evaluate for an execution, and turns its verdicts into events. The policy
+//! engine does the evaluation itself.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,9 +33,10 @@ use super::{
 pub enum VerifierTask<'a> {
     /// Evaluate this plan.
     Plan(&'a Arc<PlanCompiled>),
-    /// Evaluate these steps now that their inputs are known. They are in proposal order.
+    /// Evaluate these steps now that their inputs are known. The steps are in the order in which they were
+    /// proposed.
     Steps(Vec<ProposedStep<'a>>),
-    /// Reject this plan, whose verdict is blocked.
+    /// Reject this plan, because policy blocks it.
     Reject(&'a EvaluatedPlan),
     Idle,
 }
@@ -44,13 +45,13 @@ pub enum VerifierTask<'a> {
 pub struct ProposedStep<'a> {
     pub run: &'a Run,
     pub step: &'a StepId,
-    /// The version of the proposal.
+    /// The version of the `StepProposed` event.
     pub version: u64,
     pub inputs: &'a Value,
     pub inputs_digest: Digest,
-    /// The verdict from planning time. Its declared tier remains in force.
+    /// The step's verdict from when the plan was verified. Its declared risk tier still applies.
     pub provisional: &'a StepVerdict,
-    /// The facts of that verdict.
+    /// The policy facts that `provisional` was based on.
     pub planned: &'a StepFacts,
 }
 
@@ -62,19 +63,19 @@ impl ProposedStep<'_> {
         step.is_some_and(|step| self.run.needs_approvers(step, rules))
     }
 
-    /// Returns who authorizes the step to start immediately under this verdict, or `None` if it does not start yet.
-    /// A vote that policy did not require does not count as authorization, because it may not meet the policy's
-    /// quorum.
+    /// Returns who authorizes the step to start immediately under this verdict, or `None` if the step cannot start
+    /// yet. If policy requires no approval, returns `Policy` even if approvers voted, because their votes may not
+    /// meet the policy's quorum.
     pub fn authorizer(&self, verdict: &StepVerdict, rules: Rules) -> Option<Authorizer> {
         let step = self.run.evaluated.compiled.plan.step(self.step)?;
         let state = self.run.steps.get(self.step)?;
-        let leave = steps::leave(self.run, step, state, verdict, self.inputs_digest)?;
+        let authorizer = steps::leave(self.run, step, state, verdict, self.inputs_digest)?;
         let is_automatic =
             verdict.verdict == Verdict::Autonomous && rules.count_automatic_verdicts();
         Some(if is_automatic {
             Authorizer::Policy
         } else {
-            leave
+            authorizer
         })
     }
 }
@@ -164,19 +165,19 @@ pub struct Basis<'a> {
 pub fn plan_verified(
     known: &ExecutionState,
     compiled: &PlanCompiled,
-    answer: PlanEvaluation,
+    evaluation: PlanEvaluation,
     basis: &Basis<'_>,
     now: Timestamp,
 ) -> Vec<Event> {
-    let facts_digest = facts_digest(&answer.facts);
+    let facts_digest = facts_digest(&evaluation.facts);
     let verified = PlanVerified {
         execution_id: known.id,
         plan_id: compiled.plan_id,
-        verdict: answer.verdict,
-        requires_approval: answer.requires_approval,
-        risk_tier: answer.risk_tier,
-        steps: answer.steps,
-        facts: answer.facts,
+        verdict: evaluation.verdict,
+        requires_approval: evaluation.requires_approval,
+        risk_tier: evaluation.risk_tier,
+        steps: evaluation.steps,
+        facts: evaluation.facts,
         policy_version: basis.policy_version,
         engine_version: basis.engine_version.to_owned(),
         verified_at: now,

@@ -1,5 +1,5 @@
-//! The timers that a state waits for. Each is armed before the trigger that led to the state is acknowledged, so
-//! that no execution stalls silently.
+//! The timers that an execution needs in each state. Each timer is set before the message that led to the state is
+//! acknowledged, so that a crash cannot leave an execution waiting forever.
 
 use contracts::{
     ids::{Incarnation, StepId},
@@ -41,7 +41,8 @@ pub enum WaitKind {
 }
 
 impl WaitKind {
-    /// Returns the timer's name. There is one timer per kind and step, so arming it again replaces it.
+    /// Returns the timer's name. There is one timer per kind and step, so setting a timer again replaces the
+    /// previous one.
     pub fn key(&self) -> String {
         match self {
             Self::Deadline => "deadline".to_owned(),
@@ -77,8 +78,8 @@ pub fn planner_timers(state: &Execution) -> Vec<Wait> {
     }
 }
 
-/// Returns the timer for the intent's deadline. The planner sees the intent first, so it arms this timer on the
-/// executor's behalf.
+/// Returns the timer for the intent's deadline. The planner sets this timer on the executor's behalf, because the
+/// planner receives the intent first.
 pub fn deadline(state: &Execution) -> Option<Wait> {
     let known = state.valid_state().filter(|known| !known.is_finished())?;
     Some(Wait {
@@ -99,9 +100,9 @@ pub fn executor_timers(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
     let mut waits: Vec<Wait> = until.into_iter().collect();
     match &known.stage {
         Stage::Verified(verified) if known.stop.is_none() => {
-            let by_hand = verified.mode(&known.intent).is_none()
+            let is_manual = verified.mode(&known.intent).is_none()
                 && verified.evaluated.verdict.verdict != Verdict::Blocked;
-            if by_hand {
+            if is_manual {
                 waits.push(Wait {
                     due: running::start_deadline(verified),
                     kind: WaitKind::Start,
@@ -123,9 +124,9 @@ pub fn executor_timers(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
     waits
 }
 
-/// Returns the timers of the steps that can still make progress. When a run is stopping, the other running attempts
-/// finish through their own timeouts, which their owners wait for. Attempts of other processes are covered by
-/// [`remote_attempts`].
+/// Returns the timers of the steps that can still make progress. A running call needs no timer here, even while the
+/// run is stopping, because the calling process waits for its timeout. [`remote_attempts`] covers the calls of
+/// other processes.
 fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
     let mut waits = Vec::new();
     let is_paused = run.paused && known.stop.is_none();
@@ -140,7 +141,8 @@ fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<W
             });
         }
         match &step.state {
-            // Pauses and holds are lifted by events, which act as triggers themselves.
+            // A paused or held step needs no retry timer, because the event that resumes the run or lifts the hold
+            // triggers the executor.
             StepState::RetryWait { at } if !is_paused && step.held.is_none() => waits.push(Wait {
                 due: *at,
                 kind: WaitKind::Retry(plan_step.id.clone()),
@@ -170,11 +172,11 @@ fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<W
 /// The name of the timer for an execution with held steps. Lifting a hold fires it.
 pub const HOLD_LIFTED: &str = "hold-lifted";
 
-/// The interval at which this timer fires automatically: every 30 days. It exists only because every timer needs a
-/// due time, and no hold depends on it.
+/// The interval at which the [`HOLD_LIFTED`] timer fires if no hold is lifted: every 30 days. The interval exists
+/// only because every timer needs a due time. Holds do not expire.
 const HOLD_RECHECK_MS: u64 = 30 * 24 * 60 * 60 * 1000;
 
-/// Returns when the [`HOLD_LIFTED`] timer fires automatically, if any steps are held.
+/// Returns the next due time of the [`HOLD_LIFTED`] timer, or `None` if no step is held.
 pub fn hold_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     let known = state.valid_state()?;
     let Stage::Running(run) = &known.stage else {
@@ -187,13 +189,17 @@ pub fn hold_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     Some(last.plus_ms(times * HOLD_RECHECK_MS))
 }
 
-/// The grace period after an attempt's timeout before a process other than its owner may finish it.
+/// The grace period after an attempt's timeout before another process may finish the attempt.
 ///
-/// The owner may finish the attempt late by up to the sum of these delays. It may stall between storing the start
-/// and sending the call for as long as it holds the trigger (three quarters of `ack_wait`, which is 15 s by
-/// default). If its clock is behind, the step's full timeout then runs from that point. An append may also fail for
-/// 7 seconds during a leader change. If the owner crashes, the next process to receive its trigger takes over the
-/// attempt before any of this elapses.
+/// The owner, which is the process that started the attempt, can be late for two reasons:
+///
+/// * It may stall between storing `StepStarted` and sending the call, for as long as it holds the triggering
+///   message (three quarters of `ack_wait`, which is 15 s by default). If its clock is behind, the step's full
+///   timeout runs from the end of the stall.
+/// * An append may fail for 7 seconds during a leader change.
+///
+/// If the owner crashes, the next process to receive the triggering message takes over without waiting for this
+/// period.
 const OWNER_GRACE_MS: u64 = 20_000;
 
 /// An attempt that another process is running.
@@ -201,9 +207,10 @@ const OWNER_GRACE_MS: u64 = 20_000;
 pub struct RemoteAttempt {
     pub step: StepId,
     pub attempt: u32,
-    /// The time after which the owner is assumed not to finish the attempt.
+    /// The time after which the process that runs the attempt is presumed dead.
     pub due: Timestamp,
-    /// The full delay from the start of the attempt, because it is unknown how much of it has elapsed.
+    /// The delay from the start of the attempt to `due`. The timer uses the full delay, because this process cannot
+    /// tell how much of it has elapsed.
     pub after_ms: u64,
 }
 
@@ -214,12 +221,12 @@ impl RemoteAttempt {
     }
 }
 
-/// Returns the attempts that this process leaves to other processes when it goes idle.
+/// Returns the attempts that other processes are running. This process sets a timer for each before it goes idle.
 ///
-/// Each attempt records a trigger that its owner holds, and the next process to receive that trigger takes over the
-/// attempt. However, a process that held the trigger earlier may have acknowledged it before the attempt started,
-/// which the broker does not report. If the owner then crashed, nothing would continue the attempt, so each attempt
-/// also gets a timer.
+/// Normally, if a process crashes, the broker redelivers the message that triggered its attempt, and the receiver
+/// takes over. However, a process that received the message earlier may already have acknowledged it, which the
+/// broker does not report. The message is then never redelivered, and only the timer ensures that the attempt
+/// continues.
 pub fn remote_attempts(state: &Execution, owner: Incarnation) -> Vec<RemoteAttempt> {
     let Some(run) = state.valid_state().and_then(ExecutionState::run) else {
         return Vec::new();

@@ -1,7 +1,8 @@
 //! Decides whether a step may start, based on the current policy and the approvers' votes.
 //!
-//! A verdict that depends on the time or on a budget goes stale. It allows a step to start only shortly after it is
-//! given, and only if no approval was pending then. Otherwise policy is evaluated again.
+//! A verdict that depends on the time or on a budget expires. It allows a step to start only for a short time, and
+//! only if the step was not still awaiting approval when the verdict was issued. Otherwise policy is evaluated
+//! again.
 
 use compiler::rules::Rules;
 use contracts::{
@@ -63,7 +64,8 @@ impl Run {
         causes.reduce(|one, other| format!("{one}; {other}"))
     }
 
-    /// Returns whether the verdict on `step` must specify approvers because of [`Self::approval_cause`].
+    /// Returns whether `step` requires approval regardless of policy (see [`Self::approval_cause`]). Its verdict
+    /// must then specify approvers.
     pub(in crate::execution) fn needs_approvers(&self, step: &PlanStep, rules: Rules) -> bool {
         rules.finish_rollbacks() && self.approval_cause(step).is_some()
     }
@@ -87,9 +89,9 @@ pub(super) fn evaluate(
     if verdict.verdict == Verdict::Blocked {
         return Permission::Denied(verdict.reasons.join("; "));
     }
-    let judged_until = state.evaluation.as_ref().and_then(|it| it.until);
+    let valid_until = state.evaluation.as_ref().and_then(|it| it.until);
     match leave(run, step, state, verdict, inputs_digest) {
-        Some(_) if judged_until.is_some_and(|until| now >= until) => {
+        Some(_) if valid_until.is_some_and(|until| now >= until) => {
             Permission::NeedsVerdict(ProposalReason::AboutToStart)
         }
         Some(_) => Permission::Granted,
@@ -153,10 +155,11 @@ fn proposal_reason(
     inputs_digest: Digest,
     basis: Basis,
 ) -> Option<ProposalReason> {
-    let (judged_by, catalogue, inputs_known) = if let Some(judgement) = &state.evaluation {
-        let judgement = &judgement.event;
-        let same = judgement.inputs_digest == inputs_digest;
-        (judgement.policy_version, judgement.catalogue, same)
+    let (policy_version_used, catalogue, inputs_known) = if let Some(evaluation) = &state.evaluation
+    {
+        let evaluation = &evaluation.event;
+        let same = evaluation.inputs_digest == inputs_digest;
+        (evaluation.policy_version, evaluation.catalogue, same)
     } else {
         let plan = &run.evaluated.verdict;
         let verdict = plan.steps.get(&step.id);
@@ -167,8 +170,8 @@ fn proposal_reason(
         )
     };
     let is_planned = state.evaluation.is_none() && state.corrected.is_none();
-    let judgement = state.evaluation.as_ref();
-    let named_approvers = judgement.is_some_and(|it| it.event.facts.requires_approval);
+    let evaluation = state.evaluation.as_ref();
+    let specified_approvers = evaluation.is_some_and(|it| it.event.facts.requires_approval);
     if !inputs_known && is_planned && !step.has_bindings() {
         Some(ProposalReason::AboutToStart)
     } else if !inputs_known || state.needs_verdict || named_approvers != basis.needs_approvers {
@@ -180,19 +183,19 @@ fn proposal_reason(
     }
 }
 
-/// Returns the approval rule for a step. If policy specifies none, as in `mode: assist`, one approval is enough:
-/// from one of the step's earlier approvers, or otherwise from anyone with the grant, within a day. At high risk, a
-/// vote must include the plan hash.
+/// Returns the approval rule for a step. If policy specifies none, as in `mode: assist`, one approval is enough.
+/// The eligible approvers are then those of the step's `retained_approval`. Without one, anyone with the
+/// `execution.approve` grant may approve within a day. At high risk, a vote must include the plan hash.
 fn approval_rule(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
     if let Some(rule) = &verdict.approval {
         return rule.clone();
     }
     let plan_hash_required = verdict.tier >= RiskTier::High;
     match &state.retained_approval {
-        Some(kept) => ApprovalRule {
+        Some(retained) => ApprovalRule {
             quorum: 1,
             plan_hash_required,
-            ..kept.clone()
+            ..retained.clone()
         },
         None => ApprovalRule {
             quorum: 1,
@@ -231,8 +234,8 @@ fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict)
         return reason.to_owned();
     }
     if !verdict.reasons.is_empty() {
-        let judgement = state.evaluation.as_ref();
-        let note = if judgement.is_some_and(|it| !it.event.facts.limits.is_empty()) {
+        let evaluation = state.evaluation.as_ref();
+        let note = if evaluation.is_some_and(|it| !it.event.facts.limits.is_empty()) {
             "; totals are as of this request, exclude other pending approvals, and are checked again after approval"
         } else {
             ""

@@ -39,9 +39,9 @@ pub(super) fn skip_reason(
     match condition::evaluate_with_rules(rules, when, |id| run.step_result(id)) {
         Ok(true) => Ok(None),
         Ok(false) => Ok(Some(format!("its condition is false: {}", when.cel))),
-        Err(why) => {
+        Err(error) => {
             let message = format!(
-                "cannot evaluate the condition of step `{}`: {why}: {}",
+                "cannot evaluate the condition of step `{}`: {error}: {}",
                 step.id, when.cel
             );
             Err(StopReason::of_step(

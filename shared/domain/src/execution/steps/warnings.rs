@@ -26,13 +26,13 @@ pub(super) fn prepend_warnings(
     inputs: &Value,
 ) -> String {
     let own = step.state.and_then(Step::describe_unknown_with_error);
-    let reversed = step.planned.undoes.as_ref();
-    let left = reversed.and_then(|id| run.steps.get(id)?.describe_earlier_effects(id));
+    let compensated = step.planned.undoes.as_ref();
+    let left = compensated.and_then(|id| run.steps.get(id)?.describe_earlier_effects(id));
     let action = skill.metadata.actions.get(&step.planned.action);
-    let misspelt = action
+    let typos = action
         .into_iter()
         .flat_map(|it| misspelled::fields(&it.input, &Value::Null, inputs));
-    let misspelt = misspelt.take(MISSPELLED_MAX).map(|(path, name)| {
+    let typos = typos.take(MISSPELLED_MAX).map(|(path, name)| {
         let (path, name) = (sanitize_text(&path), sanitize_text(name));
         format!("the tool may ignore the unknown input `{path}`, which resembles `{name}`")
     });
@@ -44,20 +44,20 @@ pub(super) fn prepend_warnings(
     ]
     .into_iter()
     .flatten()
-    .chain(misspelt)
+    .chain(typos)
     .chain(too_few_approvers(step, rule));
     warnings.chain([reason]).collect::<Vec<_>>().join("; ")
 }
 
-/// Reports the downstream steps that a correction of `step` may also change, because policy may let them run
-/// without approval.
+/// Returns a warning about the downstream steps that a correction of `step` may also change. The approver needs to
+/// know, because policy may let those steps run without approval.
 fn describe_dependents(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
     step.state?.corrected.as_ref()?;
     let plan = &run.evaluated.compiled.plan;
     let steps = plan.steps.iter().filter(|it| it.undoes.is_none());
-    let mut fed = steps.filter(|it| all_sources(plan, it).contains(&step.planned.id));
-    let first = &fed.next()?.id;
-    let others = match fed.count() {
+    let mut dependents = steps.filter(|it| all_sources(plan, it).contains(&step.planned.id));
+    let first = &dependents.next()?.id;
+    let others = match dependents.count() {
         0 => String::new(),
         more => format!(" and {}", count(more as u64, "other step")),
     };
@@ -66,7 +66,8 @@ fn describe_dependents(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
     ))
 }
 
-/// Reports a rule that has too few eligible approvers once the authors of the inputs are excluded.
+/// Returns a warning if the quorum cannot be reached, because too few approvers remain after excluding those who
+/// authored the inputs.
 fn too_few_approvers(step: EffectiveStep<'_>, rule: &ApprovalRule) -> Option<String> {
     let authors = step.author_ids();
     if authors.is_empty() || rule.edit_and_approve {
