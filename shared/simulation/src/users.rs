@@ -1,4 +1,4 @@
-//! Simulated users who send requests to an intake, and the responses that they receive.
+//! Simulated users, who send API requests to the intake service and record the responses.
 //!
 //! * [`holds`]: placing and lifting holds
 //! * [`interventions`]: corrections and resolutions
@@ -87,9 +87,9 @@ impl Response {
     }
 
     /// Returns a field of the response, if the request succeeded.
-    fn field<T: DeserializeOwned>(&self, member: &str) -> Option<T> {
+    fn field<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
         let body = self.status.is_success().then_some(&self.body)?;
-        serde_json::from_value(body.get(member)?.clone()).ok()
+        serde_json::from_value(body.get(name)?.clone()).ok()
     }
 
     fn skill(&self) -> Option<(SkillKey, SkillVersion)> {
@@ -120,7 +120,7 @@ impl SimulatedUsers {
         }
         let body = serde_json::to_vec(body).ok()?;
         let request = request.body(Body::from(body)).ok()?;
-        let asking = async {
+        let exchange = async {
             let response = routes.oneshot(request).await.ok()?;
             let (parts, body) = response.into_parts();
             let bytes = axum::body::to_bytes(body, RESPONSE_BYTES_MAX).await.ok()?;
@@ -129,10 +129,11 @@ impl SimulatedUsers {
                 body: serde_json::from_slice(&bytes).unwrap_or(Value::Null),
             })
         };
-        timeout(RESPONSE_TIMEOUT, asking).await.ok()?
+        timeout(RESPONSE_TIMEOUT, exchange).await.ok()?
     }
 
-    /// Sends a request, and retries it through the other intake while its outcome is unknown.
+    /// Sends a request to intake instance `via` (1 or 2). While the outcome is unknown, retries it, alternating
+    /// between the two instances.
     async fn call_with_retries(
         &self,
         by: Person,
@@ -146,37 +147,38 @@ impl SimulatedUsers {
             let via = if attempt % 2 == 0 { via } else { 3 - via };
             last = self.call(by, via, operation, body, key).await;
             match &last {
-                Some(answer) if !answer.is_outcome_unknown() => return last,
+                Some(reply) if !reply.is_outcome_unknown() => return last,
                 Some(_) | None => sleep(Duration::from_millis(700)).await,
             }
         }
         last
     }
 
-    /// Sends a command, and records its response and the state of the execution at the time.
+    /// Sends a command with retries. For coverage, records its response code together with the execution's state
+    /// before the command.
     async fn command(
         &self,
-        about: Option<(ExecutionName, ExecutionId)>,
+        target: Option<(ExecutionName, ExecutionId)>,
         by: Person,
         via: u8,
         operation: &'static str,
         body: Map<String, Value>,
     ) -> Option<Response> {
-        let state = match about {
+        let state = match target {
             Some((_, id)) => self.state(id).await,
             None => Execution::NeverReceived,
         };
         let path = operation.split(' ').next().unwrap_or(operation);
-        let answer = self.call_with_retries(by, via, path, &body, None).await;
-        let code = answer
+        let reply = self.call_with_retries(by, via, path, &body, None).await;
+        let code = reply
             .as_ref()
             .map_or_else(|| "no answer".to_owned(), Response::code);
-        let phase = if about.is_some() { phase(&state) } else { "-" };
+        let phase = if target.is_some() { phase(&state) } else { "-" };
         self.observer.count_command(operation, phase, &code);
-        let whom = about.map_or_else(String::new, |(name, _)| format!(" of {name}"));
+        let target_label = target.map_or_else(String::new, |(name, _)| format!(" of {name}"));
         self.observer
-            .log_line(|| format!("{by} asks for {operation}{whom}: {code}"));
-        answer
+            .log_line(|| format!("{by} asks for {operation}{target_label}: {code}"));
+        reply
     }
 
     pub async fn state(&self, id: ExecutionId) -> Execution {
@@ -202,7 +204,7 @@ impl SimulatedUsers {
         self.observer
             .record_submission(submit.name, submit.by, body.clone(), key.clone());
         let operation = "intent.submit";
-        let answer = if key.is_some() {
+        let reply = if key.is_some() {
             let key = key.as_deref();
             self.call_with_retries(submit.by, submit.via, operation, &body, key)
                 .await
@@ -211,14 +213,14 @@ impl SimulatedUsers {
             self.call(submit.by, submit.via, operation, &body, None)
                 .await
         };
-        self.record_submission(submit.name, "nothing", answer);
+        self.record_submission(submit.name, "nothing", reply);
     }
 
     pub async fn repeat(&self, name: ExecutionName, other_body: bool, via: u8) {
-        let Some(order) = self.observer.submission(name) else {
+        let Some(submitted) = self.observer.submission(name) else {
             return;
         };
-        let mut body = order.body;
+        let mut body = submitted.body;
         if other_body {
             body.insert("text".to_owned(), json!("something else"));
         }
@@ -226,11 +228,11 @@ impl SimulatedUsers {
             Some(id) => self.state(id).await,
             None => Execution::NeverReceived,
         };
-        let key = order.key.as_deref();
+        let key = submitted.key.as_deref();
         let operation = "intent.submit";
         if key.is_some() {
-            let answer = self
-                .call_with_retries(order.by, via, operation, &body, key)
+            let reply = self
+                .call_with_retries(submitted.by, via, operation, &body, key)
                 .await;
             let first = if other_body {
                 "another body"
@@ -238,33 +240,34 @@ impl SimulatedUsers {
                 phase(&state)
             };
             if other_body {
-                let code = answer
+                let code = reply
                     .as_ref()
                     .map_or_else(|| "no answer".to_owned(), Response::code);
                 self.observer
                     .count_command("intent.submit (other body)", phase(&state), &code);
-                self.observer
-                    .log_line(|| format!("{} submits {name} with another body: {code}", order.by));
-                if answer.is_some_and(|answer| answer.status.is_success()) {
+                self.observer.log_line(|| {
+                    format!("{} submits {name} with another body: {code}", submitted.by)
+                });
+                if reply.is_some_and(|reply| reply.status.is_success()) {
                     self.observer.record_accepted_body(name, true);
                 }
             } else {
-                self.record_submission(name, first, answer);
+                self.record_submission(name, first, reply);
             }
         }
     }
 
-    fn record_submission(&self, name: ExecutionName, phase: &str, answer: Option<Response>) {
-        let code = answer
+    fn record_submission(&self, name: ExecutionName, phase: &str, reply: Option<Response>) {
+        let code = reply
             .as_ref()
             .map_or_else(|| "no answer".to_owned(), Response::code);
         self.observer.count_command("intent.submit", phase, &code);
         self.observer
             .log_line(|| format!("{name} is submitted: {code}"));
-        let Some(answer) = answer.filter(|answer| answer.status.is_success()) else {
+        let Some(reply) = reply.filter(|reply| reply.status.is_success()) else {
             return;
         };
-        let id = answer.body.get("executionId").and_then(Value::as_str);
+        let id = reply.body.get("executionId").and_then(Value::as_str);
         if let Some(id) = id.and_then(|id| id.parse::<ExecutionId>().ok()) {
             self.observer.bind_name(name, id);
             self.observer.record_accepted_body(name, false);
@@ -300,10 +303,10 @@ impl SimulatedUsers {
         };
         let intent = domain::execution::intake::intent_id(id);
         let body = object(json!({ "executionId": id, "intentId": intent }));
-        let answer = self
+        let reply = self
             .command(Some((name, id)), Person::Root, via, "plan.compile", body)
             .await;
-        if let Some(plan) = answer.and_then(|answer| answer.field("planId")) {
+        if let Some(plan) = reply.and_then(|reply| reply.field("planId")) {
             let execution = id;
             self.observer
                 .on_confirmed(&Confirmation::Planned { execution, plan });
@@ -314,8 +317,8 @@ impl SimulatedUsers {
         let Some(id) = self.observer.id(vote.execution) else {
             return;
         };
-        let seen = self.state(id).await;
-        let block = open_block(&seen);
+        let state = self.state(id).await;
+        let block = open_block(&state);
         sleep(Duration::from_millis(vote.delay_ms)).await;
         let who = vote.by.as_str();
         let step = block.as_ref().map_or("note", |(step, _)| step.as_str());
@@ -353,13 +356,13 @@ impl SimulatedUsers {
             let bound = block
                 .as_ref()
                 .filter(|_| vote.reviewed != ReviewedContent::Nothing);
-            let shown = bound.and_then(|(_, block)| shown_inputs(&seen, block));
+            let shown = bound.and_then(|(_, block)| shown_inputs(&state, block));
             let step = step.to_owned();
             self.observer.with_oracle(|it| {
                 it.record_request(id, vote.by, oracle::Request::Approval { step, shown })
             });
         }
-        let answer = self
+        let reply = self
             .command(
                 Some((vote.execution, id)),
                 vote.by,
@@ -368,9 +371,9 @@ impl SimulatedUsers {
                 body,
             )
             .await;
-        if answer.is_some_and(|answer| answer.status.is_success()) {
+        if reply.is_some_and(|reply| reply.status.is_success()) {
             let Ok(step) = step.parse() else { return };
-            let answered = if vote.approves {
+            let confirmation = if vote.approves {
                 Confirmation::Approved {
                     execution: id,
                     step,
@@ -382,7 +385,7 @@ impl SimulatedUsers {
                     step,
                 }
             };
-            self.observer.on_confirmed(&answered);
+            self.observer.on_confirmed(&confirmation);
         }
     }
 
@@ -391,23 +394,23 @@ impl SimulatedUsers {
             return;
         };
         let body = object(json!({ "executionId": id, "cancelledBy": by.as_str() }));
-        let answer = self
+        let reply = self
             .command(Some((name, id)), by, via, "execution.cancel", body)
             .await;
-        if answer.is_some_and(|answer| answer.status.is_success()) {
+        if reply.is_some_and(|reply| reply.status.is_success()) {
             self.observer
                 .on_confirmed(&Confirmation::Cancelled { execution: id });
         }
     }
 
-    pub async fn send_message(&self, name: ExecutionName, what: MessageKind, via: u8) {
+    pub async fn send_message(&self, name: ExecutionName, kind: MessageKind, via: u8) {
         let Some(id) = self.observer.id(name) else {
             return;
         };
-        if what == MessageKind::Correction {
+        if kind == MessageKind::Correction {
             return self.correct(name, id, via).await;
         }
-        if what == MessageKind::Caller {
+        if kind == MessageKind::Caller {
             for state in ["disconnected", "collected"] {
                 let body = object(json!({ "executionId": id, "state": state }));
                 let operation = "execution.caller.report";
@@ -416,7 +419,7 @@ impl SimulatedUsers {
             }
             return;
         }
-        let (operation, body) = match what {
+        let (operation, body) = match kind {
             MessageKind::Signal => (
                 "execution.signal",
                 json!({ "name": GATE, "data": { "door": 7 } }),
@@ -431,10 +434,10 @@ impl SimulatedUsers {
         };
         let mut body = object(body);
         body.insert("executionId".to_owned(), json!(id));
-        let answer = self
+        let reply = self
             .command(Some((name, id)), Person::Ada, via, operation, body)
             .await;
-        if answer.is_some_and(|answer| answer.status.is_success()) && what != MessageKind::Comment {
+        if reply.is_some_and(|reply| reply.status.is_success()) && what != MessageKind::Comment {
             self.observer
                 .on_confirmed(&Confirmation::Signalled { execution: id });
         }
@@ -451,10 +454,10 @@ impl SimulatedUsers {
         if let Some(mode) = mode {
             body.insert("mode".to_owned(), json!(mode));
         }
-        let answer = self
+        let reply = self
             .command(Some((name, id)), Person::Root, via, "execution.start", body)
             .await;
-        if answer.is_some_and(|answer| answer.status.is_success()) {
+        if reply.is_some_and(|reply| reply.status.is_success()) {
             self.observer
                 .on_confirmed(&Confirmation::Started { execution: id });
         }
@@ -468,19 +471,19 @@ impl SimulatedUsers {
             return;
         };
         let body = object(json!({ "executionId": id, "planId": plan }));
-        let answer = self
+        let reply = self
             .command(Some((name, id)), Person::Root, via, "plan.verify", body)
             .await;
-        if let Some(plan) = answer.and_then(|answer| answer.field("planId")) {
+        if let Some(plan) = reply.and_then(|reply| reply.field("planId")) {
             let execution = id;
             self.observer
                 .on_confirmed(&Confirmation::Judged { execution, plan });
         }
     }
 
-    /// Controls the active run, or else the last one. If there is no run yet, the request specifies one that does
-    /// not exist.
-    pub async fn control(&self, name: ExecutionName, what: Control, via: u8) {
+    /// Pauses, resumes, retries or aborts the active run, or else the last one. If there is no run yet, the request
+    /// specifies one that does not exist.
+    pub async fn control(&self, name: ExecutionName, kind: Control, via: u8) {
         let Some(id) = self.observer.id(name) else {
             return;
         };
@@ -490,7 +493,7 @@ impl SimulatedUsers {
             execution: id,
             number: 1,
         });
-        let (operation, by) = match what {
+        let (operation, by) = match kind {
             Control::Pause => ("execution.pause", "pausedBy"),
             Control::Resume => ("execution.resume", "resumedBy"),
             Control::Retry | Control::Again => ("execution.retry", "retriedBy"),
@@ -498,7 +501,7 @@ impl SimulatedUsers {
         };
         let mut body = object(json!({ "runId": run }));
         body.insert(by.to_owned(), json!(Person::Root.as_str()));
-        if what == Control::Again
+        if kind == Control::Again
             && let Some(steps) = state.valid_state().and_then(ExecutionState::steps)
             && let Some(first) = steps.keys().next()
         {
@@ -511,11 +514,11 @@ impl SimulatedUsers {
             );
         }
         let before = self.observer.pauses(run);
-        let answer = self
+        let reply = self
             .command(Some((name, id)), Person::Root, via, operation, body)
             .await;
-        if answer.is_some_and(|answer| answer.status.is_success()) {
-            self.observer.on_confirmed(&match what {
+        if reply.is_some_and(|reply| reply.status.is_success()) {
+            self.observer.on_confirmed(&match kind {
                 Control::Pause => Confirmation::Paused { run, before },
                 Control::Resume => Confirmation::Resumed { run, before },
                 Control::Retry | Control::Again => Confirmation::Retried { run },
@@ -542,24 +545,24 @@ impl SimulatedUsers {
             body.insert("retryable".to_owned(), json!(report.retryable));
         }
         let operation = "execution.step.report";
-        let answer = self
+        let reply = self
             .command(Some((name, id)), Person::Walt, via, operation, body)
             .await;
-        let taken = answer.is_some_and(|answer| answer.status.is_success());
-        if taken {
+        let is_accepted = reply.is_some_and(|reply| reply.status.is_success());
+        if is_accepted {
             let step = step.clone();
             let execution = id;
             self.observer
                 .on_confirmed(&Confirmation::Reported { execution, step });
         }
-        taken
+        is_accepted
     }
 
     /// Returns the plan ID, or a nonexistent ID if there is no plan yet.
     async fn plan_of(&self, id: ExecutionId) -> Option<Value> {
         let state = self.state(id).await;
-        let known = state.valid_state()?;
-        let plan = known.compiled().map(|compiled| json!(compiled.plan_id));
+        let execution = state.valid_state()?;
+        let plan = execution.compiled().map(|compiled| json!(compiled.plan_id));
         Some(plan.unwrap_or_else(|| json!(uuid::Uuid::from_u128(2))))
     }
 
@@ -567,10 +570,10 @@ impl SimulatedUsers {
         self.observer
             .with_oracle(|it| it.record_activation_request(bundle));
         let body = object(json!({ "bundle": SHOP_FIXTURE.bundle(bundle) }));
-        let answer = self
+        let reply = self
             .command(None, Person::Root, via, "policy.activate", body)
             .await;
-        if let Some(hash) = answer.and_then(|answer| answer.field("hash")) {
+        if let Some(hash) = reply.and_then(|reply| reply.field("hash")) {
             let workspace = SHOP_FIXTURE.workspace.clone();
             self.observer
                 .on_confirmed(&Confirmation::Activated { workspace, hash });
@@ -584,10 +587,10 @@ impl SimulatedUsers {
         let digest = manifest.pointer("/artifact/digest").cloned();
         body.insert("artifactDigest".to_owned(), digest.unwrap_or_default());
         body.insert("manifest".to_owned(), manifest.clone());
-        let answer = self
+        let reply = self
             .command(None, Person::Root, via, "skill.install", body)
             .await;
-        if let Some((key, version)) = answer.and_then(|answer| answer.skill()) {
+        if let Some((key, version)) = reply.and_then(|reply| reply.skill()) {
             let workspace = SHOP_FIXTURE.workspace.clone();
             self.observer.on_confirmed(&Confirmation::Installed {
                 workspace,
@@ -600,10 +603,10 @@ impl SimulatedUsers {
     pub async fn disable(&self, skill: Skill, via: u8) {
         let mut body = skill_version(SHOP_FIXTURE.manifest(skill));
         body.insert("disabledBy".to_owned(), json!(Person::Root.as_str()));
-        let answer = self
+        let reply = self
             .command(None, Person::Root, via, "skill.disable", body)
             .await;
-        if let Some((key, version)) = answer.and_then(|answer| answer.skill()) {
+        if let Some((key, version)) = reply.and_then(|reply| reply.skill()) {
             let workspace = SHOP_FIXTURE.workspace.clone();
             self.observer.on_confirmed(&Confirmation::Disabled {
                 workspace,
@@ -620,20 +623,20 @@ fn skill_version(manifest: &Value) -> Map<String, Value> {
     object(json!({ "skillKey": part("/skill/key"), "version": part("/skill/version") }))
 }
 
-/// Returns the inputs that the list of pending approvals shows.
+/// Returns the step inputs that an approver sees in the list of pending approvals.
 fn shown_inputs(state: &Execution, block: &Block) -> Option<Value> {
     Review::of(state.valid_state()?, block)?.inputs
 }
 
-/// Returns the first block that is waiting for votes.
+/// Returns the first approval request that is waiting for votes, with the ID of its step.
 pub fn open_block(state: &Execution) -> Option<(String, Block)> {
-    let known = state.valid_state()?;
-    let moving = known
+    let execution = state.valid_state()?;
+    let runnable = execution
         .run()?
         .steps
         .iter()
-        .filter(|(_, step)| known.may_progress(step));
-    moving.into_iter().find_map(|(id, step)| {
+        .filter(|(_, step)| execution.may_progress(step));
+    runnable.into_iter().find_map(|(id, step)| {
         let block = step.open_block()?;
         Some((id.to_string(), block.clone()))
     })

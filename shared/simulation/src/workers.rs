@@ -86,9 +86,10 @@ const TOKEN: &str = "Cp-Token";
 /// The time within which a worker must report the result of an accepted call, in milliseconds.
 const ACCEPTED_MS: u64 = 12_000;
 
-/// Serves two skills: the shop, which performs every call, and the mail skill, which deduplicates calls by key.
-pub async fn serve(memory: &MemoryJournal, script: &Script, people: &Arc<SimulatedUsers>) {
-    for (name, remembers) in [(SHOP, false), (MAIL, true)] {
+/// Starts the workers for two skills: `shop`, which performs every call, and `mail`, which deduplicates calls by
+/// idempotency key.
+pub async fn serve(memory: &MemoryJournal, script: &Script, simulated_users: &Arc<SimulatedUsers>) {
+    for (name, is_deduplicating) in [(SHOP, false), (MAIL, true)] {
         let subject = format!("cp.skill.sim.{name}");
         let Ok(requests) = memory.serve(&subject, name).await else {
             continue;
@@ -96,10 +97,10 @@ pub async fn serve(memory: &MemoryJournal, script: &Script, people: &Arc<Simulat
         let worker = Arc::new(Worker {
             seed: script.seed,
             unreliable: script.workers == Workers::Moody,
-            deduplicates: remembers,
+            deduplicates: is_deduplicating,
             key_states: Mutex::new(BTreeMap::new()),
-            observer: Arc::clone(&people.observer),
-            users: Arc::clone(people),
+            observer: Arc::clone(&simulated_users.observer),
+            users: Arc::clone(simulated_users),
         });
         let memory = memory.clone();
         tokio::spawn(async move { worker.serve_with_disconnects(requests, &memory, name).await });
@@ -126,10 +127,10 @@ impl Worker {
         memory: &MemoryJournal,
         name: &'static str,
     ) {
-        let mut chance = SeededRng::at(self.seed, [hash_label("away"), hash_label(name)]);
+        let mut rng = SeededRng::at(self.seed, [hash_label("away"), hash_label(name)]);
         for _ in 0..if self.unreliable { DISCONNECTS } else { 0 } {
-            let leaves = sleep(Duration::from_millis(chance.between(1000, 40_000)));
-            let mut leaves = pin!(leaves);
+            let disconnect = sleep(Duration::from_millis(rng.between(1000, 40_000)));
+            let mut disconnect = pin!(disconnect);
             loop {
                 tokio::select! {
                     biased;
@@ -137,7 +138,7 @@ impl Worker {
                         Some(request) => drop(tokio::spawn(Arc::clone(&self).handle_request(request))),
                         None => return,
                     },
-                    () = &mut leaves => break,
+                    () = &mut disconnect => break,
                 }
             }
             // The worker still performs the calls that it has already received.
@@ -145,9 +146,9 @@ impl Worker {
             while let Some(request) = requests.next().await {
                 tokio::spawn(Arc::clone(&self).handle_request(request));
             }
-            sleep(Duration::from_millis(chance.between(200, 12_000))).await;
+            sleep(Duration::from_millis(rng.between(200, 12_000))).await;
             match memory.serve(&format!("cp.skill.sim.{name}"), name).await {
-                Ok(again) => requests = again,
+                Ok(resubscribed) => requests = resubscribed,
                 Err(_) => return,
             }
         }
@@ -157,20 +158,20 @@ impl Worker {
     }
 
     async fn handle_request(self: Arc<Self>, request: Incoming) {
-        let Ok(asked) = serde_json::from_slice::<CallRequest>(&request.payload) else {
+        let Ok(call) = serde_json::from_slice::<CallRequest>(&request.payload) else {
             self.observer.on_unreadable_request(&request.subject);
             return;
         };
         let SendTime { at, was_paused } = SendTime::of(&request.headers);
         let dispatch = Dispatch {
-            execution: asked.execution_id,
-            step: &asked.step_id,
-            key: asked.idempotency_key,
-            attempt: asked.attempt,
-            skill: &asked.skill,
-            version: &asked.version,
-            action: &asked.action,
-            inputs: &asked.inputs,
+            execution: call.execution_id,
+            step: &call.step_id,
+            key: call.idempotency_key,
+            attempt: call.attempt,
+            skill: &call.skill,
+            version: &call.version,
+            action: &call.action,
+            inputs: &call.inputs,
             was_paused,
         };
         self.observer.on_dispatched(at, &dispatch);
@@ -180,9 +181,9 @@ impl Worker {
                     .key_states
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner);
-                let found = known.get(&asked.idempotency_key).cloned();
+                let found = known.get(&call.idempotency_key).cloned();
                 if found.is_none() {
-                    known.insert(asked.idempotency_key, KeyState::AtIt);
+                    known.insert(call.idempotency_key, KeyState::AtIt);
                 }
                 found
             };
@@ -191,7 +192,7 @@ impl Worker {
                 Some(KeyState::Accepted) => return respond(request, &accepted_response()).await,
                 Some(KeyState::AtIt) => {
                     self.observer
-                        .on_in_progress(&asked.idempotency_key, asked.attempt);
+                        .on_in_progress(&call.idempotency_key, call.attempt);
                     return respond(request, &json!({ "inProgress": {} })).await;
                 }
                 Some(KeyState::Done(output)) => {
@@ -199,31 +200,31 @@ impl Worker {
                 }
             }
         }
-        self.handle_call(&asked, request).await;
+        self.handle_call(&call, request).await;
     }
 
     /// Handles a request according to the worker's [`WorkerBehavior`].
-    async fn handle_call(&self, asked: &CallRequest, request: Incoming) {
-        let mood = self.behavior(asked);
-        self.observer.count_worker_behavior(&format!("{mood:?}"));
-        match mood {
+    async fn handle_call(&self, call: &CallRequest, request: Incoming) {
+        let chosen = self.behavior(call);
+        self.observer.count_worker_behavior(&format!("{chosen:?}"));
+        match chosen {
             WorkerBehavior::Does(after) => {
                 // Half of the time elapses before the effect, and the other half before the response.
                 sleep(Duration::from_millis(after / 2)).await;
-                let output = self.perform_effect(asked);
+                let output = self.perform_effect(call);
                 sleep(Duration::from_millis(after - after / 2)).await;
                 respond(request, &json!({ "output": output })).await;
             }
             WorkerBehavior::DoesInSilence => {
-                self.perform_effect(asked);
+                self.perform_effect(call);
                 drop_later(request).await;
             }
             WorkerBehavior::Ignores => {
-                self.forget_key(asked);
+                self.forget_key(call);
                 drop_later(request).await;
             }
             WorkerBehavior::FailsForNow => {
-                self.forget_key(asked);
+                self.forget_key(call);
                 respond(
                     request,
                     &json!({ "error": { "code": "BUSY", "retryable": true } }),
@@ -231,7 +232,7 @@ impl Worker {
                 .await;
             }
             WorkerBehavior::AwaitsTool(retry_after_ms) => {
-                self.forget_key(asked);
+                self.forget_key(call);
                 let reply = json!({
                     "error": { "code": "TOOL_AWAY", "retryable": retry_after_ms > 0 },
                     "unavailable": { "retryAfterMs": retry_after_ms },
@@ -239,7 +240,7 @@ impl Worker {
                 respond(request, &reply).await;
             }
             WorkerBehavior::FailsForGood => {
-                self.forget_key(asked);
+                self.forget_key(call);
                 respond(
                     request,
                     &json!({ "error": { "code": "NO_SUCH_THING", "retryable": false } }),
@@ -247,85 +248,85 @@ impl Worker {
                 .await;
             }
             WorkerBehavior::Garbles => {
-                self.perform_effect(asked);
+                self.perform_effect(call);
                 respond_bytes(request, b"\x00not json".to_vec()).await;
             }
             WorkerBehavior::Misfits => {
-                self.perform_effect(asked);
+                self.perform_effect(call);
                 respond(request, &json!({ "output": { "ref": 17 } })).await;
             }
             WorkerBehavior::Accepts(after) => {
-                let token = self.accept(asked, request).await;
+                let token = self.accept(call, request).await;
                 sleep(Duration::from_millis(after)).await;
-                let output = self.perform_effect(asked);
-                self.report_result(asked, token, Some(output)).await;
+                let output = self.perform_effect(call);
+                self.report_result(call, token, Some(output)).await;
             }
             WorkerBehavior::AcceptsInVain(after) => {
-                let token = self.accept(asked, request).await;
+                let token = self.accept(call, request).await;
                 sleep(Duration::from_millis(after)).await;
-                self.forget_key(asked);
-                self.report_result(asked, token, None).await;
+                self.forget_key(call);
+                self.report_result(call, token, None).await;
             }
             WorkerBehavior::Forgets => {
-                self.forget_key(asked);
+                self.forget_key(call);
                 respond(request, &accepted_response()).await;
             }
             WorkerBehavior::ReportsFirst => {
                 let token = token(&request);
-                let output = self.perform_effect(asked);
-                self.report_result(asked, token, Some(output)).await;
+                let output = self.perform_effect(call);
+                self.report_result(call, token, Some(output)).await;
                 respond(request, &accepted_response()).await;
             }
         }
     }
 
     /// Accepts a call, and returns its completion token.
-    async fn accept(&self, asked: &CallRequest, request: Incoming) -> String {
+    async fn accept(&self, call: &CallRequest, request: Incoming) -> String {
         if self.deduplicates {
             let mut known = self
                 .key_states
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner);
-            known.insert(asked.idempotency_key, KeyState::Accepted);
+            known.insert(call.idempotency_key, KeyState::Accepted);
         }
         let token = token(&request);
         respond(request, &accepted_response()).await;
         token
     }
 
-    async fn report_result(&self, asked: &CallRequest, token: String, output: Option<Value>) {
+    async fn report_result(&self, call: &CallRequest, token: String, output: Option<Value>) {
         let report = Report {
-            execution: asked.execution_id,
-            step: asked.step_id.clone(),
+            execution: call.execution_id,
+            step: call.step_id.clone(),
             token,
             output,
-            retryable: hash_label(asked.step_id.as_str()).is_multiple_of(2),
+            retryable: hash_label(call.step_id.as_str()).is_multiple_of(2),
         };
-        let asking = self.observer.track_request();
-        let via = 1 + u8::from(asked.attempt.is_multiple_of(2));
+        let in_flight = self.observer.track_request();
+        let via = 1 + u8::from(call.attempt.is_multiple_of(2));
         self.users.report(&report, via).await;
-        // The report is sent again, as if the response had been lost.
+        // Send the report again to the other intake instance, as if the first response had been lost.
         self.users.report(&report, 3 - via).await;
-        drop(asking);
+        drop(in_flight);
     }
 
-    fn perform_effect(&self, asked: &CallRequest) -> Value {
+    fn perform_effect(&self, call: &CallRequest) -> Value {
         self.observer.on_effect(
-            asked.idempotency_key,
-            asked.attempt,
-            asked.execution_id,
-            &asked.step_id,
+            call.idempotency_key,
+            call.attempt,
+            call.execution_id,
+            &call.step_id,
         );
-        let output = output(asked);
+        let output = output(call);
         self.observer.check_effect(&Effect {
-            execution: asked.execution_id,
-            step: asked.step_id.to_string(),
-            key: asked.idempotency_key,
-            action: asked.action.to_string(),
-            inputs: asked.inputs.clone(),
+            execution: call.execution_id,
+            step: call.step_id.to_string(),
+            key: call.idempotency_key,
+            action: call.action.to_string(),
+            inputs: call.inputs.clone(),
             output: output.clone(),
             is_reported: !matches!(
-                self.behavior(asked),
+                self.behavior(call),
                 WorkerBehavior::DoesInSilence | WorkerBehavior::Garbles | WorkerBehavior::Misfits
             ),
         });
@@ -334,60 +335,60 @@ impl Worker {
                 .key_states
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner);
-            known.insert(asked.idempotency_key, KeyState::Done(output.clone()));
+            known.insert(call.idempotency_key, KeyState::Done(output.clone()));
         }
         output
     }
 
-    fn forget_key(&self, asked: &CallRequest) {
+    fn forget_key(&self, call: &CallRequest) {
         let mut known = self
             .key_states
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        known.remove(&asked.idempotency_key);
+        known.remove(&call.idempotency_key);
     }
 
-    fn behavior(&self, asked: &CallRequest) -> WorkerBehavior {
-        if asked.step_id.as_str() == SHIP && asked.attempt < 3 {
+    fn behavior(&self, call: &CallRequest) -> WorkerBehavior {
+        if call.step_id.as_str() == SHIP && call.attempt < 3 {
             return WorkerBehavior::FailsForGood;
         }
         if !self.unreliable {
-            return if asked.step_id.as_str() == DEFERRED_STEP {
+            return if call.step_id.as_str() == DEFERRED_STEP {
                 WorkerBehavior::Accepts(5000)
             } else {
                 WorkerBehavior::Does(4)
             };
         }
-        // The behavior depends on the content of the request, so that it stays the same while a script is being
-        // shrunk.
-        let what = hash_label(&asked.inputs.to_string()) ^ hash_label(asked.step_id.as_str());
-        let mut chance = SeededRng::at(
+        // Derive the behavior from the request's content, so that it stays the same while a failing script is
+        // being minimized.
+        let content_hash = hash_label(&call.inputs.to_string()) ^ hash_label(call.step_id.as_str());
+        let mut rng = SeededRng::at(
             self.seed,
-            [hash_label("mood"), what, u64::from(asked.attempt)],
+            [hash_label("mood"), content_hash, u64::from(call.attempt)],
         );
-        if asked.step_id.as_str() == "flaky" && chance.percent(50) {
+        if call.step_id.as_str() == "flaky" && rng.percent(50) {
             return WorkerBehavior::FailsForNow;
         }
-        if asked.step_id.as_str() == "charge" && chance.percent(20) {
+        if call.step_id.as_str() == "charge" && rng.percent(20) {
             return WorkerBehavior::DoesInSilence;
         }
-        if asked.step_id.as_str() == DEFERRED_STEP {
-            return match chance.below(10) {
-                0..6 => WorkerBehavior::Accepts(chance.pick(&[0, 300, 4000, 11_900, 14_000], 300)),
-                6..8 => WorkerBehavior::AcceptsInVain(chance.pick(&[0, 300, 4000], 300)),
+        if call.step_id.as_str() == DEFERRED_STEP {
+            return match rng.below(10) {
+                0..6 => WorkerBehavior::Accepts(rng.pick(&[0, 300, 4000, 11_900, 14_000], 300)),
+                6..8 => WorkerBehavior::AcceptsInVain(rng.pick(&[0, 300, 4000], 300)),
                 8 => WorkerBehavior::Forgets,
                 _ => WorkerBehavior::ReportsFirst,
             };
         }
-        match chance.below(100) {
-            0..56 => WorkerBehavior::Does(chance.between(0, 40)),
-            56..68 => WorkerBehavior::Does(chance.between(200, 2600)),
-            68 => WorkerBehavior::Accepts(chance.between(200, 9000)),
-            69 => WorkerBehavior::AcceptsInVain(chance.between(200, 2600)),
-            70..78 => WorkerBehavior::Does(chance.between(2800, 7000)),
+        match rng.below(100) {
+            0..56 => WorkerBehavior::Does(rng.between(0, 40)),
+            56..68 => WorkerBehavior::Does(rng.between(200, 2600)),
+            68 => WorkerBehavior::Accepts(rng.between(200, 9000)),
+            69 => WorkerBehavior::AcceptsInVain(rng.between(200, 2600)),
+            70..78 => WorkerBehavior::Does(rng.between(2800, 7000)),
             78..81 => WorkerBehavior::DoesInSilence,
             81..84 => WorkerBehavior::Ignores,
-            84..87 => WorkerBehavior::AwaitsTool(chance.pick(&[0, 1500, 2500, 3_600_000], 0)),
+            84..87 => WorkerBehavior::AwaitsTool(rng.pick(&[0, 1500, 2500, 3_600_000], 0)),
             87..94 => WorkerBehavior::FailsForNow,
             94..96 => WorkerBehavior::FailsForGood,
             96..98 => WorkerBehavior::Garbles,
@@ -405,10 +406,10 @@ fn token(request: &Incoming) -> String {
     found.map(|(_, value)| value.clone()).unwrap_or_default()
 }
 
-fn output(asked: &CallRequest) -> Value {
-    match asked.action.as_str() {
+fn output(call: &CallRequest) -> Value {
+    match call.action.as_str() {
         "look" => {
-            let text = asked.inputs.get("text").cloned().unwrap_or(Value::Null);
+            let text = call.inputs.get("text").cloned().unwrap_or(Value::Null);
             let minor = match hash_label(&text.to_string()) % 3 {
                 0 => 400,
                 1 => 9_000,
@@ -417,23 +418,23 @@ fn output(asked: &CallRequest) -> Value {
             json!({ "text": text, "paid": { "minor": minor, "currency": "EUR" } })
         }
         "measure" => {
-            let errors = if hash_label(&asked.inputs.to_string()).is_multiple_of(2) {
+            let errors = if hash_label(&call.inputs.to_string()).is_multiple_of(2) {
                 30.0
             } else {
                 2.0
             };
             json!({ "errors": errors, "total": 100.0 })
         }
-        _ => json!({ "ref": format!("{}-{}", asked.step_id, asked.attempt) }),
+        _ => json!({ "ref": format!("{}-{}", call.step_id, call.attempt) }),
     }
 }
 
-async fn respond(request: Incoming, answer: &Value) {
-    respond_bytes(request, answer.to_string().into_bytes()).await;
+async fn respond(request: Incoming, response: &Value) {
+    respond_bytes(request, response.to_string().into_bytes()).await;
 }
 
 async fn respond_bytes(request: Incoming, bytes: Vec<u8>) {
-    // The caller may be gone.
+    // Ignore errors, because the calling process may have crashed or timed out.
     let _ = request
         .respond(Reply {
             headers: Vec::new(),
@@ -442,7 +443,8 @@ async fn respond_bytes(request: Incoming, bytes: Vec<u8>) {
         .await;
 }
 
-/// Drops a request after a minute. Dropping it immediately would look like a response.
+/// Drops a request after a minute without responding. If it were dropped immediately, the caller would notice
+/// instead of timing out.
 async fn drop_later(request: Incoming) {
     sleep(Duration::from_mins(1)).await;
     drop(request);

@@ -38,11 +38,12 @@ use crate::{
 /// count.
 const SETTLE_TIMEOUT_MS: u64 = 240_000;
 
-/// The longest regular timer: ten days. Only the timer of an execution that waits for a hold is later, and progress
-/// must not depend on it.
+/// The longest timer that the simulation waits for: ten days. Only an execution that waits for a hold has a later
+/// timer, and it must resume without that timer.
 const TIMER_MS_MAX: u64 = 10 * 24 * 60 * 60 * 1000;
 
-/// The time after which schedules whose runs keep the system busy are disabled, in milliseconds.
+/// How long after the faults stop the schedule is disabled, if its runs keep the system from becoming idle, in
+/// milliseconds.
 const DISABLE_SCHEDULES_AFTER_MS: u64 = 30_000;
 
 /// The interval at which users check for pending work after the faults have stopped.
@@ -52,21 +53,21 @@ const POLL_INTERVAL_MS: u64 = 400;
 pub struct Outcome {
     pub violation: Option<Violation>,
     pub coverage: Coverage,
-    /// The transcript, with one line per occurrence. Empty unless it was requested.
+    /// The transcript, with one line per event, request or fault. Empty unless it was requested.
     pub transcript: Vec<String>,
     pub journal: MemoryJournal,
     pub events: u64,
 }
 
-/// Runs a script. `judge` caches the bundles that it has loaded.
-pub fn run(script: &Script, judge: &Arc<PolicyEvaluator>, tells: bool) -> Outcome {
+/// Runs a script. Pass the same [`PolicyEvaluator`] to several simulations to reuse the bundles that it has loaded.
+pub fn run(script: &Script, evaluator: &Arc<PolicyEvaluator>, with_transcript: bool) -> Outcome {
     prepare();
     let catalogue = &*CATALOGUE;
-    in_paused_time(simulate(script, judge, catalogue, tells))
+    in_paused_time(simulate(script, evaluator, catalogue, with_transcript))
 }
 
-/// Creates the state that all simulations share. Must be called before a bug is planted, so that the bug does not
-/// affect that state.
+/// Creates the state that all simulations share. Must be called before a planted bug is enabled, so that the bug
+/// does not affect that state.
 pub fn prepare() {
     LazyLock::force(&CATALOGUE);
 }
@@ -75,13 +76,13 @@ pub fn prepare() {
     clippy::expect_used,
     reason = "the simulation cannot run without a runtime"
 )]
-fn in_paused_time<T>(living: impl Future<Output = T>) -> T {
+fn in_paused_time<T>(future: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
         .build()
         .expect("the runtime starts");
-    runtime.block_on(living)
+    runtime.block_on(future)
 }
 
 /// The initial catalog of every simulation: the base bundle is active, and shop and mail are installed.
@@ -126,76 +127,85 @@ static CATALOGUE: LazyLock<Vec<Raw>> = LazyLock::new(|| {
 #[expect(clippy::expect_used, reason = "fixed values")]
 async fn simulate(
     script: &Script,
-    judge: &Arc<PolicyEvaluator>,
+    evaluator: &Arc<PolicyEvaluator>,
     catalogue: &[Raw],
-    tells: bool,
+    with_transcript: bool,
 ) -> Outcome {
-    let mut beginning: Timestamp = START_TIME.parse().expect("the timestamp is valid");
+    let mut start_time: Timestamp = START_TIME.parse().expect("the timestamp is valid");
     if !catalogue.is_empty() {
-        // The first minute ends in the middle of the script, so that schedules run while faults are injected.
-        beginning = beginning.plus_ms(600_000 - MINUTE_ENDS_MS);
+        // Start shortly before a full minute, so that the every-minute schedule fires during the script, while
+        // faults are injected.
+        start_time = start_time.plus_ms(600_000 - MINUTE_ENDS_MS);
     }
-    let sea = Arc::new(Network::new(script, beginning));
+    let simulated_network = Arc::new(Network::new(script, start_time));
     let streams = StreamCount::try_new(script.streams).expect("the stream count is valid");
-    let memory = MemoryJournal::new(streams, beginning);
-    let seen = Arc::new(Observer::new(Arc::clone(&sea), tells));
+    let memory = MemoryJournal::new(streams, start_time);
+    let shared_observer = Arc::new(Observer::new(
+        Arc::clone(&simulated_network),
+        with_transcript,
+    ));
     let processes = Processes::new(
-        Arc::clone(&sea),
+        Arc::clone(&simulated_network),
         memory.clone(),
-        Arc::clone(judge),
-        Arc::clone(&seen),
+        Arc::clone(evaluator),
+        Arc::clone(&shared_observer),
     );
     {
-        // Weak references, because the log and `sea` own these closures, and `seen` owns `sea`.
-        let (stored, heard) = (Arc::downgrade(&seen), Arc::downgrade(&seen));
+        // Use weak references to avoid a cycle: the journal and the `Network` own these closures, and the
+        // `Observer` owns the `Network`.
+        let (stored, delivered) = (
+            Arc::downgrade(&shared_observer),
+            Arc::downgrade(&shared_observer),
+        );
         memory.observe(move |entry| {
-            if let Some(seen) = stored.upgrade() {
-                seen.on_stored(entry);
+            if let Some(shared_observer) = stored.upgrade() {
+                shared_observer.on_stored(entry);
             }
         });
-        sea.set_listener(move |who, wake| {
-            if let Some(seen) = heard.upgrade() {
-                seen.on_delivered(who, wake);
+        simulated_network.set_listener(move |who, trigger| {
+            if let Some(shared_observer) = delivered.upgrade() {
+                shared_observer.on_delivered(who, trigger);
             }
         });
     }
     for raw in catalogue {
         memory.store_raw(StreamId::Catalogue, raw.clone());
     }
-    seen.on_script_started();
+    shared_observer.on_script_started();
     {
-        let (memory, sea) = (memory.clone(), Arc::clone(&sea));
+        let (memory, simulated_network) = (memory.clone(), Arc::clone(&simulated_network));
         tokio::spawn(async move {
-            let clock = || sea.now();
-            let until = |at| sleep_until(sea.instant_of(at));
+            let clock = || simulated_network.now();
+            let until = |at| sleep_until(simulated_network.instant_of(at));
             memory.sync_time(clock, until).await;
         });
     }
-    let people = Arc::new(SimulatedUsers {
+    let simulated_users = Arc::new(SimulatedUsers {
         processes: Arc::clone(&processes),
         memory: memory.clone(),
-        observer: Arc::clone(&seen),
+        observer: Arc::clone(&shared_observer),
     });
-    workers::serve(&memory, script, &people).await;
+    workers::serve(&memory, script, &simulated_users).await;
     processes.start_all().await;
-    // Time advances only when every process is idle. By then every durable consumer exists.
+    // The paused clock advances only when every process is idle, so after this sleep every durable consumer
+    // exists.
     sleep(Duration::from_millis(1)).await;
-    sea.enable_latency();
+    simulated_network.enable_latency();
     let world = World {
-        users: people,
-        network: sea,
+        users: simulated_users,
+        network: simulated_network,
         memory: memory.clone(),
         processes,
-        observer: Arc::clone(&seen),
+        observer: Arc::clone(&shared_observer),
     };
     world.run_script(script).await;
-    if seen.is_violation_free() {
+    if shared_observer.is_violation_free() {
         world.settle(script).await;
     }
-    if seen.is_violation_free() {
-        world.replay(judge).await;
+    if shared_observer.is_violation_free() {
+        world.replay(evaluator).await;
     }
-    let (violation, mut coverage, transcript) = seen.take_results();
+    let (violation, mut coverage, transcript) = shared_observer.take_results();
     let events = coverage.events.values().sum();
     world.count_outcomes(&mut coverage).await;
     Outcome {
@@ -217,14 +227,14 @@ struct World {
 
 impl World {
     async fn run_script(&self, script: &Script) {
-        let over = CancellationToken::new();
+        let script_finished = CancellationToken::new();
         let mut timeline = Vec::new();
         let mut waiting = Vec::new();
         for TimedAction { when, action } in &script.actions {
             match *when {
                 When::At(ms) => timeline.push((ms, action)),
                 When::After { of, event, ms } => {
-                    waiting.push(self.perform_after(of, event, ms, action, &over));
+                    waiting.push(self.perform_after(of, event, ms, action, &script_finished));
                 }
             }
         }
@@ -233,11 +243,11 @@ impl World {
                 sleep_until(self.network.after_ms(at_ms)).await;
                 self.perform_and_check(action).await;
             }
-            // The last requests must have started before the faults stop.
-            let mut chance = SeededRng::at(script.seed, [hash_label("afterwards")]);
-            let ms = chance.pick(&[20, 300, 2000, 9000], 300);
+            // Wait a little, so that the script's last requests start before the faults stop.
+            let mut rng = SeededRng::at(script.seed, [hash_label("afterwards")]);
+            let ms = rng.pick(&[20, 300, 2000, 9000], 300);
             sleep(Duration::from_millis(ms)).await;
-            over.cancel();
+            script_finished.cancel();
         };
         join(timeline, join_all(waiting)).await;
         self.check_wake_ups();
@@ -250,9 +260,9 @@ impl World {
         event: EventName,
         ms: u64,
         action: &Action,
-        over: &CancellationToken,
+        script_finished: &CancellationToken,
     ) {
-        let happened = over.run_until_cancelled(self.observer.wait_for_event(of, event));
+        let happened = script_finished.run_until_cancelled(self.observer.wait_for_event(of, event));
         if happened.await.is_some() {
             sleep(Duration::from_millis(ms)).await;
             self.perform_and_check(action).await;
@@ -270,18 +280,18 @@ impl World {
     async fn perform(&self, action: &Action) {
         match action {
             Action::Crash { who, at } => {
-                if let Some(line) = self.processes.link(*who) {
-                    line.arm_crash(*at);
+                if let Some(process_link) = self.processes.link(*who) {
+                    process_link.arm_crash(*at);
                 }
             }
             Action::Pause { who, ms } => {
-                if let Some(line) = self.processes.link(*who) {
-                    line.pause(*ms);
+                if let Some(process_link) = self.processes.link(*who) {
+                    process_link.pause(*ms);
                 }
             }
             Action::Hesitate { who, ms } => {
-                if let Some(line) = self.processes.link(*who) {
-                    line.delay_next_append(*ms);
+                if let Some(process_link) = self.processes.link(*who) {
+                    process_link.delay_next_append(*ms);
                 }
             }
             Action::Restart { who } => self.processes.stop(*who),
@@ -289,13 +299,13 @@ impl World {
             Action::Outage { ms } => self.network.start_outage(*ms),
             Action::Full { ms } => self.network.fill_storage(*ms),
             Action::LoseAnswers { who, count } => {
-                if let Some(line) = self.processes.link(*who) {
-                    line.drop_responses(*count);
+                if let Some(process_link) = self.processes.link(*who) {
+                    process_link.drop_responses(*count);
                 }
             }
             Action::LoseAcks { who, count } => {
-                if let Some(line) = self.processes.link(*who) {
-                    line.drop_acks(*count);
+                if let Some(process_link) = self.processes.link(*who) {
+                    process_link.drop_acks(*count);
                 }
             }
             Action::DeliverAgain {
@@ -334,17 +344,17 @@ impl World {
             | Action::Lift { .. }
             | Action::Schedule { .. }
             | Action::Unschedule { .. } => {
-                let (people, action) = (Arc::clone(&self.users), action.clone());
-                let asking = self.observer.track_request();
+                let (simulated_users, action) = (Arc::clone(&self.users), action.clone());
+                let in_flight = self.observer.track_request();
                 tokio::spawn(async move {
-                    send_request(&people, action).await;
-                    drop(asking);
+                    send_request(&simulated_users, action).await;
+                    drop(in_flight);
                 });
             }
         }
     }
 
-    /// Checks that every unfinished execution has a future wake-up.
+    /// Checks that every unfinished execution has a pending message or a timer that will resume it.
     fn check_wake_ups(&self) {
         for aggregate in self.observer.unfinished() {
             if let PendingTriggers::Timers(timers) = self.memory.pending_triggers(&aggregate) {
@@ -369,16 +379,17 @@ impl World {
                 return;
             }
             let open = self.observer.unfinished();
-            let rests = self.memory.is_idle() && !self.observer.has_requests_in_flight();
-            if self.observer.is_scheduled() && (rests || active_ms > DISABLE_SCHEDULES_AFTER_MS) {
-                if rests {
+            let is_quiet = self.memory.is_idle() && !self.observer.has_requests_in_flight();
+            if self.observer.is_scheduled() && (is_quiet || active_ms > DISABLE_SCHEDULES_AFTER_MS)
+            {
+                if is_quiet {
                     self.observer.check_idle_schedules();
                 }
-                // Otherwise the simulation would never finish.
+                // Disable the schedule, or the simulation would never finish.
                 self.users.unschedule(1).await;
                 continue;
             }
-            if open.is_empty() && rests {
+            if open.is_empty() && is_quiet {
                 break;
             }
             if active_ms > SETTLE_TIMEOUT_MS {
@@ -386,19 +397,20 @@ impl World {
                     .report_stuck(&open, &self.memory.unacknowledged());
                 return;
             }
-            let mut asked = false;
+            let mut has_acted = false;
             for aggregate in &open {
-                asked |= self.unblock(aggregate, script.ending).await;
+                has_acted |= self.unblock(aggregate, script.ending).await;
             }
-            if rests && !asked {
-                // Nothing more happens until time advances.
+            if is_quiet && !has_acted {
+                // The system is idle and no user can act, so skip ahead to the next timer.
                 let Some(next) = self.memory.next_deadline() else {
                     self.observer.report_stuck(&open, &[]);
                     return;
                 };
                 let ahead = next.since_ms(self.network.now());
                 if ahead > TIMER_MS_MAX {
-                    // Lifting a hold should have woken them.
+                    // Only executions that wait for a hold have such a late timer. Lifting the hold should have
+                    // resumed them, so they are stuck.
                     self.observer.report_stuck(&open, &[]);
                     return;
                 }
@@ -414,21 +426,21 @@ impl World {
         let Some(id) = aggregate.execution_id() else {
             return false;
         };
-        let people = &self.users;
-        let state = people.state(id).await;
+        let simulated_users = &self.users;
+        let state = simulated_users.state(id).await;
         // Even with `EndingBehavior::Silence`, users lift holds and resume paused runs, because those never expire.
         if let Some((scope, everywhere)) = awaited_hold(&state)
-            && people.lift(&scope, everywhere, 2).await
+            && simulated_users.lift(&scope, everywhere, 2).await
         {
             return true;
         }
-        // No user knows the execution if its submission got no response.
+        // If the submission got no response, no user knows the execution's ID, so nobody can act on it.
         let Some(name) = self.observer.name(id) else {
             return false;
         };
         let phase = phase(&state);
         if phase == "paused" {
-            people.control(name, Control::Resume, 1).await;
+            simulated_users.control(name, Control::Resume, 1).await;
             return true;
         }
         if ending == EndingBehavior::Silence {
@@ -437,11 +449,11 @@ impl World {
         match phase {
             "awaiting a draft" => {
                 let plan = crate::script::Plan::Chain;
-                people.offer_draft(name, plan, 1).await;
+                simulated_users.offer_draft(name, plan, 1).await;
                 true
             }
             "verified, by hand" => {
-                people.start(name, None, 2).await;
+                simulated_users.start(name, None, 2).await;
                 true
             }
             _ => match next_approver(&state) {
@@ -454,7 +466,7 @@ impl World {
                         reviewed: ReviewedContent::Everything,
                         via: 1,
                     };
-                    people.vote(&vote).await;
+                    simulated_users.vote(&vote).await;
                     true
                 }
                 None => false,
@@ -462,9 +474,9 @@ impl World {
         }
     }
 
-    async fn replay(&self, judge: &Arc<PolicyEvaluator>) {
+    async fn replay(&self, evaluator: &Arc<PolicyEvaluator>) {
         let source = Source::Journal(Arc::new(self.memory.clone()));
-        match replay::run_with(source, &Selection::All, Arc::clone(judge)).await {
+        match replay::run_with(source, &Selection::All, Arc::clone(evaluator)).await {
             Ok(report) if report.exit_code() == 0 => {}
             Ok(report) => self.observer.report_replay_difference(&report.to_string()),
             Err(error) => self
@@ -477,8 +489,8 @@ impl World {
         for id in self.observer.ids() {
             let state = self.users.state(id).await;
             let end = match &state {
-                Execution::Valid(known) => match &known.stop {
-                    Some(stop) if known.is_finished() => stop.code.as_str().to_owned(),
+                Execution::Valid(execution) => match &execution.stop {
+                    Some(stop) if execution.is_finished() => stop.code.as_str().to_owned(),
                     Some(_) | None => phase(&state).to_owned(),
                 },
                 Execution::NeverReceived | Execution::Corrupt(_) => phase(&state).to_owned(),
@@ -488,7 +500,7 @@ impl World {
     }
 }
 
-/// Returns an approver who has not yet voted on the open block.
+/// Returns an approver who may vote on the open approval request and has not yet done so.
 fn next_approver(state: &Execution) -> Option<Person> {
     let (_, block) = open_block(state)?;
     let excluded = domain::record::approval(state.valid_state()?, &block).excluded;
@@ -500,34 +512,34 @@ fn next_approver(state: &Execution) -> Option<Person> {
     })
 }
 
-async fn send_request(people: &SimulatedUsers, action: Action) {
+async fn send_request(simulated_users: &SimulatedUsers, action: Action) {
     match action {
-        Action::Submit(submit) => people.submit(&submit).await,
+        Action::Submit(submit) => simulated_users.submit(&submit).await,
         Action::Repeat {
             of,
             other_body,
             via,
-        } => people.repeat(of, other_body, via).await,
-        Action::OfferDraft { of, plan, via } => people.offer_draft(of, plan, via).await,
-        Action::AskPlan { of, via } => people.request_plan(of, via).await,
-        Action::Vote(vote) => people.vote(&vote).await,
-        Action::Cancel { of, by, via } => people.cancel(of, by, via).await,
-        Action::Start { of, mode, via } => people.start(of, mode, via).await,
-        Action::Verify { of, via } => people.verify(of, via).await,
-        Action::Control { of, what, via } => people.control(of, what, via).await,
-        Action::Resolve { of, by, said, via } => people.resolve(of, by, said, via).await,
-        Action::Tell { of, what, via } => people.send_message(of, what, via).await,
-        Action::Activate { bundle, via } => people.activate(bundle, via).await,
-        Action::Install { skill, via } => people.install(skill, via).await,
-        Action::Disable { skill, via } => people.disable(skill, via).await,
-        Action::Hold { what, via } => people.hold(what, via).await,
+        } => simulated_users.repeat(of, other_body, via).await,
+        Action::OfferDraft { of, plan, via } => simulated_users.offer_draft(of, plan, via).await,
+        Action::AskPlan { of, via } => simulated_users.request_plan(of, via).await,
+        Action::Vote(vote) => simulated_users.vote(&vote).await,
+        Action::Cancel { of, by, via } => simulated_users.cancel(of, by, via).await,
+        Action::Start { of, mode, via } => simulated_users.start(of, mode, via).await,
+        Action::Verify { of, via } => simulated_users.verify(of, via).await,
+        Action::Control { of, what, via } => simulated_users.control(of, what, via).await,
+        Action::Resolve { of, by, said, via } => simulated_users.resolve(of, by, said, via).await,
+        Action::Tell { of, what, via } => simulated_users.send_message(of, what, via).await,
+        Action::Activate { bundle, via } => simulated_users.activate(bundle, via).await,
+        Action::Install { skill, via } => simulated_users.install(skill, via).await,
+        Action::Disable { skill, via } => simulated_users.disable(skill, via).await,
+        Action::Hold { what, via } => simulated_users.hold(what, via).await,
         Action::Lift { what, via } => {
-            people
+            simulated_users
                 .lift(&shop::scope(what), what == HoldTarget::Everywhere, via)
                 .await;
         }
-        Action::Schedule { plan, skips, via } => people.schedule(plan, skips, via).await,
-        Action::Unschedule { via } => people.unschedule(via).await,
+        Action::Schedule { plan, skips, via } => simulated_users.schedule(plan, skips, via).await,
+        Action::Unschedule { via } => simulated_users.unschedule(via).await,
         Action::Crash { .. }
         | Action::Pause { .. }
         | Action::Hesitate { .. }

@@ -12,11 +12,14 @@ use crate::{
 };
 
 impl SimulatedUsers {
-    pub async fn hold(&self, what: HoldTarget, via: u8) {
-        let (scope, by) = (shop::scope(what), operator(what == HoldTarget::Everywhere));
+    pub async fn hold(&self, target: HoldTarget, via: u8) {
+        let (scope, by) = (
+            shop::scope(target),
+            operator(target == HoldTarget::Everywhere),
+        );
         let body = object(json!({ "scope": scope, "reason": "a bad day" }));
-        let answer = self.command(None, by, via, "hold.place", body).await;
-        if answer.is_some_and(|answer| answer.status.is_success()) {
+        let response = self.command(None, by, via, "hold.place", body).await;
+        if response.is_some_and(|response| response.status.is_success()) {
             let workspace = shop::workspace_of(by);
             self.observer
                 .on_confirmed(&Confirmation::Held { workspace, scope });
@@ -27,8 +30,8 @@ impl SimulatedUsers {
     pub async fn lift(&self, scope: &HoldScope, everywhere: bool, via: u8) -> bool {
         let by = operator(everywhere);
         let body = object(json!({ "scope": scope }));
-        let answer = self.command(None, by, via, "hold.lift", body).await;
-        let is_lifted = answer.is_some_and(|answer| answer.status.is_success());
+        let response = self.command(None, by, via, "hold.lift", body).await;
+        let is_lifted = response.is_some_and(|response| response.status.is_success());
         if is_lifted {
             let (workspace, scope) = (shop::workspace_of(by), scope.clone());
             self.observer
@@ -48,8 +51,9 @@ const fn operator(everywhere: bool) -> Person {
 
 /// Returns the scope of the hold that a step is waiting for, and whether it covers all workspaces.
 pub fn awaited_hold(state: &Execution) -> Option<(HoldScope, bool)> {
-    let known = state.valid_state()?;
-    let mut moving = (known.run()?.steps.values()).filter(|step| known.may_progress(step));
-    let hold = moving.find_map(Step::awaited_hold)?;
+    let execution = state.valid_state()?;
+    let mut runnable =
+        (execution.run()?.steps.values()).filter(|step| execution.may_progress(step));
+    let hold = runnable.find_map(Step::awaited_hold)?;
     Some((hold.scope.clone(), hold.everywhere))
 }

@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl SimulatedUsers {
-    /// Changes the text or the amount of the step that is pending approval, as an approver.
+    /// Acts as an approver who corrects the text or the amount of the step that is pending approval.
     pub(super) async fn correct(&self, name: ExecutionName, id: ExecutionId, via: u8) {
         let state = self.state(id).await;
         let Some((step, block)) = open_block(&state) else {
@@ -41,7 +41,7 @@ impl SimulatedUsers {
         &self,
         name: ExecutionName,
         by: Person,
-        said: SubmittedResolution,
+        submitted: SubmittedResolution,
         via: u8,
     ) {
         let Some(id) = self.observer.id(name) else {
@@ -52,7 +52,7 @@ impl SimulatedUsers {
         let Some(step) = first_resolvable_step(&state) else {
             return;
         };
-        let (resolution, output) = match said {
+        let (resolution, output) = match submitted {
             SubmittedResolution::Done => ("done", Some(sample_output())),
             SubmittedResolution::Misfit => ("done", Some(json!({ "text": 7, "ref": 7 }))),
             SubmittedResolution::NotDone => ("not_done", None),
@@ -70,10 +70,10 @@ impl SimulatedUsers {
         self.observer
             .with_oracle(|it| it.record_request(id, by, Request::Resolution));
         let operation = "execution.resolve";
-        let answer = self
+        let response = self
             .command(Some((name, id)), by, via, operation, body)
             .await;
-        if let Some(run) = run.filter(|_| answer.is_some_and(|it| it.status.is_success())) {
+        if let Some(run) = run.filter(|_| response.is_some_and(|it| it.status.is_success())) {
             self.observer
                 .on_confirmed(&Confirmation::Resolved { run, step });
         }
@@ -88,21 +88,28 @@ fn sample_output() -> Value {
 }
 
 fn first_resolvable_step(state: &Execution) -> Option<StepId> {
-    let known = state.valid_state()?;
-    let steps = || known.steps().into_iter().flatten();
+    let execution = state.valid_state()?;
+    let steps = || execution.steps().into_iter().flatten();
     let unknown = steps().find(|(_, step)| !step.unknown_outcomes.is_empty());
-    let unfinished = known
+    let unfinished = execution
         .run()
         .and_then(|run| run.unfinished_compensations().next());
     let compensation = || steps().find(|(id, _)| Some(*id) == unfinished);
     let failed = unknown
         .or_else(compensation)
         .or_else(|| steps().find(|(_, step)| step.may_be_resolved()));
-    let first = || known.compiled()?.plan.steps.first().map(|step| &step.id);
-    let nothing = || "note".parse().ok();
+    let first = || {
+        execution
+            .compiled()?
+            .plan
+            .steps
+            .first()
+            .map(|step| &step.id)
+    };
+    let fallback = || "note".parse().ok();
     failed
         .map(|(id, _)| id)
         .or_else(first)
         .cloned()
-        .or_else(nothing)
+        .or_else(fallback)
 }
