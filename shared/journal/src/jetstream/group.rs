@@ -71,11 +71,12 @@ pub(super) struct PreparedEvent {
     pub bytes: usize,
 }
 
-/// The result for the events of one decision in a group.
+/// The result of a group commit for the events of one decision.
 pub(super) enum GroupOutcome {
     /// The sequence of the first event. The others follow consecutively.
     Stored(u64),
-    /// The events must be sent individually. If there is a turn, the next commit waits for their first attempt.
+    /// The caller must send the events individually. If a [`CommitGuard`] is included, the caller holds it during
+    /// its first attempt, which delays the next commit.
     Ungrouped(Option<CommitGuard>),
 }
 
@@ -92,7 +93,7 @@ pub enum CommitOutcome {
 /// A callback that receives the event count and result of each group commit.
 pub(super) type Observer = Arc<OnceLock<Box<dyn Fn(u32, CommitOutcome) + Send + Sync>>>;
 
-/// A guard for a running commit. The stream's next commit waits until all clones are dropped.
+/// A guard that delays the stream's next commit until all of its clones are dropped.
 #[derive(Clone)]
 pub struct CommitGuard {
     _held: Arc<oneshot::Sender<Infallible>>,
@@ -119,7 +120,8 @@ struct QueuedDecision {
 }
 
 impl GroupCommitter {
-    /// Starts a queue for each stream. `takes_pipelines` is whether this log's streams accept pipelines.
+    /// Starts a commit queue for each stream. Set `supports_pipelines` if this log's streams accept pipelined
+    /// appends.
     pub fn start(
         link: &Link,
         streams: impl IntoIterator<Item = StreamId>,
@@ -128,18 +130,18 @@ impl GroupCommitter {
         let (closing, _) = watch::channel(false);
         let observer = Observer::default();
         let lines = streams.into_iter().map(|stream| {
-            let (join, joining) = mpsc::channel(QUEUED_DECISIONS_MAX);
-            let line_of_stream = CommitQueue {
+            let (join, receiver) = mpsc::channel(QUEUED_DECISIONS_MAX);
+            let commit_queue = CommitQueue {
                 link: link.clone(),
                 supports_pipelines: takes_pipelines,
                 too_old: None,
                 has_warned: false,
                 batch_ids: BatchIds::new(link),
-                incoming: joining,
+                incoming: receiver,
                 overflow: VecDeque::new(),
                 observer: Arc::clone(&observer),
             };
-            tokio::spawn(line_of_stream.run(closing.subscribe()));
+            tokio::spawn(commit_queue.run(closing.subscribe()));
             (stream, join)
         });
         Self {
@@ -156,24 +158,25 @@ impl GroupCommitter {
         events: Vec<PreparedEvent>,
         begun: AppendStart,
     ) -> GroupOutcome {
-        let alone = GroupOutcome::Ungrouped(None);
-        let Some(line) = self.queues.get(&stream) else {
-            return alone;
+        let ungrouped = GroupOutcome::Ungrouped(None);
+        let Some(queue) = self.queues.get(&stream) else {
+            return ungrouped;
         };
-        let (answer, answered) = oneshot::channel();
-        let waiting = QueuedDecision {
+        let (answer, receiver) = oneshot::channel();
+        let queued = QueuedDecision {
             events,
             started: begun,
             follows_previous: false,
             reply: answer,
         };
-        match line.send(waiting).await {
-            Ok(()) => answered.await.unwrap_or(alone),
-            Err(_) => alone,
+        match queue.send(queued).await {
+            Ok(()) => receiver.await.unwrap_or(ungrouped),
+            Err(_) => ungrouped,
         }
     }
 
-    /// Commits the queued events, up to a timeout. Later events must be sent individually.
+    /// Commits the queued events and closes the queues, waiting at most `ATTEMPT_TIMEOUT`. Later events must be
+    /// sent individually.
     pub async fn close(&self) {
         self.closing.send_replace(true);
         let _ = timeout(ATTEMPT_TIMEOUT, self.closing.closed()).await;
@@ -200,7 +203,7 @@ impl CommitQueue {
             if self.overflow.is_empty() {
                 let next = tokio::select! {
                     next = self.incoming.recv() => next,
-                    // Closing rejects new events, but queued ones can still be received.
+                    // Closing the channel rejects new events, but queued ones can still be received and committed.
                     _ = closing.wait_for(|closing| *closing), if !self.incoming.is_closed() => {
                         self.incoming.close();
                         continue;
@@ -225,17 +228,18 @@ impl CommitQueue {
     fn next_round(&mut self) -> CommitRound {
         let mut round = CommitRound::default();
         let (mut aggregates, mut bytes) = (BTreeSet::new(), 0);
-        let mut left = VecDeque::new();
-        while round.events() < GROUP_EVENTS_MAX && left.len() < GROUP_EVENTS_MAX {
+        let mut deferred = VecDeque::new();
+        while round.events() < GROUP_EVENTS_MAX && deferred.len() < GROUP_EVENTS_MAX {
             let next = self.overflow.pop_front();
             let Some(next) = next.or_else(|| self.incoming.try_recv().ok()) else {
                 break;
             };
-            // The caller has given up. Skip the event so that its outcome does not stay unknown for longer.
+            // The caller has stopped waiting. Skip its events, so that they are not stored after it has already
+            // reported a failure.
             if next.reply.is_closed() {
                 continue;
             }
-            // An individual append checks the log first or rejects the event.
+            // Send a stale decision individually, because that path first checks the log or rejects the event.
             if next.started.is_stale(&self.link) {
                 round.ungrouped.push(next);
                 continue;
@@ -247,7 +251,7 @@ impl CommitQueue {
                 continue;
             }
             if !is_first {
-                left.push_back(QueuedDecision {
+                deferred.push_back(QueuedDecision {
                     follows_previous: true,
                     ..next
                 });
@@ -255,13 +259,13 @@ impl CommitQueue {
             }
             bytes += next.events.iter().map(|event| event.bytes).sum::<usize>();
             if bytes > GROUP_BYTES_MAX && !round.group.is_empty() {
-                left.push_back(next);
+                deferred.push_back(next);
                 break;
             }
             round.group.push(next);
         }
-        left.append(&mut self.overflow);
-        self.overflow = left;
+        deferred.append(&mut self.overflow);
+        self.overflow = deferred;
         round
     }
 
@@ -279,18 +283,18 @@ impl CommitQueue {
         if batches == BatchSupport::None {
             alone.append(&mut group);
         }
-        let (held, ended) = oneshot::channel();
-        let turn = CommitGuard {
+        let (held, released) = oneshot::channel();
+        let guard = CommitGuard {
             _held: Arc::new(held),
         };
-        notify_ungrouped(alone.into_iter().map(|it| it.reply), Some(&turn));
+        notify_ungrouped(alone.into_iter().map(|it| it.reply), Some(&guard));
         if !group.is_empty() {
-            self.commit_batch(group, batches, &turn).await;
+            self.commit_batch(group, batches, &guard).await;
         }
-        drop(turn);
-        // The timeout covers a caller that holds its turn but is not being polled. Such a caller delays the others
-        // by at most one attempt.
-        let _ = timeout(ATTEMPT_TIMEOUT, ended).await;
+        drop(guard);
+        // Wait for all `CommitGuard` clones to be dropped. The timeout covers a caller that holds a guard but is
+        // not being polled, which then delays the others by at most one attempt.
+        let _ = timeout(ATTEMPT_TIMEOUT, released).await;
     }
 
     /// Returns the kind of batch that may currently be sent.
@@ -324,31 +328,31 @@ impl CommitQueue {
         &mut self,
         group: Vec<QueuedDecision>,
         batches: BatchSupport,
-        turn: &CommitGuard,
+        guard: &CommitGuard,
     ) {
         /// "JetStream minimum api level required"
         const TOO_OLD: u16 = 10185;
-        let (mut events, mut answers) = (Vec::new(), Vec::new());
-        for waiting in group {
-            answers.push((events.len() as u64, waiting.reply));
-            events.extend(waiting.events);
+        let (mut events, mut replies) = (Vec::new(), Vec::new());
+        for queued in group {
+            replies.push((events.len() as u64, queued.reply));
+            events.extend(queued.events);
         }
         let count = events.len();
         let batch = self.batch_ids.next_id();
         let sending = send(&self.link, &batch, batches, events);
         let sent = timeout(ATTEMPT_TIMEOUT, sending).await;
         let sent = sent.unwrap_or(Err(CallError::Timeout));
-        let fate = match &sent {
+        let outcome = match &sent {
             Ok(_) => CommitOutcome::Stored,
             Err(CallError::Api(_)) => CommitOutcome::Rejected,
             Err(_) => CommitOutcome::Unknown,
         };
-        if let Some(tell) = self.observer.get() {
-            tell(u32::try_from(count).unwrap_or(u32::MAX), fate);
+        if let Some(observer) = self.observer.get() {
+            observer(u32::try_from(count).unwrap_or(u32::MAX), outcome);
         }
         match sent {
             Ok(first) => {
-                for (before, answer) in answers {
+                for (before, answer) in replies {
                     let _ = answer.send(GroupOutcome::Stored(first + before));
                 }
             }
@@ -360,8 +364,8 @@ impl CommitQueue {
                 }
                 // If the outcome is unknown, checking each event may be slow, so the next commit does not wait for
                 // them.
-                let turn = (fate == CommitOutcome::Rejected).then_some(turn);
-                notify_ungrouped(answers.into_iter().map(|(_, answer)| answer), turn);
+                let guard = (outcome == CommitOutcome::Rejected).then_some(guard);
+                notify_ungrouped(replies.into_iter().map(|(_, answer)| answer), guard);
             }
         }
     }
@@ -376,18 +380,18 @@ struct CommitRound {
 
 impl CommitRound {
     fn events(&self) -> usize {
-        self.group.iter().map(|waiting| waiting.events.len()).sum()
+        self.group.iter().map(|queued| queued.events.len()).sum()
     }
 }
 
 /// Notifies each caller that it must send its events individually.
 fn notify_ungrouped(
-    answers: impl IntoIterator<Item = oneshot::Sender<GroupOutcome>>,
-    turn: Option<&CommitGuard>,
+    replies: impl IntoIterator<Item = oneshot::Sender<GroupOutcome>>,
+    guard: Option<&CommitGuard>,
 ) {
-    for answer in answers {
-        // A caller that has given up needs no turn.
-        let _ = answer.send(GroupOutcome::Ungrouped(turn.cloned()));
+    for answer in replies {
+        // If the caller has stopped waiting, the send fails and its `CommitGuard` is dropped.
+        let _ = answer.send(GroupOutcome::Ungrouped(guard.cloned()));
     }
 }
 
@@ -446,9 +450,9 @@ struct BatchIds {
 impl BatchIds {
     fn new(link: &Link) -> Self {
         let inbox = link.client.new_inbox();
-        let drawn = inbox.rsplit_once('.').map_or(&*inbox, |(_, drawn)| drawn);
+        let random = inbox.rsplit_once('.').map_or(&*inbox, |(_, random)| random);
         Self {
-            prefix: drawn.to_owned(),
+            prefix: random.to_owned(),
             generated: 0,
         }
     }

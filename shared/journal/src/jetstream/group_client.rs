@@ -1,5 +1,5 @@
-//! Group commit for a client that has its own connection, such as the raw traffic mode of `bench`. The client
-//! itself sends any appends that cannot be grouped.
+//! Group commit for a client that has its own connection, such as the raw traffic mode of `bench`. The client must
+//! send any appends that cannot be grouped itself.
 
 use async_nats::HeaderMap;
 use bytes::Bytes;
@@ -24,7 +24,8 @@ pub struct GroupCommitClient {
 /// The result of a grouped append.
 pub enum GroupAppendOutcome {
     Stored,
-    /// The event must be sent individually. If there is a turn, the next commit waits until it is dropped.
+    /// The caller must send the event individually. If a [`CommitGuard`] is included, the next commit waits until
+    /// the guard is dropped.
     Ungrouped(Option<CommitGuard>),
 }
 
@@ -58,10 +59,10 @@ impl GroupCommitClient {
             payload,
         };
         let stream = self.count.stream_of(aggregate);
-        let begun = AppendStart::now(&self.link);
-        match self.groups.join(stream, vec![event], begun).await {
+        let started = AppendStart::now(&self.link);
+        match self.groups.join(stream, vec![event], started).await {
             GroupOutcome::Stored(_) => GroupAppendOutcome::Stored,
-            GroupOutcome::Ungrouped(turn) => GroupAppendOutcome::Ungrouped(turn),
+            GroupOutcome::Ungrouped(guard) => GroupAppendOutcome::Ungrouped(guard),
         }
     }
 }

@@ -28,7 +28,7 @@ impl JetStreamJournal {
             return Some(HealthError::Unreachable);
         }
         let streams = self.count.streams().into_iter();
-        let of_log = join_all(streams.map(async |stream| {
+        let log_errors = join_all(streams.map(async |stream| {
             let name = stream.name();
             match join(self.has_quorum(&name), self.can_store(stream)).await {
                 (true, Some(true)) => None,
@@ -36,11 +36,11 @@ impl JetStreamJournal {
                 (false, _) | (_, None) => Some(HealthError::Down(Some(stream))),
             }
         }));
-        let beside = join_all([ARCHIVE, OBJECTS, TIMERS].map(|name| self.has_quorum(name)));
-        let (of_log, beside) = join(of_log, beside).await;
-        if let Some(fault) = of_log.into_iter().flatten().next() {
-            Some(fault)
-        } else if !beside.into_iter().all(|is_led| is_led) {
+        let other_quorums = join_all([ARCHIVE, OBJECTS, TIMERS].map(|name| self.has_quorum(name)));
+        let (log_errors, other_quorums) = join(log_errors, other_quorums).await;
+        if let Some(error) = log_errors.into_iter().flatten().next() {
+            Some(error)
+        } else if !other_quorums.into_iter().all(|is_available| is_available) {
             Some(HealthError::Down(None))
         } else {
             self.missing_consumers
@@ -68,12 +68,12 @@ impl JetStreamJournal {
             offline: bool,
         }
         let operation = format!("STREAM.INFO.{stream}");
-        let asking = self.link.api::<Info>(&operation, &Value::Null);
-        let Ok(Ok(info)) = timeout(RESPONSE_TIMEOUT, asking).await else {
+        let request = self.link.api::<Info>(&operation, &Value::Null);
+        let Ok(Ok(info)) = timeout(RESPONSE_TIMEOUT, request).await else {
             return false;
         };
         info.cluster.is_none_or(|Cluster { leader, replicas }| {
-            // The list contains only the followers.
+            // `replicas` excludes the leader, so a quorum remains if up to half of them are offline.
             let away = replicas.iter().filter(|other| other.offline).count();
             leader.is_some_and(|leader| !leader.is_empty()) && away * 2 <= replicas.len()
         })
@@ -86,7 +86,8 @@ impl JetStreamJournal {
         const NAME: &str = "this-name-is-too-long-for-a-batch-so-that-nothing-is-ever-stored-x";
         /// "atomic publish batch ID is invalid"
         const TOO_LONG: u16 = 10179;
-        // Every service may write incidents. The catalog has no event type that every service may write.
+        // Probe with an incident subject, because every service may write incidents. Skip the catalog, which has
+        // no event type that every service may write.
         let Some(shard) = self.count.shard_in(stream) else {
             return Some(true);
         };
@@ -96,13 +97,13 @@ impl JetStreamJournal {
         let mut headers = HeaderMap::new();
         headers.insert("Nats-Batch-Id", NAME);
         headers.insert("Nats-Batch-Sequence", "1");
-        let asking = self.link.call(&subject, Some(headers), Bytes::new());
-        let answer = match timeout(RESPONSE_TIMEOUT, asking).await {
-            Ok(Ok(answer)) => parse_response::<IgnoredAny>(&answer.payload),
-            // A read-only process needs no free space.
+        let request = self.link.call(&subject, Some(headers), Bytes::new());
+        let response = match timeout(RESPONSE_TIMEOUT, request).await {
+            Ok(Ok(response)) => parse_response::<IgnoredAny>(&response.payload),
+            // This process may not write, so a full stream does not affect it.
             Ok(Err(CallError::Forbidden(_))) => return Some(true),
             Ok(Err(_)) | Err(_) => return None,
         };
-        Some(answer.is_err_and(|error| error.api_code() == Some(TOO_LONG)))
+        Some(response.is_err_and(|error| error.api_code() == Some(TOO_LONG)))
     }
 }

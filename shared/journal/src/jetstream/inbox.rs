@@ -28,7 +28,7 @@ use crate::{
     stored::Raw,
 };
 
-/// "no message found" and "sequence not found"
+/// The JetStream error codes for "no message found" and "sequence not found".
 const NO_MESSAGE: u16 = 10037;
 const NO_SEQUENCE: u16 = 10043;
 
@@ -80,7 +80,8 @@ impl Inbox {
         })
     }
 
-    /// Returns `true` if the broker requires authentication. Only then does a subject identify the sender.
+    /// Returns `true` if the broker requires authentication. Without authentication, a message's subject does not
+    /// prove who sent it.
     pub fn requires_auth(&self) -> bool {
         self.journal.requires_auth()
     }
@@ -106,11 +107,11 @@ impl Inbox {
         }
     }
 
-    /// Finds delivered, unacknowledged messages that clients cannot parse. The broker's API returns them in base64,
-    /// so they are safe to read.
+    /// Finds delivered, unacknowledged messages that NATS clients cannot parse. The broker's API returns them in
+    /// base64, so reading them does not break the connection.
     pub async fn find_unparsable(&self) -> Result<Vec<UnparsableMessage>, Unavailable> {
-        let looked = self.scan().await;
-        looked.map_err(|error| Unavailable::new("scan the inbox", error))
+        let scanned = self.scan().await;
+        scanned.map_err(|error| Unavailable::new("scan the inbox", error))
     }
 
     async fn scan(&self) -> Result<Vec<UnparsableMessage>, CallError> {
@@ -137,11 +138,11 @@ impl Inbox {
         let from = info.ack_floor.stream_seq + 1;
         let to = info.delivered.stream_seq;
         let filter = inbox_filter(&self.workspace);
-        let mut unread = Vec::new();
+        let mut unparsable = Vec::new();
         let mut next = from;
-        let mut looked_at = 0;
-        while next <= to && looked_at < SCAN_MESSAGES_MAX {
-            looked_at += 1;
+        let mut scanned = 0;
+        while next <= to && scanned < SCAN_MESSAGES_MAX {
+            scanned += 1;
             let Some(stored) = fetch_message(
                 link,
                 &self.stream,
@@ -156,28 +157,28 @@ impl Inbox {
                 break;
             }
             if !is_readable(&stored.headers()) {
-                unread.push(UnparsableMessage {
+                unparsable.push(UnparsableMessage {
                     sequence: stored.seq,
                     raw: stored.raw(),
                 });
             }
         }
-        Ok(unread)
+        Ok(unparsable)
     }
 
     /// Stores a rejection with its reason. Idempotent.
-    pub async fn store_rejection(&self, refusal: &InboxRejection) -> Result<(), Unavailable> {
-        let doing = "store a rejected message";
+    pub async fn store_rejection(&self, rejection: &InboxRejection) -> Result<(), Unavailable> {
+        let operation = "store a rejected message";
         let payload =
-            serde_json::to_vec(refusal).map_err(|error| Unavailable::new(doing, error))?;
+            serde_json::to_vec(rejection).map_err(|error| Unavailable::new(operation, error))?;
         let link = &self.journal.link;
-        let answer = link
-            .call(&refusal.subject(), None, Bytes::from(payload))
+        let response = link
+            .call(&rejection.subject(), None, Bytes::from(payload))
             .await
-            .and_then(|answer| parse_response::<IgnoredAny>(&answer.payload));
-        answer
+            .and_then(|response| parse_response::<IgnoredAny>(&response.payload));
+        response
             .map(|_| ())
-            .map_err(|error| Unavailable::new(doing, error))
+            .map_err(|error| Unavailable::new(operation, error))
     }
 
     /// Deletes a message that cannot be acknowledged because no client can receive it.
@@ -210,27 +211,27 @@ impl RejectionReader {
         })
     }
 
-    /// Lists a workspace's rejections after a sequence in the rejection stream, oldest first, each with its
-    /// sequence.
+    /// Lists up to `max` rejections of a workspace, oldest first, starting after sequence `after` of the rejection
+    /// stream. Each is paired with its sequence.
     pub async fn list(
         &self,
         workspace: &WorkspaceId,
         after: u64,
         max: usize,
     ) -> Result<Vec<(u64, InboxRejection)>, Unavailable> {
-        let doing = "read rejected messages";
+        let operation = "read rejected messages";
         let filter = rejected_filter(workspace);
         let mut found = Vec::new();
         let mut next = after + 1;
         while found.len() < max {
             let request = json!({ "seq": next, "next_by_subj": filter });
             let stored = fetch_message(&self.link, REJECTED, request).await;
-            let stored = stored.map_err(|error| Unavailable::new(doing, error))?;
+            let stored = stored.map_err(|error| Unavailable::new(operation, error))?;
             let Some(stored) = stored else { break };
             next = stored.seq + 1;
             match serde_json::from_slice(&stored.payload()) {
-                Ok(refusal) => found.push((stored.seq, refusal)),
-                Err(error) => return Err(Unavailable::new(doing, error)),
+                Ok(rejection) => found.push((stored.seq, rejection)),
+                Err(error) => return Err(Unavailable::new(operation, error)),
             }
         }
         Ok(found)
@@ -301,8 +302,8 @@ fn is_readable(block: &[u8]) -> bool {
         return false;
     };
     // A tab counts as whitespace, and a line that starts with whitespace continues the previous line.
-    let is_odd = |letter: char| letter.is_control() && letter != '\t';
-    let is_continued = |line: &str| line.starts_with([' ', '\t']) && !line.contains(is_odd);
+    let is_invalid = |character: char| character.is_control() && letter != '\t';
+    let is_continued = |line: &str| line.starts_with([' ', '\t']) && !line.contains(is_invalid);
     let mut lines = text.split("\r\n");
     let version = lines.next().unwrap_or_default();
     version == "NATS/1.0"

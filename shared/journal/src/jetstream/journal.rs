@@ -20,8 +20,8 @@ use super::{
 };
 use crate::{Unavailable, archive::WindowSize, broker::Durability, layout::StreamCount};
 
-/// The limit on in-flight read responses for this process, in pages. The broker closes a connection with 64 MiB of
-/// pending data, and each process reads many histories concurrently.
+/// The limit on in-flight read responses for this process, in units of `PAGE_BYTES`. The broker closes a connection
+/// with 64 MiB of pending data, and each process reads many histories concurrently.
 pub(super) const IN_FLIGHT_PAGES_MAX: u32 = 64;
 
 /// One process's handle to the log. It reconnects automatically until dropped.
@@ -83,10 +83,10 @@ impl JetStreamJournal {
     }
 }
 
-/// The live range of a stream.
+/// The range of sequences that a stream currently stores, excluding purged events.
 #[derive(Debug, Clone, Copy, Deserialize)]
 pub(super) struct LiveRange {
-    /// The first live sequence, or one more than the last sequence if the stream is empty.
+    /// The first stored sequence, or one more than the last sequence if the stream is empty.
     pub first_seq: u64,
     pub last_seq: u64,
 }
@@ -96,7 +96,7 @@ pub(super) struct LiveRange {
 pub struct StreamSize {
     /// The last sequence, which equals the number of events ever stored.
     pub last_seq: u64,
-    /// The number of live events.
+    /// The number of events that have not been purged.
     pub messages: u64,
     pub bytes: u64,
 }
@@ -135,11 +135,14 @@ impl JetStreamJournal {
         }
     }
 
-    /// Registers `tell` to receive the event count and outcome of each group commit, for metrics. Only the first
-    /// registration takes effect.
-    pub fn observe_group_commits(&self, tell: impl Fn(u32, CommitOutcome) + Send + Sync + 'static) {
+    /// Registers a callback that receives the event count and outcome of each group commit, for metrics. Only the
+    /// first registration takes effect.
+    pub fn observe_group_commits(
+        &self,
+        observer: impl Fn(u32, CommitOutcome) + Send + Sync + 'static,
+    ) {
         if let Some(groups) = &self.groups {
-            let _ = groups.observer.set(Box::new(tell));
+            let _ = groups.observer.set(Box::new(observer));
         }
     }
 

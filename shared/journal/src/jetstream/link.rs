@@ -38,9 +38,10 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum delay between reconnection attempts. It bounds how long a restarted broker waits for its clients.
 const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(500);
 
-/// The message limit used to end a subscription immediately. The client keeps receiving up to this limit, but the
-/// broker cannot parse numbers longer than nine digits, so it ignores the limit and unsubscribes at once. A broker
-/// that could parse it would keep sending until the client drops the subscription.
+/// The `unsubscribe_after` limit that ends a subscription immediately without losing messages in transit. The
+/// client keeps receiving up to this limit, but the broker cannot parse numbers longer than nine digits, so it
+/// ignores the limit and unsubscribes at once. A broker that could parse it would keep sending until the client
+/// drops the subscription.
 const UNSUBSCRIBE_NOW: u64 = u64::MAX;
 
 /// The number of messages that a subscription buffers. This exceeds what the broker sends without a flow control
@@ -61,7 +62,7 @@ pub(super) struct Link {
 impl Link {
     pub async fn open(options: &ConnectOptions) -> Result<Self, async_nats::ConnectError> {
         let (epoch, epoch_receiver) = watch::channel(0);
-        let (refusal, refusal_receiver) = watch::channel(String::new());
+        let (refusal, rejection_receiver) = watch::channel(String::new());
         let connected = Arc::new(AtomicBool::new(false));
         let state = Arc::new((epoch, refusal, Arc::clone(&connected)));
         let mut broker = async_nats::ConnectOptions::new()
@@ -107,14 +108,14 @@ impl Link {
             .map(str::parse)
             .collect::<Result<Vec<ServerAddr>, _>>()?;
         let client = broker.connect(addresses).await?;
-        // The client reports the initial connection slightly later. Wait for it, or the first request would
-        // mistake it for a reconnection.
+        // The NATS client emits its `Connected` event shortly after `connect` returns. Wait for that event, or the
+        // first request would mistake it for a reconnection.
         let mut epoch_receiver = epoch_receiver;
         let _ = timeout(ATTEMPT_TIMEOUT, epoch_receiver.changed()).await;
         Ok(Self {
             client,
             epoch: epoch_receiver,
-            rejection: refusal_receiver,
+            rejection: rejection_receiver,
             connected,
             suspend_detector: SuspendDetector::default(),
             replies: Replies::new(""),
@@ -126,7 +127,7 @@ impl Link {
         *self.epoch.borrow()
     }
 
-    /// Waits until the epoch differs from `epoch`.
+    /// Waits until the connection has been reestablished since `epoch`.
     pub async fn reconnected(&self, epoch: u64) {
         let mut now = self.epoch.clone();
         if now.wait_for(|now| *now != epoch).await.is_err() {
@@ -158,10 +159,10 @@ impl Link {
         self.connected.load(Ordering::Relaxed)
     }
 
-    /// Waits up to `patience` for a lost connection to be restored. Returns `true` if connected.
-    pub async fn is_connected_within(&self, patience: Duration) -> bool {
+    /// Waits for a lost connection to be restored, up to the given time limit. Returns `true` if connected.
+    pub async fn is_connected_within(&self, time_limit: Duration) -> bool {
         let mut reconnections = self.reconnections();
-        self.is_connected() || timeout(patience, reconnections.next()).await.is_ok()
+        self.is_connected() || timeout(time_limit, reconnections.next()).await.is_ok()
     }
 
     /// Sends one request. The caller may retry after a transient error. The request fails as soon as the connection
@@ -180,11 +181,11 @@ impl Link {
     /// Like [`Self::call`], but with a custom timeout for slow requests.
     pub async fn call_within(
         &self,
-        patience: Duration,
+        time_limit: Duration,
         subject: &str,
         payload: Bytes,
     ) -> Result<Message, CallError> {
-        self.request(subject, None, payload, patience).await
+        self.request(subject, None, payload, time_limit).await
     }
 
     async fn request(
@@ -192,25 +193,25 @@ impl Link {
         subject: &str,
         headers: Option<HeaderMap>,
         payload: Bytes,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<Message, CallError> {
         let mut reconnections = self.reconnections();
         if !self.is_connected() {
-            // The client would buffer the request and send it after reconnecting, possibly long after the caller
-            // gave up and other decisions were made. This can still happen in the short interval before the client
-            // detects a lost connection.
+            // Do not send while disconnected. The NATS client would buffer the request and send it after
+            // reconnecting, possibly long after the caller gave up and other decisions were made. This can still
+            // happen in the short interval before the client detects a lost connection.
             self.is_connected_within(ATTEMPT_TIMEOUT).await;
             return Err(CallError::Reconnected);
         }
-        let refusal = self.rejection.clone();
+        let rejection = self.rejection.clone();
         // The `timeout` call below enforces the deadline.
         let mut request = Request::new().payload(payload).timeout(None);
         if let Some(headers) = headers {
             request = request.headers(headers);
         }
         tokio::select! {
-            answer = timeout(patience, self.client.send_request(subject.to_owned(), request)) => {
-                match answer {
+            response = timeout(time_limit, self.client.send_request(subject.to_owned(), request)) => {
+                match response {
                     Ok(Ok(message)) => Ok(message),
                     Ok(Err(error)) => Err(match error.kind() {
                         RequestErrorKind::TimedOut => CallError::Timeout,
@@ -223,7 +224,7 @@ impl Link {
                 }
             }
             () = reconnections.next() => Err(CallError::Reconnected),
-            text = wait_for_rejection(refusal, subject) => Err(CallError::Forbidden(text)),
+            text = wait_for_rejection(rejection, subject) => Err(CallError::Forbidden(text)),
         }
     }
 
@@ -238,20 +239,20 @@ impl Link {
         } else {
             request.to_string().into()
         };
-        let answer = self
+        let response = self
             .call(&format!("$JS.API.{operation}"), None, payload)
             .await?;
-        parse_response(&answer.payload)
+        parse_response(&response.payload)
     }
 
-    /// Like [`Self::api`], but retries transient failures until `patience` elapses.
+    /// Like [`Self::api`], but retries transient failures up to the given time limit.
     pub async fn api_with_retries<T: DeserializeOwned>(
         &self,
         operation: &str,
         request: &Value,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<T, CallError> {
-        with_retries(patience, || self.api(operation, request)).await
+        with_retries(time_limit, || self.api(operation, request)).await
     }
 
     /// Returns the state of a durable consumer, or `None` if it was never created.
@@ -259,13 +260,13 @@ impl Link {
         &self,
         stream: &str,
         consumer: &str,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<Option<T>, CallError> {
         /// "consumer not found"
         const NOT_FOUND: u16 = 10014;
         let operation = format!("CONSUMER.INFO.{stream}.{consumer}");
         match self
-            .api_with_retries(&operation, &Value::Null, patience)
+            .api_with_retries(&operation, &Value::Null, time_limit)
             .await
         {
             Ok(info) => Ok(Some(info)),
@@ -285,8 +286,8 @@ impl Link {
     /// The broker processes a connection's messages in order. Any response, even an error, therefore proves that
     /// all earlier messages were processed, and it arrives after everything that the broker sent earlier.
     pub async fn flush(&self) -> Result<(), CallError> {
-        let question = format!("$JS.API.STREAM.INFO.{}", StreamId::Catalogue.name());
-        match self.call(&question, None, Bytes::new()).await {
+        let subject = format!("$JS.API.STREAM.INFO.{}", StreamId::Catalogue.name());
+        match self.call(&subject, None, Bytes::new()).await {
             Ok(_) | Err(CallError::NoResponders | CallError::Forbidden(_)) => Ok(()),
             Err(error) => Err(error),
         }
@@ -327,11 +328,11 @@ impl Link {
         self.replies.reserve(&self.client).await
     }
 
-    /// Subscribes to a new inbox and returns its subject. `below` is the pattern appended to that subject in the
-    /// subscription.
-    pub async fn inbox(&self, below: &str) -> Result<(String, Subscriber), CallError> {
+    /// Subscribes to a new inbox subject followed by `suffix`, such as `.*`. Returns the inbox subject without the
+    /// suffix, and the subscriber.
+    pub async fn inbox(&self, suffix: &str) -> Result<(String, Subscriber), CallError> {
         let inbox = self.client.new_inbox();
-        match self.client.subscribe(format!("{inbox}{below}")).await {
+        match self.client.subscribe(format!("{inbox}{suffix}")).await {
             Ok(subscriber) => Ok((inbox, subscriber)),
             Err(error) => Err(CallError::Client(error.to_string())),
         }
@@ -384,10 +385,10 @@ impl Reconnections {
 }
 
 /// Waits until the broker rejects a publish to this subject.
-async fn wait_for_rejection(mut refusal: watch::Receiver<String>, subject: &str) -> String {
-    refusal.mark_unchanged();
-    while refusal.changed().await.is_ok() {
-        let text = refusal.borrow_and_update().clone();
+async fn wait_for_rejection(mut rejection: watch::Receiver<String>, subject: &str) -> String {
+    rejection.mark_unchanged();
+    while rejection.changed().await.is_ok() {
+        let text = rejection.borrow_and_update().clone();
         if text.contains(&format!("Publish to \"{subject}\"")) {
             return text;
         }
@@ -398,7 +399,7 @@ async fn wait_for_rejection(mut refusal: watch::Receiver<String>, subject: &str)
 fn observe(
     event: Event,
     epoch: &watch::Sender<u64>,
-    refusal: &watch::Sender<String>,
+    rejection: &watch::Sender<String>,
     connected: &AtomicBool,
 ) {
     match event {
@@ -414,7 +415,7 @@ fn observe(
         Event::Closed => connected.store(false, Ordering::Relaxed),
         Event::ServerError(ServerError::Other(text)) => {
             tracing::warn!(error = text, "the broker reported an error");
-            refusal.send_replace(text);
+            rejection.send_replace(text);
         }
         Event::ServerError(error) => tracing::warn!(%error, "the broker reported an error"),
         Event::SlowConsumer(subscription) => {

@@ -29,8 +29,8 @@ use crate::{
 /// The number of versions per request for an aggregate that exceeds the limit of one response (1,024 subjects).
 const PAGE: u64 = 500;
 
-/// The highest version for which all earlier versions are requested individually by subject. Most aggregates are
-/// shorter than this when another process picks them up.
+/// The highest version for which all earlier events are requested individually by subject. Most aggregates have
+/// fewer events than this when another process starts handling them.
 const PER_SUBJECT_VERSION_MAX: u64 = 16;
 
 impl JetStreamJournal {
@@ -59,10 +59,10 @@ impl JetStreamJournal {
             .map(|version| aggregate.version_filter(version))
             .collect();
         let name = stream.name();
-        let answer = self.newest_within(&name, &filters, PAGE_BYTES).await;
-        let answer =
-            answer.map_err(|error| Unavailable::new(format!("load `{aggregate}`"), error))?;
-        let messages = match answer {
+        let response = self.newest_within(&name, &filters, PAGE_BYTES).await;
+        let response =
+            response.map_err(|error| Unavailable::new(format!("load `{aggregate}`"), error))?;
+        let messages = match response {
             Batch::Messages { messages, complete } if complete => messages,
             Batch::Messages { .. } | Batch::TooMany => Vec::new(),
         };
@@ -103,37 +103,38 @@ impl JetStreamJournal {
         read: ReadConsistency,
     ) -> Result<BTreeMap<u64, Raw>, LoadError> {
         let unavailable = |error| Unavailable::new(format!("load `{aggregate}`"), error);
-        let begun = Instant::now();
-        let mut pause = Backoff::default();
+        let started = Instant::now();
+        let mut backoff = Backoff::default();
         loop {
             let mut live = self
                 .read_nearest(aggregate, stream)
                 .await
                 .map_err(unavailable)?;
-            let mut is_gone = false;
+            let mut is_absent = false;
             if read == ReadConsistency::Confirmed {
-                is_gone = self.confirm(aggregate, stream, &mut live).await? && !live.is_empty();
+                is_absent = self.confirm(aggregate, stream, &mut live).await? && !live.is_empty();
             }
-            let archived = if !is_gone && (gap(&live) == Gap::None || !is_archived(stream)) {
+            let archived = if !is_absent && (gap(&live) == Gap::None || !is_archived(stream)) {
                 return Ok(live);
             } else if is_archived(stream) {
                 self.archived_events(aggregate).await.map_err(unavailable)?
             } else {
                 BTreeMap::new()
             };
-            if archived.is_empty() && is_gone {
+            if archived.is_empty() && is_absent {
                 return Err(leader_behind_error(aggregate).into());
             } else if archived.is_empty() {
                 return Ok(live);
             }
-            let is_whole = gap(&archived) == Gap::None;
+            let is_complete = gap(&archived) == Gap::None;
             let all = merge_history(archived, live).map_err(|fault| LoadError::Corrupt {
                 aggregate: aggregate.clone(),
                 fault,
             })?;
-            // Events may have been purged during the read, so retry. A gap caused by real corruption will persist.
-            if is_whole && gap(&all) == Gap::MissingVersion && begun.elapsed() < READ_TIMEOUT {
-                pause.wait().await;
+            // A version is missing, possibly because it was purged during the read, so retry. If the history
+            // really is corrupt, the version stays missing until the timeout.
+            if is_complete && gap(&all) == Gap::MissingVersion && started.elapsed() < READ_TIMEOUT {
+                backoff.wait().await;
                 continue;
             }
             return Ok(all);
@@ -152,8 +153,8 @@ impl JetStreamJournal {
             .map(|version| aggregate.version_filter(version))
             .collect();
         let name = stream.name();
-        let answer = self.newest_within(&name, &filters, PAGE_BYTES);
-        let (messages, complete) = match answer.await.map_err(unavailable)? {
+        let response = self.newest_within(&name, &filters, PAGE_BYTES);
+        let (messages, complete) = match response.await.map_err(unavailable)? {
             Batch::Messages { messages, complete } => (messages, complete),
             Batch::TooMany => {
                 let error =
@@ -162,16 +163,19 @@ impl JetStreamJournal {
             }
         };
         let mut stored: BTreeMap<u64, Raw> = by_sequence(messages).collect();
-        let due = versions_after(after).start;
-        let begins = stored
+        let next_version = versions_after(after).start;
+        let first_stored_version = stored
             .values()
             .next()
             .and_then(|raw| version_of(&raw.subject));
         let mut reached = PageExtent::Partial;
-        if begins.is_some_and(|begins| begins != due) {
-            reached = PageExtent::NotLive { last: begins };
+        if first_stored_version.is_some_and(|first_stored_version| begins != next_version) {
+            reached = PageExtent::NotLive {
+                last: first_stored_version,
+            };
         } else if stored.is_empty() || (complete && stored.len() < PAGE_EVENTS_MAX) {
-            // In all other cases more events may follow, and the next page will return them.
+            // This looks like the last page, so confirm it with the leader. An earlier page needs no confirmation,
+            // because the caller requests the next one anyway.
             reached = self.complete_page(aggregate, after, &mut stored).await?;
         }
         if let PageExtent::NotLive { last } = reached {
@@ -183,16 +187,16 @@ impl JetStreamJournal {
             match (archived, last) {
                 (ArchivedPage::Page(page), _) => return Ok(page),
                 (ArchivedPage::AtEnd, None) => reached = PageExtent::Complete,
-                (ArchivedPage::NotArchived, None) if stored.is_empty() && due == 1 => {
+                (ArchivedPage::NotArchived, None) if stored.is_empty() && next_version == 1 => {
                     reached = PageExtent::Complete;
                 }
                 (ArchivedPage::NotArchived, None) => {
                     return Err(leader_behind_error(aggregate).into());
                 }
-                // The check below finds the same gap in these events.
+                // Continue with the events that were read. `check_after` below reports the missing version.
                 (_, Some(_)) if !stored.is_empty() => reached = PageExtent::Partial,
                 (_, Some(found)) => {
-                    let expected = due;
+                    let expected = next_version;
                     return Err(LoadError::Corrupt {
                         aggregate: aggregate.clone(),
                         fault: HistoryError::VersionGap { expected, found },
@@ -237,7 +241,7 @@ impl JetStreamJournal {
         };
         let version = |raw: &Raw| version_of(&raw.subject);
         let Some(last) = version(&head) else {
-            // This version does not recognize the subject. Decoding will report the error.
+            // This binary does not recognize the subject. Include the event so that decoding reports the error.
             stored.insert(sequence, head);
             return Ok(PageExtent::Complete);
         };
@@ -256,7 +260,7 @@ impl JetStreamJournal {
         if stored.is_empty()
             && let Some(after) = after.filter(|after| after.version == last)
         {
-            // There is no later event whose chained hash would reveal a fork.
+            // Compare the hashes directly, because there is no later event whose chained hash would reveal a fork.
             let head = self
                 .decode_entry(Position { stream, sequence }, head)
                 .await?;
@@ -294,7 +298,7 @@ impl JetStreamJournal {
         })
     }
 
-    /// Reads the live events of an aggregate from any replica, keyed by sequence.
+    /// Reads the unpurged events of an aggregate from any replica, keyed by sequence.
     async fn read_nearest(
         &self,
         aggregate: &AggregateId,
@@ -331,8 +335,8 @@ impl JetStreamJournal {
             let filters: Vec<_> = (next..next + PAGE)
                 .map(|version| aggregate.version_filter(version))
                 .collect();
-            let answer = self.newest_within(stream, &filters, PAGE_BYTES).await?;
-            let Batch::Messages { messages, complete } = answer else {
+            let response = self.newest_within(stream, &filters, PAGE_BYTES).await?;
+            let Batch::Messages { messages, complete } = response else {
                 return Err(CallError::UnexpectedResponse(
                     "a page exceeds the response limit".to_owned(),
                 ));
@@ -346,7 +350,8 @@ impl JetStreamJournal {
                 // A truncated response still contains the first versions of its page, because sequence order
                 // matches version order.
                 Some(reached) => reached + 1,
-                // The first versions may have been purged.
+                // The first page is empty, but its versions may have been purged. Continue from the first version
+                // that remains.
                 None if next == 1 => match self.first_version(aggregate, stream).await? {
                     Some(first) if first > PAGE => first,
                     Some(_) | None => return Ok(all),
@@ -356,7 +361,7 @@ impl JetStreamJournal {
         }
     }
 
-    /// Returns the first live version of an aggregate, according to the leader.
+    /// Returns the first version of an aggregate that has not been purged, according to the leader.
     async fn first_version(
         &self,
         aggregate: &AggregateId,
@@ -367,8 +372,8 @@ impl JetStreamJournal {
         Ok(found.and_then(|found| version_of(&found.raw.subject)))
     }
 
-    /// Adds the events that the leader has but the replica is missing. Returns `true` if the leader has no live
-    /// events for the aggregate.
+    /// Adds the events that the leader has but the replica is missing. Returns `true` if the leader's stream
+    /// contains no events of the aggregate.
     async fn confirm(
         &self,
         aggregate: &AggregateId,
@@ -380,7 +385,7 @@ impl JetStreamJournal {
         };
         let version = |raw: &Raw| version_of(&raw.subject);
         let Some(last) = version(&head) else {
-            // This version does not recognize the subject. Decoding will report the error.
+            // This binary does not recognize the subject. Include the event so that decoding reports the error.
             stored.insert(sequence, head);
             return Ok(false);
         };
@@ -397,7 +402,7 @@ impl JetStreamJournal {
         let unavailable =
             |error| Unavailable::new(format!("confirm `{aggregate}` with the leader"), error);
         if stored.is_empty() && last > 1 {
-            // Start at the first live version instead of requesting each purged one.
+            // Start at the first unpurged version instead of requesting each purged one.
             let first = self.first_version(aggregate, &name).await;
             let first = first.map_err(unavailable)?.unwrap_or(last);
             reached = first.saturating_sub(1);
@@ -490,14 +495,15 @@ impl JetStreamJournal {
     }
 }
 
-/// How far a page extends.
+/// Whether a page reaches the end of the aggregate's history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum PageExtent {
     /// More events may follow.
     Partial,
     /// The leader has no later events.
     Complete,
-    /// The next expected event is not live. `last` is a later version that is live, if there is one.
+    /// The next expected event is not in the stream and may be in the archive. `last` is a later version that is in
+    /// the stream, if there is one.
     NotLive { last: Option<u64> },
 }
 

@@ -22,7 +22,7 @@ impl JetStreamJournal {
             return Err(ObjectError::TooLarge { bytes: bytes.len() });
         }
         let digest = Digest::of(&bytes);
-        let mut was_there = false;
+        let mut already_stored = false;
         for (index, start) in (0..bytes.len().max(1)).step_by(PIECE_BYTES).enumerate() {
             let piece = bytes.slice(start..bytes.len().min(start + PIECE_BYTES));
             let subject = piece_subject(&digest, index);
@@ -32,11 +32,11 @@ impl JetStreamJournal {
                     stored => stored.map(Some),
                 }
             });
-            was_there |= stored.await?.is_none();
+            already_stored |= stored.await?.is_none();
         }
-        if was_there {
-            // Verify the object. The broker returns the same error for a full disk, and another writer may have
-            // stored different bytes.
+        if already_stored {
+            // Some pieces appeared to exist already, so read the object back to verify it. The broker returns the
+            // same error for a full disk, and another writer may have stored different bytes.
             self.get(&digest).await?;
         }
         Ok(digest)
@@ -47,7 +47,7 @@ impl JetStreamJournal {
         if Digest::of(&nearest) == *digest {
             return Ok(nearest);
         }
-        // The replica may lag behind the leader.
+        // The digest does not match, possibly because the replica is lagging, so read from the leader.
         match self.read_leader_pieces(digest).await? {
             None => Err(ObjectError::Missing(*digest)),
             Some(bytes) if Digest::of(&bytes) == *digest => Ok(bytes),
@@ -68,7 +68,8 @@ impl JetStreamJournal {
                 return Ok(bytes.freeze());
             };
             let received = messages.len();
-            // Sort by subject, because pieces that were filled in later have higher sequences.
+            // Sort by subject instead of sequence, because a retried upload may have stored the pieces out of
+            // order.
             messages.sort_by_cached_key(|found| found.raw.subject.clone());
             for StoredMessage { raw, .. } in messages {
                 bytes.extend_from_slice(&raw.payload);

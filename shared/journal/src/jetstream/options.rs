@@ -69,20 +69,20 @@ impl ConnectOptions {
 
     /// Returns `true` if the password would be sent unencrypted to another host.
     pub fn exposes_password(&self) -> bool {
-        let is_elsewhere = |url: &str| {
+        let is_remote = |url: &str| {
             let address = url.split_once("://").map_or(url, |(_, address)| address);
             let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
             let host = host.trim_start_matches('[').trim_end_matches(']');
-            let is_here = host.parse::<IpAddr>().is_ok_and(|it| it.is_loopback());
-            host != "localhost" && !is_here
+            let is_loopback = host.parse::<IpAddr>().is_ok_and(|it| it.is_loopback());
+            host != "localhost" && !is_loopback
         };
         let mut addresses = self.url.split(',').map(str::trim);
-        // The seed of a JWT never leaves the process.
+        // JWT credentials are safe without TLS, because their secret seed is never sent.
         let has_password = self
             .password
             .as_deref()
             .is_some_and(|it| !is_jwt_credentials(it));
-        has_password && !self.requires_tls() && addresses.any(is_elsewhere)
+        has_password && !self.requires_tls() && addresses.any(is_remote)
     }
 
     #[must_use]

@@ -23,8 +23,8 @@ pub(super) async fn send(link: &Link, events: Vec<PreparedEvent>) -> Result<(), 
         count: usize,
     }
     let mut reconnections = link.reconnections();
-    let mut answer = link.pipelines.reserve(&link.client).await?;
-    let place = answer.subject.clone();
+    let mut response = link.pipelines.reserve(&link.client).await?;
+    let inbox = response.subject.clone();
     let count = events.len();
     let sending = async {
         for (number, event) in (1..).zip(events) {
@@ -34,11 +34,11 @@ pub(super) async fn send(link: &Link, events: Vec<PreparedEvent>) -> Result<(), 
                 _ if number == count => 2,
                 _ => 1,
             };
-            let reply = format!("{place}.{count}.fail.{number}.{kind}.$FI");
+            let reply = format!("{inbox}.{count}.fail.{number}.{kind}.$FI");
             let sent = link.publish(event.subject, Some(reply), event.headers, event.payload);
             sent.await?;
         }
-        let message = answer.next().await.ok_or(CallError::Reconnected)?;
+        let message = response.next().await.ok_or(CallError::Reconnected)?;
         let ended: Ended = parse_response(&message.payload)?;
         if ended.count != count {
             let text = format!("{} of {count} events were stored", ended.count);
