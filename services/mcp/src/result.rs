@@ -35,12 +35,13 @@ const CORRECTION_CHARS_MAX: usize = 4000;
 const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, \
  including any that were rolled back.";
 
-/// Whether an earlier, identical request started the execution.
+/// Whether the response reuses the execution of an earlier, identical request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Replay {
     No,
     Yes,
-    /// It did, but the caller has made other changes since then and may want the effect to be repeated.
+    /// The execution is reused, but the caller has made other changes since it finished and may want the effect to
+    /// be repeated.
     Stale,
 }
 
@@ -49,7 +50,8 @@ pub struct Response<'a> {
     pub output: &'a GetOutput,
     pub console_url: &'a str,
     pub replay: Replay,
-    /// Clients reject a success without structured content from a tool that has an output schema.
+    /// True if the tool has an output schema. Clients then reject a successful result without structured content,
+    /// so such results are marked as errors.
     pub has_output_schema: bool,
 }
 
@@ -79,10 +81,10 @@ impl<'a> Response<'a> {
         self.with_meta(result)
     }
 
-    /// Returns the tool's result. An `Err` is the attached server's own error.
+    /// Returns the tool's result. An `Err` is a protocol error that the imported MCP server returned.
     pub fn tool_result(&self) -> Result<CallToolResult, ErrorData> {
-        let is_ended = self.output.execution.status.is_terminal();
-        let mut result = if is_ended {
+        let is_finished = self.output.execution.status.is_terminal();
+        let mut result = if is_finished {
             finished_result(self.output)?
         } else {
             let mut pending =
@@ -99,7 +101,7 @@ impl<'a> Response<'a> {
                 "Note from the control plane: this is the replayed result of an identical earlier plan. Nothing \
                  was run again.",
             )),
-            Replay::Yes if is_ended && !is_outcome_unknown(self.output) => {
+            Replay::Yes if is_finished && !is_outcome_unknown(self.output) => {
                 result.content.push(ContentBlock::text(format!(
                     "Note from the control plane: this is the replayed result of an identical earlier call \
                      (execution {id}, finished at {at}). The tool was NOT called again, so later changes are not \
@@ -115,7 +117,7 @@ impl<'a> Response<'a> {
                 result.content.insert(0, ContentBlock::text(note));
                 (result.is_error, result.structured_content) = (Some(true), None);
             }
-            Replay::Yes if !is_ended => result.content.push(ContentBlock::text(
+            Replay::Yes if !is_finished => result.content.push(ContentBlock::text(
                 "Note from the control plane: this request joined an identical pending call, which runs only ONCE, \
                  possibly before calls that you made in between. If you need the effect again after those, wait for \
                  all results, and then repeat the call.",
@@ -209,13 +211,13 @@ impl<'a> Response<'a> {
             .to_string();
         let inputs = decimal::untag(&inputs);
         let shown: String = inputs.chars().take(CORRECTION_CHARS_MAX).collect();
-        let cut = if shown.len() < inputs.len() {
+        let ellipsis = if shown.len() < inputs.len() {
             "…"
         } else {
             ""
         };
         Some(format!(
-            "Note from the control plane: `{by}` changed the arguments of step `{}` to {shown}{cut}. Reason: \
+            "Note from the control plane: `{by}` changed the arguments of step `{}` to {shown}{ellipsis}. Reason: \
              {reason}",
             step.id
         ))
@@ -224,11 +226,11 @@ impl<'a> Response<'a> {
     fn describe_pending(&self) -> String {
         let id = self.output.execution.execution_id;
         let mut steps = self.output.execution.steps.iter().flatten();
-        let has_begun = |step: &StepSummary| {
+        let has_started = |step: &StepSummary| {
             step.may_have_been_done.is_some()
                 || (step.attempts > 0 && step.status != StepStatus::RetryWait)
         };
-        let headline = if steps.any(has_begun) {
+        let headline = if steps.any(has_started) {
             "NOT FINISHED YET"
         } else {
             "NOT EXECUTED YET"
@@ -299,15 +301,17 @@ fn has_omitted_output(output: &GetOutput) -> bool {
     value == Some(&json!({})) && steps.any(|step| resolution_note(step).is_some())
 }
 
-/// Returns true if an effect may have happened without any response from the tool. An error from the tool counts as
+/// Returns true if a step may have taken effect although the tool never responded. An error from the tool counts as
 /// a response, because the caller then knows as much as it would after a direct call.
 pub fn is_outcome_unknown(output: &GetOutput) -> bool {
     let mut steps = output.execution.steps.iter().flatten();
     steps.any(|step| {
         let mut values = output.values.iter().flatten();
         let has_response = values.any(|it| it.step_id == step.id && it.native.is_some());
-        let doubt = step.may_have_been_done.as_ref();
-        doubt.is_some_and(|doubt| !has_response || doubt.attempts != [step.attempts])
+        let unknown_outcome = step.may_have_been_done.as_ref();
+        unknown_outcome.is_some_and(|unknown_outcome| {
+            !has_response || unknown_outcome.attempts != [step.attempts]
+        })
     })
 }
 
@@ -352,7 +356,8 @@ fn summary(output: &GetOutput) -> Value {
         }
     };
     let steps = steps.map(|step| (step.id.to_string(), state(step)));
-    // The advice to retry is meant for operators. An agent can only resubmit, which runs every step again.
+    // Replace the advice to retry, which is meant for operators. An agent can only resubmit the plan, which would
+    // run every step again.
     let mut explanation = output.explanation.clone();
     for failed in explanation
         .iter_mut()
@@ -442,7 +447,8 @@ fn describe_state(output: &GetOutput) -> String {
     sentences.join(" ")
 }
 
-/// Returns the result of a finished execution. A completed step counts even if its run was cancelled.
+/// Returns the result of a finished execution. If the step completed, its output is returned even if the run was
+/// cancelled.
 fn finished_result(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
     let value = call_values(output).and_then(|values| values.output.as_ref());
     match (native_result(output), value) {
@@ -456,14 +462,14 @@ fn finished_result(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
     }
 }
 
-/// Returns the values of the only step, if the execution is a single action call.
+/// Returns the inputs and output of the only step, if the execution is a single action call.
 fn call_values(output: &GetOutput) -> Option<&StepValues> {
     let steps = output.execution.steps.as_ref()?;
     let mut values = output.values.iter().flatten();
     values.find(|it| steps.len() == 1 && it.step_id.as_str() == STEP)
 }
 
-/// Returns the attached server's response, unless an earlier attempt has an unknown outcome.
+/// Returns the imported MCP server's original response, unless an earlier attempt has an unknown outcome.
 fn native_result(output: &GetOutput) -> Option<NativeResult> {
     let values = call_values(output).filter(|_| !is_outcome_unknown(output))?;
     NativeResult::decode(values.native.as_ref()?, values.output.as_ref())

@@ -1,6 +1,6 @@
-//! Converts schemas to a form that MCP clients and model APIs accept. Some of them reject the whole tool list
-//! because of one unusual schema. Ordinary schemas are listed unchanged, and the planner always validates against
-//! the original.
+//! Converts schemas to a form that MCP clients and model APIs accept. Some clients and APIs reject the whole tool
+//! list because of one unusual schema. Ordinary schemas are listed unchanged, and the planner always validates
+//! against the original.
 
 use serde_json::{Map, Value, json};
 
@@ -40,7 +40,8 @@ pub fn output(original: &Value) -> Option<Object> {
     Some(schema)
 }
 
-/// Collects the schemas that `schema` refers to or combines, and whether each one always applies.
+/// Collects the subschemas that `schema` references or combines. Each is paired with a flag that is true if it
+/// always applies (`$ref`, `allOf`) and false if it is an alternative (`anyOf`, `oneOf`).
 fn collect_parts<'a>(
     root: &'a Value,
     schema: &'a Value,
@@ -62,18 +63,19 @@ fn collect_parts<'a>(
     }
 }
 
-/// Merges the properties of all parts. A property that differs between parts accepts any of their schemas.
+/// Merges the properties of the subschemas into `schema`. A property that has different definitions accepts any of
+/// them.
 fn merge(schema: &mut Object, parts: &[(&Value, bool)]) {
     let own = Value::Object(schema.clone());
-    let mut forms: Vec<(&String, Vec<&Value>)> = Vec::new();
+    let mut variants: Vec<(&String, Vec<&Value>)> = Vec::new();
     let mut required: Vec<&Value> = Vec::new();
     for (part, applies) in [(&own, true)].iter().chain(parts) {
         let properties = part.get("properties").and_then(Value::as_object);
-        for (name, form) in properties.into_iter().flatten() {
-            match forms.iter_mut().find(|(known, _)| *known == name) {
-                Some((_, known)) if known.contains(&form) => {}
-                Some((_, known)) => known.push(form),
-                None => forms.push((name, vec![form])),
+        for (name, variant) in properties.into_iter().flatten() {
+            match variants.iter_mut().find(|(known, _)| *known == name) {
+                Some((_, known)) if known.contains(&variant) => {}
+                Some((_, known)) => known.push(variant),
+                None => variants.push((name, vec![variant])),
             }
         }
         let names = part.get("required").and_then(Value::as_array);
@@ -83,10 +85,12 @@ fn merge(schema: &mut Object, parts: &[(&Value, bool)]) {
             }
         }
     }
-    let properties = forms.into_iter().map(|(name, forms)| match forms[..] {
-        [only] => (name.clone(), only.clone()),
-        _ => (name.clone(), json!({ "anyOf": forms })),
-    });
+    let properties = variants
+        .into_iter()
+        .map(|(name, variants)| match variants[..] {
+            [only] => (name.clone(), only.clone()),
+            _ => (name.clone(), json!({ "anyOf": variants })),
+        });
     schema.insert("properties".to_owned(), properties.collect());
     if !required.is_empty() {
         schema.insert("required".to_owned(), json!(required));

@@ -1,7 +1,9 @@
-//! Detects a replayed success that would mislead its caller.
+//! Detects when replaying an earlier successful result would mislead the caller.
 //!
-//! After `checkout b` (never collected) and `checkout main`, another `checkout b` joins the first one. Running it
-//! could repeat a payment, and reporting success would put the next commit on the wrong branch.
+//! For example, an agent calls `checkout b` but never receives the result, then calls `checkout main`, then
+//! `checkout b` again. The last call joins the first execution. Reporting success would put the next commit on the
+//! wrong branch. Running the call again automatically is not safe either, because for another tool that could
+//! repeat a payment.
 
 use std::collections::BTreeSet;
 
@@ -20,10 +22,12 @@ use crate::{call, catalogue};
 /// The maximum number of later executions to inspect.
 const LATER_MAX: u32 = 200;
 
-/// Returns true if the caller may have changed something since the execution completed. All skills count, because
-/// several can operate on the same data. Returns false if the caller is not allowed to list executions.
+/// Returns true if the execution succeeded and the caller may have made other changes since. Calls to any skill
+/// count, because several skills can operate on the same data. Returns false if the caller is not allowed to list
+/// executions.
 pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
-    // A cancellation may have arrived too late to stop the call.
+    // A failed execution counts as a success if all of its steps completed, which happens when a cancellation
+    // arrives too late.
     let is_done =
         |step: &StepSummary| step.undoes.is_some() || step.status == StepStatus::Completed;
     let is_success = record.status == Status::Completed

@@ -14,21 +14,21 @@ use crate::{
 /// Serves until the client disconnects. `wait` is how long a call waits for an approval.
 pub async fn serve(api: Api, wait: Duration) -> Result<(), Failure> {
     let requests = Arc::new(Requests::default());
-    let agents = AgentServer {
+    let server = AgentServer {
         transport: Transport::Stdio(Arc::new(api.clone())),
         console_url: api.console_url(""),
         wait,
         requests: Arc::clone(&requests),
     };
     let (transport, writing) = numbers::stdio();
-    let served = Box::pin(agents.serve(transport)).await;
+    let served = Box::pin(server.serve(transport)).await;
     let served = served.map_err(|error| {
         Failure::Unsuccessful(format!("the MCP handshake with the client failed: {error}"))
     })?;
-    let ended = served.waiting().await;
+    let result = served.waiting().await;
     requests.close(&api, &SessionKey::new(&api, "")).await;
     // Ignore write errors: a disconnected client cannot read the last responses.
     let _ = writing.await;
-    ended.map_err(anyhow::Error::new)?;
+    result.map_err(anyhow::Error::new)?;
     Ok(())
 }

@@ -18,8 +18,8 @@ use crate::{catalogue, plans, schema};
 /// The `_meta` field of a tool that holds the action name used in plans.
 const ACTION: &str = "control-plane/action";
 
-/// The label of actions that call an HTTP API. Their responses may deviate from the schema, and a client
-/// would then report a successful call as an error.
+/// The label of actions that call an HTTP API. These are listed without an output schema, because a client would
+/// report a successful call as an error if the response deviated from the schema.
 const HTTP: &str = "http";
 
 /// The number of tools after which a page ends. It is large because many clients read only the first page.
@@ -51,7 +51,8 @@ pub fn tool(action: &ActionSummary) -> Option<Tool> {
             let mut listing = listing.clone();
             listing.insert("name".to_owned(), json!(""));
             listing.insert("inputSchema".to_owned(), json!({}));
-            // An edited manifest may have a malformed listing, which must not hide the tool.
+            // Fall back to a derived tool if the listing is malformed, for example after a manual edit of the
+            // manifest.
             serde_json::from_value(Value::Object(listing)).unwrap_or_else(|_| derive_tool(action))
         }
         Some(

@@ -81,7 +81,7 @@ struct PolicyActivation {
 pub struct Activations(BTreeMap<Digest, PolicyActivation>);
 
 impl Activations {
-    /// Applies the next catalog event.
+    /// Records a policy activation. Ignores all other events.
     pub fn apply(&mut self, recorded: &RecordedEvent) {
         if let Event::PolicyActivationRequested(event) = &recorded.event {
             let activated = PolicyActivation {
@@ -149,15 +149,15 @@ struct ReportBuilder<'a> {
 impl AuditReport {
     /// Builds the report from all events of the execution, in log order.
     pub fn build(activations: Activations, execution: &[RecordedEvent]) -> Self {
-        let mut reading = ReportBuilder {
+        let mut builder = ReportBuilder {
             activations: activations.0,
             ..ReportBuilder::default()
         };
         for recorded in execution {
-            reading.apply(&recorded.event);
+            builder.apply(&recorded.event);
         }
         let record = record::from_events(execution);
-        reading.finish(record)
+        builder.finish(record)
     }
 }
 
@@ -242,8 +242,8 @@ impl<'a> ReportBuilder<'a> {
         }
     }
 
-    /// Records the digest of a step's inputs. Inputs that are not known yet are resolved from the
-    /// plan and the outputs so far, and kept if they match the digest.
+    /// Records the digest of a step's inputs. If no event contained the inputs themselves, reconstructs them from
+    /// the plan and the earlier outputs, and stores them only if they match the digest.
     fn record_inputs(&mut self, step: &StepId, digest: Digest) {
         self.input_digests.insert(step.clone(), digest);
         if self.inputs.contains_key(&digest) {

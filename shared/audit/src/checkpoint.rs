@@ -40,28 +40,32 @@ impl Keys {
     }
 
     pub fn require_trusted(&self, global: &GlobalArgs) -> Result<Vec<Verifier>, Failure> {
-        let known = self.trusted(global);
-        if known.is_empty() {
+        let trusted_keys = self.trusted(global);
+        if trusted_keys.is_empty() {
             return Err(Failure::Usage(
                 "specify the log's public key with `--key`: you can get it from the control plane's operator"
                     .to_owned(),
             ));
         }
-        Ok(known)
+        Ok(trusted_keys)
     }
 }
 
-pub fn verify_note(known: &[Verifier], note: &str, what: &str) -> Result<Checkpoint, Failure> {
-    let mut refused = None;
-    for verifier in known {
+pub fn verify_note(
+    trusted_keys: &[Verifier],
+    note: &str,
+    subject: &str,
+) -> Result<Checkpoint, Failure> {
+    let mut last_error = None;
+    for verifier in trusted_keys {
         match verifier.open(note) {
             Ok(checkpoint) => return Ok(checkpoint),
-            Err(error) => refused = Some(error),
+            Err(error) => last_error = Some(error),
         }
     }
-    let why = refused.map_or_else(
+    let cause = last_error.map_or_else(
         || "no key is available".to_owned(),
         |error| error.to_string(),
     );
-    Err(Failure::Unsuccessful(format!("{what}: {why}")))
+    Err(Failure::Unsuccessful(format!("{subject}: {cause}")))
 }

@@ -33,13 +33,13 @@ pub struct EvidenceEntry {
 pub fn read(path: &Path) -> Result<GetOutput, Failure> {
     let text = terminal::input::read_normalized(path)?;
     serde_json::from_str(&text).map_err(|error| {
-        let (file, is_cut) = (path.display(), error.is_eof());
-        let why = if is_cut {
+        let (file, is_truncated) = (path.display(), error.is_eof());
+        let cause = if is_truncated {
             "the file is truncated".to_owned()
         } else {
             format!("not valid `evidence get` output: {error}")
         };
-        Failure::Usage(format!("`{file}`: {why}"))
+        Failure::Usage(format!("`{file}`: {cause}"))
     })
 }
 
@@ -82,8 +82,8 @@ impl EvidenceEntry {
     pub fn is_included_in(&self, checkpoint: &Checkpoint) -> bool {
         let Position { stream, sequence } = self.entry.position;
         let tree = checkpoint.trees.get(&stream);
-        let place = tree.zip(sequence.checked_sub(1));
-        place.is_some_and(|(tree, index)| {
+        let event_location = tree.zip(sequence.checked_sub(1));
+        event_location.is_some_and(|(tree, index)| {
             tree::verify_inclusion(&tree.root, tree.size, index, &self.hash, &self.proof)
         })
     }
@@ -116,26 +116,27 @@ pub fn check_complete(
     execution: ExecutionId,
     entries: &[EvidenceEntry],
 ) -> Result<(), Failure> {
-    let hashes: Vec<_> = entries.iter().map(|evident| evident.hash).collect();
-    let shown = CompletenessClaim::new(workspace.clone(), execution, &hashes);
-    if checkpoint.claim.as_ref() != Some(&shown) {
+    let hashes: Vec<_> = entries.iter().map(|item| item.hash).collect();
+    let found_claim = CompletenessClaim::new(workspace.clone(), execution, &hashes);
+    if checkpoint.claim.as_ref() != Some(&found_claim) {
         let mut lines = vec![
             "the events do not match the signed evidence for this execution: some were modified, removed, \
              inserted or reordered"
                 .to_owned(),
         ];
-        lines.extend(list_differences(checkpoint, &shown, entries));
+        lines.extend(list_differences(checkpoint, &found_claim, entries));
         return Err(Failure::Unsuccessful(lines.join("\n")));
     }
     let is_moved = |pair: &&[EvidenceEntry]| matches!(pair, [one, other] if one.sort_key() >= other.sort_key());
     let mut moved = entries.windows(2).filter(is_moved).flatten();
-    // The set of events is correct, so the proofs identify which one is out of place.
+    // The set of events is correct, so an event whose inclusion proof fails is the one whose position was
+    // modified.
     if let Some(first) = moved.next() {
         let is_wrong = |it: &&EvidenceEntry| !it.is_included_in(checkpoint);
         let wrong = entries.iter().find(is_wrong).unwrap_or(first);
-        let place = wrong.location();
+        let event_location = wrong.location();
         return Err(Failure::Unsuccessful(format!(
-            "{place}: its `stream` or `sequence` was modified: the events are not in log order"
+            "{event_location}: its `stream` or `sequence` was modified: the events are not in log order"
         )));
     }
     Ok(())
@@ -160,12 +161,12 @@ fn list_differences(
     }
     let changed = entries
         .iter()
-        .filter(|evident| !evident.is_included_in(checkpoint));
+        .filter(|item| !item.is_included_in(checkpoint));
     let changed: Vec<_> = changed.map(EvidenceEntry::location).collect();
     lines.extend(
         changed
             .iter()
-            .map(|place| format!("{place}: the event was modified or inserted")),
+            .map(|event_location| format!("{event_location}: the event was modified or inserted")),
     );
     let pairs = entries.windows(2);
     lines.extend(pairs.filter_map(|pair| match pair {
@@ -200,10 +201,12 @@ fn list_gaps(entries: &[EvidenceEntry]) -> Vec<String> {
     } in subjects.flatten()
     {
         let before = reached.iter_mut().find(|(known, _)| *known == aggregate);
-        let due = before.as_ref().map_or(1, |(_, version)| version + 1);
-        if version > due {
+        let expected = before.as_ref().map_or(1, |(_, version)| version + 1);
+        if version > expected {
             let last = version - 1;
-            lines.push(format!("{aggregate}: versions {due} to {last} are missing"));
+            lines.push(format!(
+                "{aggregate}: versions {expected} to {last} are missing"
+            ));
         }
         match before {
             Some((_, reached)) => *reached = version,

@@ -4,7 +4,7 @@
 //! * [`evidence`]: compares an evidence file with the events that were signed
 //! * [`checkpoint`]: verifies checkpoint signatures
 //! * [`verification`]: runs a replay and reports its progress
-//! * [`account`]: a readable account of one execution
+//! * [`account`]: the audit report of one execution
 
 pub mod account;
 pub mod checkpoint;

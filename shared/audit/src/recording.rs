@@ -26,7 +26,8 @@ pub enum Recording {
 #[derive(Default)]
 pub struct Execution {
     pub events: Vec<RecordedEvent>,
-    /// The policy activations. Exports start with the catalog, so these are read first.
+    /// The policy activations in the file. An export starts with the catalog, so they precede the execution's
+    /// events.
     pub activations: Activations,
     /// The position of the last event.
     pub last: Option<Position>,
@@ -90,8 +91,8 @@ impl Recording {
             if workspace.is_some_and(|named| named != aggregate.workspace()) {
                 continue;
             }
-            let begin = || (aggregate.clone(), Execution::default());
-            let (known, history) = found.get_or_insert_with(begin);
+            let new_history = || (aggregate.clone(), Execution::default());
+            let (known, history) = found.get_or_insert_with(new_history);
             if known != aggregate {
                 return Err(Failure::Usage(format!(
                     "workspaces `{}` and `{}` both have an execution with this ID: specify one with `--workspace`",
@@ -109,9 +110,9 @@ impl Recording {
             history.events.push(recorded);
         }
         let Some((_, history)) = found else {
-            let of = workspace.map_or_else(String::new, |it| format!(" in workspace `{it}`"));
+            let scope = workspace.map_or_else(String::new, |it| format!(" in workspace `{it}`"));
             return Err(Failure::Unsuccessful(format!(
-                "the file does not contain execution {execution}{of}"
+                "the file does not contain execution {execution}{scope}"
             )));
         };
         Ok(Execution {

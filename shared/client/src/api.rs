@@ -113,16 +113,20 @@ pub struct Api {
 }
 
 impl Api {
-    pub fn new(context: &Context, identity: &str, over: ApiTransport) -> Result<Self, Failure> {
-        Self::for_identity(context, context.identity(identity)?, over)
+    pub fn new(
+        context: &Context,
+        identity: &str,
+        transport: ApiTransport,
+    ) -> Result<Self, Failure> {
+        Self::for_identity(context, context.identity(identity)?, transport)
     }
 
     pub fn for_identity(
         context: &Context,
         identity: &Identity,
-        over: ApiTransport,
+        transport: ApiTransport,
     ) -> Result<Self, Failure> {
-        let nats = match over {
+        let nats = match transport {
             ApiTransport::Http => None,
             ApiTransport::Nats => Some(Nats::new(context, identity)?),
         };
@@ -172,8 +176,8 @@ impl Api {
         let name = entry.key.trim_start_matches("controlPlane.");
         let input = decimal::untag_bytes(serde_json::to_vec(input).map_err(anyhow::Error::new)?);
         if let Some(nats) = &self.nats {
-            let answer = nats.call(name, input, key).await?;
-            return serde_json::from_slice(&decimal::tag(&answer)).map_err(|error| {
+            let payload = nats.call(name, input, key).await?;
+            return serde_json::from_slice(&decimal::tag(&payload)).map_err(|error| {
                 Failure::Other(
                     anyhow::Error::new(error).context(format!("invalid response from `{name}`")),
                 )
@@ -232,8 +236,8 @@ impl Api {
     }
 }
 
-/// Returns a client for a local control plane. Local connections are unencrypted, so it loads no certificates: the
-/// host may not have any.
+/// Returns an HTTP client for a local control plane. It loads no CA certificates, because local connections are
+/// unencrypted and the host may not have any.
 pub fn client() -> Result<reqwest::Client, Failure> {
     client_at("http://localhost", Tls::default())
 }
@@ -324,7 +328,7 @@ fn unreachable_error(url: &str, error: reqwest::Error) -> Failure {
             ),
         );
     }
-    let what = if error.is_timeout() {
+    let message = if error.is_timeout() {
         format!(
             "`{url}` did not respond within {} s",
             REQUEST_TIMEOUT.as_secs()
@@ -332,5 +336,5 @@ fn unreachable_error(url: &str, error: reqwest::Error) -> Failure {
     } else {
         format!("the connection to `{url}` was interrupted")
     };
-    Failure::unreachable(what, cause)
+    Failure::unreachable(message, cause)
 }

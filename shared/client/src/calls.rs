@@ -12,7 +12,7 @@ use contracts::{
 
 use crate::{api::Api, failure::Failure};
 
-/// Fetches an execution, reflecting the log up to at least `at_least`.
+/// Fetches an execution. The response includes all events up to the log position `at_least`.
 pub async fn execution(
     api: &Api,
     execution_id: ExecutionId,

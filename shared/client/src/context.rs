@@ -174,13 +174,13 @@ impl Context {
     pub fn select_identity(
         &self,
         named: Option<&str>,
-        usually: &str,
+        default_name: &str,
     ) -> Result<&Identity, Failure> {
         match (named, self.identities.len()) {
             (None, 1) => self.identities.values().next(),
             (_, _) => None,
         }
-        .map_or_else(|| self.identity(named.unwrap_or(usually)), Ok)
+        .map_or_else(|| self.identity(named.unwrap_or(default_name)), Ok)
     }
 
     pub fn identity(&self, name: &str) -> Result<&Identity, Failure> {

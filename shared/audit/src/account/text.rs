@@ -13,39 +13,39 @@ impl AuditReport {
     /// Renders the report as lines of text.
     pub fn lines(&self, screen: Screen) -> Vec<String> {
         let mut lines = Vec::new();
-        let mut say = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
-        if let Some(asked) = &self.asked {
-            say("request", format!("“{}”", asked.text));
-            say(
+        let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
+        if let Some(request) = &self.asked {
+            add_line("request", format!("“{}”", request.text));
+            add_line(
                 "requester",
-                format!("{}, at {}", describe_actor(&asked.by), asked.at),
+                format!("{}, at {}", describe_actor(&request.by), request.at),
             );
         }
         if let Some(plan) = &self.plan {
-            say(
+            add_line(
                 "plan",
                 format!("{}, compiled at {}", plan.plan_hash, plan.at),
             );
         }
-        if let Some(judged) = &self.verdict {
-            let (verdict, tier) = (judged.verdict.as_str(), judged.risk_tier.as_str());
-            say(
+        if let Some(evaluation) = &self.verdict {
+            let (verdict, tier) = (evaluation.verdict.as_str(), evaluation.risk_tier.as_str());
+            add_line(
                 "verdict",
-                format!("{verdict}, risk {tier}, at {}", judged.at),
+                format!("{verdict}, risk {tier}, at {}", evaluation.at),
             );
-            say("policy", judged.rules());
+            add_line("policy", evaluation.rules());
         }
         for step in &self.steps {
-            step.render(&mut say);
+            step.render(&mut add_line);
         }
         for vote in &self.votes {
-            vote.render(&mut say);
+            vote.render(&mut add_line);
         }
         if let Some(status) = self.status {
-            say("status", status.to_owned());
+            add_line("status", status.to_owned());
         }
         if let Some(failure) = &self.failure {
-            say("error", failure.clone());
+            add_line("error", failure.clone());
         }
         lines
     }
@@ -67,7 +67,7 @@ impl PlanEvaluation {
 }
 
 impl Step {
-    fn render(&self, say: &mut impl FnMut(&str, String)) {
+    fn render(&self, add_line: &mut impl FnMut(&str, String)) {
         let StepSummary {
             id,
             uses,
@@ -83,16 +83,19 @@ impl Step {
             undoes,
             ..
         } = &self.summary;
-        let did = format!("{}@{}/{action}", uses.key, uses.version);
-        say("step", format!("`{id}`, {did}: {}", status.as_str()));
+        let label = format!("{}@{}/{action}", uses.key, uses.version);
+        add_line("step", format!("`{id}`, {label}: {}", status.as_str()));
         if let Some(when) = when {
-            say("  condition", when.clone());
+            add_line("  condition", when.clone());
         }
-        if let Some(undone) = undoes {
-            say("  reverses", format!("`{undone}`, if the execution fails"));
+        if let Some(compensated) = undoes {
+            add_line(
+                "  reverses",
+                format!("`{compensated}`, if the execution fails"),
+            );
         }
         if let Some(reason) = skipped_because {
-            say("  skipped", reason.clone());
+            add_line("  skipped", reason.clone());
         }
         if let (Some(verdict), Some(tier)) = (verdict, tier) {
             let reasons = reasons.iter().flatten().cloned().collect::<Vec<_>>();
@@ -101,54 +104,54 @@ impl Step {
                 ids => format!(" ({})", ids.join(", ")),
             };
             let (verdict, tier) = (verdict.as_str(), tier.as_str());
-            say(
+            add_line(
                 "  verdict",
                 format!("{verdict}, risk {tier}: {}{rules}", reasons.join("; ")),
             );
         }
         if let Some(inputs) = &self.inputs {
-            say("  inputs", format_value(inputs));
+            add_line("  inputs", format_value(inputs));
         }
         if let Some(output) = &self.output {
-            say("  output", format_value(output));
+            add_line("  output", format_value(output));
         }
         if let Some(message) = error_message {
-            say("  error", message.clone());
+            add_line("  error", message.clone());
         }
-        if let Some(said) = resolved {
-            let what = said.resolution.told();
-            let (by, at, reason) = (&said.by, said.at, &said.reason);
-            say(
+        if let Some(entry) = resolved {
+            let text = entry.resolution.told();
+            let (by, at, reason) = (&entry.by, entry.at, &entry.reason);
+            add_line(
                 "  resolved",
-                format!("{by} reported at {at} that the step {what}: “{reason}”"),
+                format!("{by} reported at {at} that the step {text}: “{reason}”"),
             );
         }
     }
 }
 
 impl Vote {
-    fn render(&self, say: &mut impl FnMut(&str, String)) {
-        let did = if self.approves {
+    fn render(&self, add_line: &mut impl FnMut(&str, String)) {
+        let label = if self.approves {
             "approved"
         } else {
             "rejected"
         };
         let (by, step, at) = (describe_actor(&self.by), &self.step_id, self.at);
-        say("vote", format!("{by} {did} `{step}` at {at}"));
+        add_line("vote", format!("{by} {label} `{step}` at {at}"));
         if let Some(reason) = &self.reason {
-            say("  reason", reason.clone());
+            add_line("  reason", reason.clone());
         }
         match (&self.inputs, self.inputs_digest) {
-            (Some(inputs), _) => say("  inputs", format_value(inputs)),
-            (None, Some(digest)) => say("  inputs", format!("digest {digest}")),
+            (Some(inputs), _) => add_line("  inputs", format_value(inputs)),
+            (None, Some(digest)) => add_line("  inputs", format!("digest {digest}")),
             (None, None) => {}
         }
         if !self.names_inputs {
-            let what = "the vote does not specify which inputs were reviewed";
-            say("", what.to_owned());
+            let text = "the vote does not specify which inputs were reviewed";
+            add_line("", text.to_owned());
         }
         if let Some(note) = &self.note {
-            say("  note", format!("“{note}”"));
+            add_line("  note", format!("“{note}”"));
         }
     }
 }

@@ -54,19 +54,20 @@ impl Nats {
     ) -> Result<Vec<u8>, Failure> {
         let headers = key.map(|key| ("Idempotency-Key".to_owned(), key.to_owned()));
         let caller = self.caller.get_or_try_init(|| self.connect()).await?;
-        let asked = caller.call(
+        let request = caller.call(
             operation,
             headers.into_iter().collect(),
             input.into(),
             REQUEST_TIMEOUT,
         );
-        let answer = asked.await.map_err(|error| self.request_error(&error))?;
-        let status = answer.header(micro::STATUS);
+        let response = request.await.map_err(|error| self.request_error(&error))?;
+        let status = response.header(micro::STATUS);
         match status.and_then(|status| status.parse().ok()) {
-            Some(200..300) => Ok(answer.payload.into()),
+            Some(200..300) => Ok(response.payload.into()),
             status => {
-                let refusal = parse_rejection(status.unwrap_or(500), &self.url, &answer.payload);
-                Err(Failure::Rejected(Box::new(refusal)))
+                let rejection =
+                    parse_rejection(status.unwrap_or(500), &self.url, &response.payload);
+                Err(Failure::Rejected(Box::new(rejection)))
             }
         }
     }
