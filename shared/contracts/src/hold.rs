@@ -19,7 +19,7 @@ const PUBLISHER_CHARS_MAX: usize = 200;
 pub const REASON_CHARS_MAX: usize = 1000;
 
 /// The maximum number of executions resumed per second after a hold is lifted. This exceeds the throughput of one
-/// machine, but is low enough that their timers do not starve others.
+/// machine, but is low enough that the timers that resume them do not starve other timers.
 pub const RESUMES_PER_SECOND_MAX: u32 = 1000;
 
 /// The maximum propagation delay of a new hold, policy or disabled skill. After it, no executor starts a step
@@ -72,8 +72,8 @@ impl FromStr for HoldScope {
     }
 }
 
-/// Returns whether a publisher ID is valid in a scope. Manifests can contain arbitrary IDs, and operators must be
-/// able to see exactly what a hold covers.
+/// Returns whether a publisher ID may be used in a hold's scope. Manifests can contain arbitrary IDs, so this
+/// rejects those that would not display exactly, which would hide from operators what the hold covers.
 fn is_valid_publisher(id: &str) -> bool {
     let length = id.chars().count();
     (1..=PUBLISHER_CHARS_MAX).contains(&length) && id.trim() == id && sanitize_text(id) == id

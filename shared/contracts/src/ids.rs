@@ -22,14 +22,15 @@ pub struct InvalidId {
 
 impl InvalidId {
     fn new(text: &str, expected: &'static str) -> Self {
-        // The input may be long or malicious, and this message is shown to users.
+        // Truncate the input and remove control characters, because it may be malicious and the message is shown
+        // to users.
         let text = text.chars().filter(|c| !c.is_control()).take(64).collect();
         Self { text, expected }
     }
 }
 
-/// Computes a `UUIDv5`. Every event needs one, and the `uuid` crate's implementation does not use the CPU's SHA-1
-/// instructions.
+/// Computes a `UUIDv5`. Every event needs one, so this replaces the `uuid` crate's slower implementation, which
+/// does not use the CPU's SHA-1 instructions.
 pub fn uuid_v5(namespace: &Uuid, name: &[u8]) -> Uuid {
     let hash = Sha1::new().chain_update(namespace).chain_update(name);
     let mut bytes = [0; 16];
@@ -108,9 +109,9 @@ macro_rules! uuid_id {
 
             /// Accepts only the lowercase hyphenated form, so that each ID has exactly one representation.
             fn from_str(text: &str) -> Result<Self, InvalidId> {
-                let mut spelled = Uuid::encode_buffer();
+                let mut buffer = Uuid::encode_buffer();
                 match Uuid::try_parse(text) {
-                    Ok(uuid) if uuid.hyphenated().encode_lower(&mut spelled) == text => Ok(Self(uuid)),
+                    Ok(uuid) if uuid.hyphenated().encode_lower(&mut buffer) == text => Ok(Self(uuid)),
                     _ => Err(InvalidId::new(text, "a lowercase hyphenated UUID")),
                 }
             }
@@ -194,8 +195,8 @@ text_id! {
     /// The ID of an authenticated user or program.
     PrincipalId("a valid principal ID: use 1 to 128 letters, digits or any of `._@:+-`", 128, "^[A-Za-z0-9._@:+-]+$")
         |text| text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'@' | b':' | b'+' | b'-'));
-    /// A skill's name, without the version. It may contain any characters except pin separators and invisible
-    /// characters, because approvers identify a skill by reading its name.
+    /// A skill's name, without the version. It may not contain whitespace or the separators `/`, `@` and `#`.
+    /// Invisible characters are also rejected, because approvers identify a skill by reading its name.
     SkillKey("a valid skill key: use 1 to 200 visible characters, excluding whitespace, `/`, `@` and `#`", 200, "^[^\\s/@#\\u0000-\\u001f\\u007f-\\u009f\\u00ad\\u061c\\u180e\\u200b-\\u200f\\u202a-\\u202e\\u2060-\\u206f\\ufeff\\ufff9-\\ufffb]+$")
         |text| text.chars().all(|c| !c.is_whitespace() && !c.is_control() && !matches!(c, '/' | '@' | '#') && !is_invisible(c));
     /// The name of a skill's action.
@@ -264,17 +265,17 @@ impl FromStr for RunId {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let refused = || InvalidId::new(text, "a valid run ID: expected `<executionId>:<n>`");
-        let (execution, number) = text.split_once(':').ok_or_else(refused)?;
+        let invalid = || InvalidId::new(text, "a valid run ID: expected `<executionId>:<n>`");
+        let (execution, number) = text.split_once(':').ok_or_else(invalid)?;
         let run = Self {
-            execution: execution.parse().map_err(|_| refused())?,
-            number: number.parse().map_err(|_| refused())?,
+            execution: execution.parse().map_err(|_| invalid())?,
+            number: number.parse().map_err(|_| invalid())?,
         };
         // Reject leading zeros, so that each number has exactly one representation.
         if number.starts_with(|digit| matches!(digit, '1'..='9')) {
             Ok(run)
         } else {
-            Err(refused())
+            Err(invalid())
         }
     }
 }
@@ -297,18 +298,18 @@ impl FromStr for IncidentId {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let refused = || InvalidId::new(text, "a valid incident ID: expected `<subject>:<n>`");
-        let (subject, version) = text.rsplit_once(':').ok_or_else(refused)?;
+        let invalid = || InvalidId::new(text, "a valid incident ID: expected `<subject>:<n>`");
+        let (subject, version) = text.rsplit_once(':').ok_or_else(invalid)?;
         let is_number = version.starts_with(|digit| matches!(digit, '1'..='9'));
         let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
-        let is_named = (1..=INCIDENT_SUBJECT_CHARS_MAX).contains(&subject.chars().count())
+        let is_valid_subject = (1..=INCIDENT_SUBJECT_CHARS_MAX).contains(&subject.chars().count())
             && !subject.contains(is_blank);
-        if !is_number || !is_named {
-            return Err(refused());
+        if !is_number || !is_valid_subject {
+            return Err(invalid());
         }
         Ok(Self {
             subject: subject.to_owned(),
-            version: version.parse().map_err(|_| refused())?,
+            version: version.parse().map_err(|_| invalid())?,
         })
     }
 }
@@ -347,13 +348,13 @@ impl FromStr for Pin {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let refused = || InvalidId::new(text, "a valid skill pin: expected `key@version#digest`");
-        let (key, rest) = text.split_once('@').ok_or_else(refused)?;
-        let (version, digest) = rest.split_once('#').ok_or_else(refused)?;
+        let invalid = || InvalidId::new(text, "a valid skill pin: expected `key@version#digest`");
+        let (key, rest) = text.split_once('@').ok_or_else(invalid)?;
+        let (version, digest) = rest.split_once('#').ok_or_else(invalid)?;
         Ok(Self {
             key: key.parse()?,
             version: version.parse()?,
-            digest: digest.parse().map_err(|_| refused())?,
+            digest: digest.parse().map_err(|_| invalid())?,
         })
     }
 }

@@ -117,7 +117,7 @@ pub struct BudgetVersion {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum BudgetChange {
-    /// A share was reserved for a step that is about to be allowed to start.
+    /// Part of the budget was reserved for a step, just before a verdict allows the step to start.
     Reserved(Reservation),
     /// A reservation was released because the step had no effect.
     Released(Reservation),
@@ -125,7 +125,7 @@ pub enum BudgetChange {
     Imported(Digest),
 }
 
-/// The share of a budget that one effect uses.
+/// The part of a budget that one step reserves before it runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Reservation {
@@ -162,8 +162,8 @@ impl Tally {
                 }),
             (sum, more) => sum.as_ref().or(more.as_ref()).cloned(),
         };
-        let is_lost = self.amount.is_some() && amount.is_none();
-        let unsummed = self.unsummed || other.unsummed || is_lost;
+        let is_sum_unknown = self.amount.is_some() && amount.is_none();
+        let unsummed = self.unsummed || other.unsummed || is_sum_unknown;
         Self {
             count: self.count.saturating_add(other.count),
             amount: amount.filter(|_| !unsummed),
@@ -178,11 +178,11 @@ impl Tally {
         if count == 0 {
             return Self::default();
         }
-        let less = part.amount.as_ref().map_or(0, |it| it.minor);
+        let subtracted = part.amount.as_ref().map_or(0, |it| it.minor);
         Self {
             count,
             amount: self.amount.as_ref().map(|sum| Amount {
-                minor: sum.minor.saturating_sub(less),
+                minor: sum.minor.saturating_sub(subtracted),
                 currency: sum.currency.clone(),
             }),
             unsummed: self.unsummed,

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use crate::{ids::ActionName, plan::RetryPolicy, time::Timestamp};
 
 /// The label for an action whose inputs can reach an arbitrary external party, such as a read that fetches a URL.
-/// Flow rules treat such an action as sending data externally.
+/// Data-flow policies treat such an action as sending data externally.
 pub const OPEN_WORLD: &str = "open-world";
 
 macro_rules! document {
@@ -216,7 +216,7 @@ impl SkillManifest {
     /// Returns the actions and playbooks in `metadata`. The result is empty if the manifest has no `metadata`.
     pub fn skill_metadata(&self) -> Result<SkillMetadata, serde_json::Error> {
         match self.metadata.given() {
-            Some(members) => serde_json::from_value(Value::Object(members.clone())),
+            Some(fields) => serde_json::from_value(Value::Object(fields.clone())),
             None => Ok(SkillMetadata::default()),
         }
     }

@@ -1,4 +1,4 @@
-//! `controlPlane.action.*`
+//! The `controlPlane.action.*` operations, which list the actions of installed skills.
 
 use std::collections::{BTreeMap, BTreeSet};
 

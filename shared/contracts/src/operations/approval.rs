@@ -1,4 +1,4 @@
-//! `controlPlane.approval.*`
+//! The `controlPlane.approval.*` operations, which list pending approvals.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -71,7 +71,8 @@ message! {
         /// Possible duplicates: up to ten other steps in the workspace from the last seven days with the same
         /// action and inputs, newest first.
         alike: Vec<AlikeStep>,
-        /// The time the requester disconnected, if it has not reconnected. It may not be waiting for the result.
+        /// The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting
+        /// for the result.
         caller_disconnected_at: Timestamp,
         /// Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this
         /// includes corrections of the step that it reverses.
@@ -145,26 +146,26 @@ pub enum ChangeKind {
 impl InputChange {
     /// Returns a sentence that describes the change without revealing any values.
     pub fn headline(&self) -> String {
-        let what = match self.kind {
+        let description = match self.kind {
             ChangeKind::Correction => "corrected the inputs of",
             ChangeKind::Output => "supplied the output of",
             ChangeKind::Signal => "sent the signal for",
         };
-        format!("`{}` {what} step `{}`", self.by, self.step_id)
+        format!("`{}` {description} step `{}`", self.by, self.step_id)
     }
 }
 
 impl EarlierEffect {
     /// Returns a sentence that describes the effect.
     pub fn headline(&self) -> String {
-        let what = match self.status {
+        let description = match self.status {
             AlikeStatus::Completed => "this step already completed",
             AlikeStatus::Waiting | AlikeStatus::Started | AlikeStatus::MayHaveBeenDone => {
                 "an attempt of this step ended with an unknown outcome"
             }
         };
         let amount = self.amount_text.as_ref().map(|it| format!(" ({it})"));
-        format!("{what} at {}{}", self.at, amount.unwrap_or_default())
+        format!("{description} at {}{}", self.at, amount.unwrap_or_default())
     }
 }
 

@@ -1,4 +1,4 @@
-//! `controlPlane.execution.*`
+//! The `controlPlane.execution.*` operations, which control and query executions.
 //!
 //! * [`record`]: an execution and its steps, as returned by queries
 

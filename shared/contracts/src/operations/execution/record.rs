@@ -108,7 +108,8 @@ message! {
         schedule_id: ScheduleId,
     }
 
-    /// Defined by the reference contract. This control plane has no lanes and never sets it.
+    /// A placeholder that exists only for compatibility with the reference contract. This control plane never sets
+    /// it.
     output LaneState {
     }, optional {
         lane_key: String,
@@ -180,7 +181,7 @@ message! {
         completed_read: bool,
         /// The name of the signal that the step is waiting for, if any.
         awaited_signal: SignalName,
-        /// The effects that the step completed before `execution.retry` ran it again, oldest first.
+        /// The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first.
         earlier_effects: Vec<crate::operations::approval::EarlierEffect>,
     }
 
@@ -335,9 +336,8 @@ pub enum StepStatus {
     Waiting,
     Completed,
     Failed,
-    /// The step was skipped, and `skippedBecause` gives the reason. If that field is omitted, the run stopped
-    /// before the step started, or there was nothing to compensate. In that case, only a retry can still run the
-    /// step.
+    /// The step was skipped, and `skippedBecause` gives the reason. If that field is omitted, either the run
+    /// stopped before the step started or there was nothing to compensate, and only a retry can still run the step.
     Skipped,
     Compensated,
 }
