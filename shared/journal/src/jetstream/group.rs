@@ -120,8 +120,7 @@ struct QueuedDecision {
 }
 
 impl GroupCommitter {
-    /// Starts a commit queue for each stream. Set `supports_pipelines` if this log's streams accept pipelined
-    /// appends.
+    /// Starts a commit queue for each stream. Set `takes_pipelines` if this log's streams accept pipelined appends.
     pub fn start(
         link: &Link,
         streams: impl IntoIterator<Item = StreamId>,
