@@ -89,7 +89,7 @@ pub fn read(file: &Path) -> Result<String, SecretError> {
     })?;
     let text = text.trim_start_matches(BYTE_ORDER_MARK);
     match text.trim_end_matches(['\r', '\n']) {
-        // A file can be empty briefly while it is being rewritten.
+        // Reject an empty secret, because a file can be briefly empty while it is being rewritten.
         "" => Err(SecretError::Empty(file.to_owned())),
         secret => Ok(secret.to_owned()),
     }

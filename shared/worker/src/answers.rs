@@ -9,7 +9,7 @@ use crate::{chunks::INLINE_BYTES_MAX, serve::Limits};
 /// Replaces a large reply that has been evicted. The key stays cached, so the effect is not repeated.
 const EXPIRED: &str = r#"{"error":{"code":"RESULT_EXPIRED","message":"the call succeeded earlier, but its result was too large to keep","retryable":false,"mayHaveBeenDone":true}}"#;
 
-/// The known calls by idempotency key. The oldest replies are evicted first, and in-progress calls are never
+/// The reply cache, keyed by idempotency key. The oldest replies are evicted first, and in-progress calls are never
 /// evicted.
 #[derive(Debug)]
 pub(crate) struct Answers {
@@ -31,7 +31,7 @@ enum KeyState {
     Answered(Bytes),
 }
 
-/// The next action for a call.
+/// What to do with an incoming call: run it, report that it is in progress, or resend the cached reply.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     Act,
@@ -64,39 +64,39 @@ impl Answers {
     /// Returns the next action for a repeated call, or `None` if the key is new.
     pub(crate) fn known(&self, key: &str) -> Option<Next> {
         Some(match self.known.get(key)? {
-            KeyState::Answered(answer) => Next::Repeat(answer.clone()),
+            KeyState::Answered(reply) => Next::Repeat(reply.clone()),
             KeyState::InProgress => Next::SayInProgress,
         })
     }
 
     /// Records a success, so that every repeated call gets the same reply.
-    pub(crate) fn succeeded(&mut self, key: String, answer: Bytes) {
-        if answer.len() <= INLINE_BYTES_MAX {
-            return self.keep(key, answer);
+    pub(crate) fn succeeded(&mut self, key: String, reply: Bytes) {
+        if reply.len() <= INLINE_BYTES_MAX {
+            return self.keep(key, reply);
         }
-        self.large_bytes += answer.len();
-        self.known.insert(key.clone(), KeyState::Answered(answer));
+        self.large_bytes += reply.len();
+        self.known.insert(key.clone(), KeyState::Answered(reply));
         self.large.push_back(key);
         while self.large_bytes > self.bytes_max.saturating_mul(2)
             && let Some(oldest) = self.large.pop_front()
         {
-            if let Some(KeyState::Answered(answer)) = self.known.remove(&oldest) {
-                self.large_bytes -= answer.len();
+            if let Some(KeyState::Answered(reply)) = self.known.remove(&oldest) {
+                self.large_bytes -= reply.len();
                 self.keep(oldest, Bytes::from_static(EXPIRED.as_bytes()));
             }
         }
     }
 
-    fn keep(&mut self, key: String, answer: Bytes) {
-        self.bytes += answer.len();
-        self.known.insert(key.clone(), KeyState::Answered(answer));
+    fn keep(&mut self, key: String, reply: Bytes) {
+        self.bytes += reply.len();
+        self.known.insert(key.clone(), KeyState::Answered(reply));
         self.oldest.push_back(key);
         while self.oldest.len() > self.count_max || self.bytes > self.bytes_max {
             let Some(oldest) = self.oldest.pop_front() else {
                 break;
             };
-            if let Some(KeyState::Answered(answer)) = self.known.remove(&oldest) {
-                self.bytes -= answer.len();
+            if let Some(KeyState::Answered(reply)) = self.known.remove(&oldest) {
+                self.bytes -= reply.len();
             }
         }
     }

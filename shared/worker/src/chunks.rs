@@ -60,9 +60,9 @@ impl Channel {
         format!("{}.chunks", self.subject)
     }
 
-    /// Returns the reply subject if the executor sent the message to `subject`. A consumer can also make the broker
-    /// deliver stored messages to a subscription, but those keep their original subject and expect an
-    /// acknowledgment.
+    /// Returns the reply subject if `message` is a call from the executor to `subject`. This rejects stored
+    /// messages that a JetStream consumer delivers to the subscription, which keep their original subject and have
+    /// an acknowledgment subject as the reply subject.
     pub(crate) fn caller(&self, message: &Message, subject: &str) -> Option<Subject> {
         let is_call = |reply: &Subject| {
             message.subject.as_str() == subject && reply.starts_with(&self.caller_inbox)
@@ -148,7 +148,7 @@ struct Transfer<'a> {
 
 impl<'a> Transfer<'a> {
     async fn open(channel: &'a Channel) -> Result<Self, TransferError> {
-        // The last token of an inbox is unique.
+        // Use the last token of a new inbox as the transfer ID, because it is unique.
         let inbox = channel.client.new_inbox();
         let id = inbox.rsplit('.').next().unwrap_or_default().to_owned();
         let subject = format!("{}.{id}", channel.subject);

@@ -30,9 +30,10 @@ const QUESTION: &str = "$SYS.REQ.USER.INFO";
 /// The timeout for the broker's response to [`QUESTION`].
 const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 
-/// The message limit that ends a subscription immediately. The client keeps delivering messages up to this number.
-/// The broker cannot parse numbers with more than nine digits and treats this one as absent, so it stops sending
-/// immediately. A broker that could parse it would keep sending until the client removes the subscription.
+/// The limit to pass to `unsubscribe_after` so that the broker stops sending immediately while the client still
+/// delivers the messages in flight. The broker cannot parse numbers with more than nine digits, so it treats this
+/// one as a plain unsubscribe. A broker that could parse it would keep sending until the client removes the
+/// subscription.
 const AT_ONCE: u64 = u64::MAX;
 
 /// The broker did not confirm that it received all messages.
@@ -69,10 +70,10 @@ impl Link {
         password: &str,
         tls: Tls,
     ) -> Result<Self, ConnectError> {
-        let (refusals, refused) = watch::channel(0);
+        let (denial_sender, denials) = watch::channel(0);
         let addresses: Vec<&str> = url.split(',').map(str::trim).collect();
         let mut options = if password.contains("BEGIN NATS USER JWT") {
-            // The parser needs the final line break, which callers trim.
+            // Restore the final line break, which the parser needs and callers trim.
             ConnectOptions::with_credentials(&format!("{password}\n"))?
         } else {
             ConnectOptions::with_user_and_password(user.to_owned(), password.to_owned())
@@ -94,7 +95,7 @@ impl Link {
                 if let Event::ServerError(ServerError::Other(text)) = event
                     && text.contains(QUESTION)
                 {
-                    refusals.send_modify(|count| *count += 1);
+                    denial_sender.send_modify(|count| *count += 1);
                 }
                 std::future::ready(())
             })
@@ -102,7 +103,7 @@ impl Link {
             .await?;
         Ok(Self {
             client,
-            refused: Arc::new(Mutex::new(refused)),
+            refused: Arc::new(Mutex::new(denials)),
         })
     }
 
@@ -113,17 +114,17 @@ impl Link {
     /// has processed all earlier messages, and after everything that it had already sent. A broker with an older
     /// configuration denies the request, which gives the same guarantee.
     pub async fn flush(&self) -> Result<(), Unanswered> {
-        let mut refused = self.refused.lock().await;
-        refused.mark_unchanged();
+        let mut denials = self.refused.lock().await;
+        denials.mark_unchanged();
         let request = Request::new().payload(Bytes::new()).timeout(None);
-        let answered = async {
+        let responded = async {
             tokio::select! {
                 // A "no responders" error from the broker also counts as a response.
                 _ = self.client.send_request(QUESTION, request) => {}
-                _ = refused.changed() => {}
+                _ = denials.changed() => {}
             }
         };
-        Ok(timeout(ANSWERED_WITHIN, answered).await?)
+        Ok(timeout(ANSWERED_WITHIN, responded).await?)
     }
 
     /// Ends a subscription without losing a call. Calls that the broker sent before it processed the unsubscribe

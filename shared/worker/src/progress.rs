@@ -21,7 +21,7 @@ impl Progress {
         Self { client, subject }
     }
 
-    /// Reports how much of a call is `done`. The amount must increase with each report.
+    /// Reports the progress of a call. `done` must increase with each report.
     pub async fn report(
         &self,
         call: &Call,

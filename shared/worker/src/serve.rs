@@ -20,7 +20,8 @@ use crate::{
 pub struct Limits {
     /// The maximum number of concurrent calls. Additional calls wait in the subscription.
     pub calls_max: usize,
-    /// The maximum number of replies cached for repeated keys. A key is repeated within minutes or never.
+    /// The maximum number of replies cached for repeated idempotency keys. Repeated calls arrive within minutes, so
+    /// old replies can be evicted.
     pub answers_max: usize,
     /// The maximum total size of the cached replies. Replies over 1 MiB have a separate limit of twice this size.
     pub answers_bytes_max: usize,
@@ -156,7 +157,8 @@ impl Worker {
             .await
     }
 
-    /// Like [`Self::serve_replies`], for a handler that also uses the optional parts of calls and replies.
+    /// Like [`Self::serve_replies`], for a handler that also uses the optional fields of [`Request`] and
+    /// [`Response`].
     pub async fn serve_responses<H, A>(
         &self,
         workspace: &str,
@@ -174,16 +176,17 @@ impl Worker {
             subject: subject.clone(),
             caller_inbox: self.caller_inbox.clone(),
         });
-        // Subscribe to offers first: a worker with only the call subscription appears not to support large calls.
+        // Subscribe to the subject for large calls first. Otherwise, the worker would briefly appear not to
+        // support them.
         let mut offers = self.subscribe(channel.offers()).await?;
         let mut calls = self.subscribe(subject.clone()).await?;
         if let Err(error) = self.link.flush().await {
-            // The client resubscribes as soon as it reconnects.
+            // Keep serving, because the client resubscribes as soon as it reconnects.
             tracing::warn!(subject, %error, "the subscription is not confirmed yet, so calls may not arrive");
         }
         tracing::info!(subject, "serving");
 
-        let mut bench = Bench {
+        let mut dispatcher = Bench {
             channel,
             workspace: workspace.to_owned(),
             handler: Arc::new(handler),
@@ -195,46 +198,46 @@ impl Worker {
         let calls_max = self.limits.calls_max;
         let mut shutdown = pin!(shutdown);
         loop {
-            let has_room = bench.at_work.len() < calls_max;
-            let may_upload = has_room && bench.uploads.len() < UPLOADS_MAX;
+            let has_room = dispatcher.at_work.len() < calls_max;
+            let may_upload = has_room && dispatcher.uploads.len() < UPLOADS_MAX;
             tokio::select! {
                 biased;
                 () = &mut shutdown => break,
-                Some(ended) = bench.at_work.join_next_with_id() => bench.end(ended),
-                Some(upload) = bench.uploads.join_next(), if has_room => bench.uploaded(upload).await,
-                Some(offer) = offers.next(), if may_upload => bench.offered(offer),
+                Some(finished) = dispatcher.at_work.join_next_with_id() => dispatcher.end(finished),
+                Some(upload) = dispatcher.uploads.join_next(), if has_room => dispatcher.uploaded(upload).await,
+                Some(offer) = offers.next(), if may_upload => dispatcher.offered(offer),
                 message = calls.next(), if has_room => match message {
-                    Some(message) => bench.take(message).await,
+                    Some(message) => dispatcher.take(message).await,
                     None => return Err(ServeError::Closed),
                 },
             }
         }
 
         // Stop the broker from sending more calls. Calls that it has already sent are still handled.
-        let ended = async {
+        let finished = async {
             self.link.end(&mut calls).await?;
             self.link.end(&mut offers).await
         };
-        if let Err(error) = ended.await {
+        if let Err(error) = finished.await {
             tracing::warn!(subject, %error, "in-flight calls may not receive a reply");
             // Otherwise the loop below would read the subscription forever.
             let _ = offers.unsubscribe().await;
         }
         while let Some(message) = calls.next().await {
-            bench.wait_for_fewer_than(calls_max).await;
-            bench.take(message).await;
+            dispatcher.wait_for_fewer_than(calls_max).await;
+            dispatcher.take(message).await;
         }
         loop {
-            while let Some(upload) = bench.uploads.join_next().await {
-                bench.wait_for_fewer_than(calls_max).await;
-                bench.uploaded(upload).await;
+            while let Some(upload) = dispatcher.uploads.join_next().await {
+                dispatcher.wait_for_fewer_than(calls_max).await;
+                dispatcher.uploaded(upload).await;
             }
             match offers.next().await {
-                Some(offer) => bench.offered(offer),
+                Some(offer) => dispatcher.offered(offer),
                 None => break,
             }
         }
-        bench.wait_for_fewer_than(1).await;
+        dispatcher.wait_for_fewer_than(1).await;
         // After this flush, the connection can be dropped without losing a reply.
         let flushed = self.link.flush().await;
         flushed.map_err(|source| ServeError::Flush {
@@ -366,14 +369,14 @@ where
 
     async fn wait_for_fewer_than(&mut self, calls: usize) {
         while self.at_work.len() >= calls
-            && let Some(ended) = self.at_work.join_next_with_id().await
+            && let Some(finished) = self.at_work.join_next_with_id().await
         {
-            self.end(ended);
+            self.end(finished);
         }
     }
 
-    fn end(&mut self, ended: Result<(Id, Option<Bytes>), JoinError>) {
-        let (id, answer) = match ended {
+    fn end(&mut self, finished: Result<(Id, Option<Bytes>), JoinError>) {
+        let (id, answer) = match finished {
             Ok((id, answer)) => (id, answer),
             Err(error) => {
                 // The call gets no reply. Its caller times out, which correctly leaves the outcome unknown.
@@ -414,8 +417,8 @@ where
         Reply::Error(failure) => (failure.code.as_str(), true),
     };
     tracing::info!(action, key, attempt, code, "answered");
-    let answered = answer(&channel, reply_to, response, accepts).await;
-    answered.filter(|_| !is_failure)
+    let encoded = answer(&channel, reply_to, response, accepts).await;
+    encoded.filter(|_| !is_failure)
 }
 
 async fn answer(

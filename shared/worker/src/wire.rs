@@ -201,8 +201,8 @@ impl Response {
         }
     }
 
-    /// Creates a response for a call that the tool cannot accept yet. The failure applies only after the wait has
-    /// elapsed.
+    /// Creates a response for a call that the tool cannot accept yet. The control plane retries the call, and
+    /// records `failure` only if the tool is still unavailable after `wait`.
     pub const fn unavailable(failure: Failure, wait: Unavailable) -> Self {
         Self {
             reply: Reply::Error(failure),
