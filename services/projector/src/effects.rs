@@ -1,5 +1,5 @@
-//! The effects of steps, indexed by their inputs. They show an approver that an identical step ran recently or is
-//! also pending.
+//! Tracks the side effects of steps, indexed by action and inputs, so that approvers can be warned when an
+//! identical step ran recently or is also pending.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +17,8 @@ use contracts::{
     time::Timestamp,
 };
 
-/// The separator between a step's ID and its generation in the row name of an earlier effect. Step IDs cannot
-/// contain it.
+/// The separator in the row name `<step>#<generation>`, which identifies the effect that a step had before it was
+/// reopened. Step IDs cannot contain it.
 const GENERATION_MARK: char = '#';
 
 /// Returns the ID of the step that a row belongs to.
@@ -101,7 +101,7 @@ impl Effects {
 
     /// Applies an operator's resolution. A step that is resolved with `retry` is left unchanged.
     fn apply_resolution(&mut self, it: &StepResolved) {
-        let so = match it.resolution {
+        let outcome = match it.resolution {
             Resolution::Done => Some((AlikeStatus::Completed, it.resolved_at)),
             Resolution::NotDone => None,
             Resolution::Retry => return,
@@ -109,7 +109,7 @@ impl Effects {
         if let Some(step) = self.steps.get_mut(&it.step_id) {
             step.outcome_unknown = false;
         }
-        self.finish_step(&it.step_id, so);
+        self.finish_step(&it.step_id, outcome);
     }
 
     /// Moves the step's effect to a separate row, which the next run does not modify.
@@ -125,7 +125,7 @@ impl Effects {
         self.changed.insert(id.clone());
     }
 
-    /// Closes every step that is pending or in progress.
+    /// Marks every pending or in-progress step as abandoned. Its effect is removed, unless its outcome is unknown.
     pub fn close_all(&mut self, at: Timestamp) {
         let open = self.steps.iter().filter(|(_, step)| step.is_open());
         let open: Vec<StepId> = open.map(|(id, _)| id.clone()).collect();
@@ -180,17 +180,20 @@ impl Effects {
     }
 
     fn abandon_step(&mut self, id: &StepId, at: Timestamp) {
-        let in_doubt = self.steps.get(id).is_some_and(|step| step.outcome_unknown);
-        self.finish_step(id, in_doubt.then_some((AlikeStatus::MayHaveBeenDone, at)));
+        let outcome_unknown = self.steps.get(id).is_some_and(|step| step.outcome_unknown);
+        self.finish_step(
+            id,
+            outcome_unknown.then_some((AlikeStatus::MayHaveBeenDone, at)),
+        );
     }
 
-    fn finish_step(&mut self, id: &StepId, so: Option<(AlikeStatus, Timestamp)>) {
+    fn finish_step(&mut self, id: &StepId, outcome: Option<(AlikeStatus, Timestamp)>) {
         let Some(step) = self.steps.get_mut(id) else {
             return;
         };
         step.state = step
             .state
-            .zip(so)
+            .zip(outcome)
             .map(|(before, (status, since))| EffectState {
                 status,
                 since,
@@ -202,7 +205,7 @@ impl Effects {
 
 impl MutatingStep {
     fn is_open(&self) -> bool {
-        let status = self.state.map(|stands| stands.status);
+        let status = self.state.map(|state| state.status);
         matches!(status, Some(AlikeStatus::Waiting | AlikeStatus::Started))
     }
 }

@@ -36,7 +36,7 @@ impl Excerpt {
                 value.clone()
             }
             Value::String(text) => {
-                // A truncated number is shown as a string.
+                // A number that is too long to show in full loses its tag and is truncated like a string.
                 let number = decimal::digits(text).filter(|_| text.len() > CHARS_MAX);
                 let text = number.unwrap_or(text);
                 let mut short: String = text.chars().take(CHARS_MAX).collect();
@@ -58,15 +58,15 @@ impl Excerpt {
                 }
                 Value::Array(shown)
             }
-            Value::Object(members) => {
+            Value::Object(fields) => {
                 let mut shown = Map::new();
-                for (name, member) in members {
+                for (name, field) in fields {
                     self.consume(name.len());
                     if self.is_full() {
                         self.is_truncated = true;
                         break;
                     }
-                    shown.insert(name.clone(), self.value(member));
+                    shown.insert(name.clone(), self.value(field));
                 }
                 Value::Object(shown)
             }

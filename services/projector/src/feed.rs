@@ -70,31 +70,32 @@ impl Feeds {
     pub async fn publish(
         &self,
         entries: Vec<Entry>,
-        standings: Vec<Option<StateAfterEvent>>,
+        states: Vec<Option<StateAfterEvent>>,
         before: Positions,
     ) {
         if self.watches.is_idle() {
             return;
         }
         let before = Arc::new(before);
-        let (mut handed_on, mut count) = (0, 0);
-        for (entry, standing) in entries.into_iter().zip(standings) {
+        let (mut sent_bytes, mut count) = (0, 0);
+        for (entry, state) in entries.into_iter().zip(states) {
             let bytes = entry.raw.bytes();
             let Ok(recorded) = entry.recorded else {
                 continue;
             };
             // Yield before sending, so that clients can drain their queues before a large event arrives.
-            let is_much = handed_on + bytes > YIELD_AFTER_BYTES || count >= YIELD_AFTER_EVENTS;
-            if handed_on > 0 && is_much {
-                (handed_on, count) = (0, 0);
+            let should_yield =
+                sent_bytes + bytes > YIELD_AFTER_BYTES || count >= YIELD_AFTER_EVENTS;
+            if sent_bytes > 0 && should_yield {
+                (sent_bytes, count) = (0, 0);
                 tokio::task::yield_now().await;
             }
-            handed_on += bytes;
+            sent_bytes += bytes;
             count += 1;
             self.watches.send(&Arc::new(NewEvent {
                 position: entry.position,
                 recorded,
-                standing,
+                standing: state,
                 before: Arc::clone(&before),
                 reservation: self.watches.reserve(bytes),
             }));
@@ -102,8 +103,8 @@ impl Feeds {
     }
 }
 
-/// Formats an event as an SSE message whose ID is the position that the client has then reached. `status` is the
-/// execution's status after the event.
+/// Formats an event as an SSE message whose ID is `reached`, the position that the client resumes from. `status` is
+/// the execution's status after the event.
 fn message(
     reached: &Positions,
     position: Position,
@@ -114,8 +115,8 @@ fn message(
     let message = Event::default().id(reached.to_string());
     match cloud_event_json(position, recorded, payloads) {
         Ok(mut event) => {
-            if let (Some(members), Some(status)) = (event.as_object_mut(), status) {
-                members.insert(Feed::STATUS.to_owned(), status.as_str().into());
+            if let (Some(fields), Some(status)) = (event.as_object_mut(), status) {
+                fields.insert(Feed::STATUS.to_owned(), status.as_str().into());
             }
             message.data(decimal::untag(&event.to_string()))
         }

@@ -72,8 +72,8 @@ pub struct Requester {
 }
 
 impl Requester {
-    pub fn of(known: &ExecutionState) -> serde_json::Result<Self> {
-        let actor = known.requester();
+    pub fn of(state: &ExecutionState) -> serde_json::Result<Self> {
+        let actor = state.requester();
         Ok(Self {
             json: serde_json::to_string(actor)?.into(),
             actor: Arc::new(actor.clone()),
@@ -152,8 +152,8 @@ pub struct VoteSubject {
 }
 
 impl VoteSubject {
-    fn of(known: &ExecutionState, block: &Block) -> Option<Self> {
-        let review = Review::of(known, block)?;
+    fn of(state: &ExecutionState, block: &Block) -> Option<Self> {
+        let review = Review::of(state, block)?;
         let excerpt = review.inputs.as_ref().map(excerpt::of);
         Some(Self {
             uses: review.step.uses.clone(),
@@ -163,10 +163,10 @@ impl VoteSubject {
             earlier_effects: review.earlier_effects,
             comments: review.comments,
             comment_count: review.comment_count,
-            excluded: record::approval(known, block).excluded,
+            excluded: record::approval(state, block).excluded,
             is_cut: excerpt.as_ref().is_some_and(|(_, is_cut)| *is_cut),
             inputs: excerpt.map(|(inputs, _)| inputs),
-            caller_disconnected_at: known.caller_disconnected_at(),
+            caller_disconnected_at: state.caller_disconnected_at(),
         })
     }
 }
@@ -178,19 +178,19 @@ impl ExecutionRow {
         steps.map(|step| step.uses.key.clone()).collect()
     }
 
-    pub fn of(known: &ExecutionState) -> Self {
-        let approvals = record::open_approvals(known);
+    pub fn of(state: &ExecutionState) -> Self {
+        let approvals = record::open_approvals(state);
         Self {
-            workspace: known.workspace.clone(),
-            record: record::record(known),
+            workspace: state.workspace.clone(),
+            record: record::record(state),
             approvals: approvals
                 .into_iter()
                 .map(|(step, block)| ApprovalRow {
-                    subject: VoteSubject::of(known, block),
+                    subject: VoteSubject::of(state, block),
                     step: step.to_string(),
                     tier: block.tier,
                     opened_at: block.opened.blocked_at,
-                    open_approval: record::approval(known, block),
+                    open_approval: record::approval(state, block),
                 })
                 .collect(),
         }
@@ -242,9 +242,9 @@ impl SkillRow {
         let mut rows: Vec<Self> = Vec::new();
         for installation in skill.installations_in_order() {
             let request = &installation.request;
-            let standing = skill.installed.get(request.version.as_str());
-            let stands = standing.map(|it| it.installation) == Some(request.installation_id);
-            if standing.is_some() && !stands {
+            let current = skill.installed.get(request.version.as_str());
+            let is_current = current.map(|it| it.installation) == Some(request.installation_id);
+            if current.is_some() && !is_current {
                 continue;
             }
             let (status, digest, at) = match &installation.outcome {
@@ -253,7 +253,7 @@ impl SkillRow {
                     (SkillStatus::Rejected, it.manifest_digest, None)
                 }
                 Some(skill::InstallOutcome::Installed(it)) => {
-                    let disabled = standing.is_some_and(|it| it.disabled.is_some());
+                    let disabled = current.is_some_and(|it| it.disabled.is_some());
                     let status = if disabled {
                         SkillStatus::Disabled
                     } else {
@@ -334,12 +334,12 @@ impl PolicyRow {
                     replaced_at: None,
                 }),
                 Event::PolicyActivated(it) => {
-                    let before = rows
+                    let previous = rows
                         .iter_mut()
                         .find(|row| row.status == BundleState::Active);
-                    if let Some(before) = before {
-                        before.status = BundleState::Replaced;
-                        before.replaced_at = Some(it.activated_at);
+                    if let Some(previous) = previous {
+                        previous.status = BundleState::Replaced;
+                        previous.replaced_at = Some(it.activated_at);
                     }
                     if let Some(row) = find_latest_request(&mut rows, &it.hash) {
                         row.status = BundleState::Active;

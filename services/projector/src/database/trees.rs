@@ -76,11 +76,11 @@ async fn compute_node_hash(
     node: Node,
     below: u32,
 ) -> Result<Option<Digest>, sqlx::Error> {
-    let many = 1 << (node.height - below);
-    let first = node.number * many;
-    let hashes = load_hashes(connection, stream, below, first..first + many).await?;
-    let is_whole = u64::try_from(hashes.len()).is_ok_and(|found| found == many);
-    Ok(tree::hash_subtree(hashes).filter(|_| is_whole))
+    let count = 1 << (node.height - below);
+    let first = node.number * count;
+    let hashes = load_hashes(connection, stream, below, first..first + count).await?;
+    let is_complete = u64::try_from(hashes.len()).is_ok_and(|found| found == count);
+    Ok(tree::hash_subtree(hashes).filter(|_| is_complete))
 }
 
 async fn load_hashes(

@@ -33,8 +33,8 @@ mod execution;
 mod incident;
 mod schedule;
 
-/// The allowed row counts of a statement. There are few sizes, so that each statement is prepared only once. They
-/// are large, because each statement costs a round trip to another thread.
+/// The allowed row counts of a multi-row statement. There are only a few, so that prepared statements are reused.
+/// Large counts reduce the number of round trips to SQLite's thread.
 const CHUNKS: [usize; 9] = [256, 128, 64, 32, 16, 8, 4, 2, 1];
 
 /// The SQL of a statement for each size in [`CHUNKS`]. `OR FAIL` stops at an error and keeps the preceding rows.
@@ -113,7 +113,8 @@ pub enum WriteError {
     Sql(#[from] sqlx::Error),
     #[error("cannot serialize a row as JSON")]
     Json(#[from] serde_json::Error),
-    /// Another process is writing to the same database. Each would write only some of the rows.
+    /// Another process is writing to the same database. Continuing would leave the read model incomplete, because
+    /// each process would write only some of the rows.
     #[error(
         "another process has advanced `{stream}` in this database: run only one projector per database"
     )]
@@ -277,7 +278,7 @@ impl Write<'_> {
     }
 
     pub async fn events(&mut self, rows: &[EventRow<'_>]) -> Result<(), WriteError> {
-        let mut words = StringInterner::default();
+        let mut strings = StringInterner::default();
         for chunk in chunks(rows) {
             let mut query = sqlx::query(INSERT_EVENTS.for_rows(chunk.len()));
             for row in chunk {
@@ -285,14 +286,14 @@ impl Write<'_> {
                 let aggregate = subject.map(|subject| &subject.aggregate);
                 query = query
                     .bind(row.ordinal)
-                    .bind(words.stream(row.position.stream))
+                    .bind(strings.stream(row.position.stream))
                     .bind(signed(row.position.sequence))
                     .bind(&row.raw.subject)
-                    .bind(aggregate.map(|it| words.intern(it.workspace().as_str())))
-                    .bind(aggregate.map(|it| words.intern(it.kind().as_str())))
-                    .bind(aggregate.map(|it| words.intern(it.id())))
+                    .bind(aggregate.map(|it| strings.intern(it.workspace().as_str())))
+                    .bind(aggregate.map(|it| strings.intern(it.kind().as_str())))
+                    .bind(aggregate.map(|it| strings.intern(it.id())))
                     .bind(subject.map(|it| signed(it.version)))
-                    .bind(subject.map(|it| words.intern(it.event.as_str())))
+                    .bind(subject.map(|it| strings.intern(it.event.as_str())))
                     .bind(row.time.map(Timestamp::as_millis))
                     .bind(row.stored_at.map(Timestamp::as_millis))
                     .bind(row.hash.bytes().to_vec())
@@ -302,7 +303,7 @@ impl Write<'_> {
                     .bind(
                         row.execution_state
                             .as_ref()
-                            .map(|it| words.intern(it.status.as_str())),
+                            .map(|it| strings.intern(it.status.as_str())),
                     )
                     .bind(row.requester.clone())
                     .bind(row.step.map(StepId::as_str));
@@ -442,7 +443,7 @@ impl Write<'_> {
             if before == reached.sequence {
                 continue;
             }
-            let moved = if before == 0 {
+            let result = if before == 0 {
                 sqlx::query(
                     "INSERT INTO positions (sequence, stream) VALUES (?, ?) ON CONFLICT DO NOTHING",
                 )
@@ -458,7 +459,7 @@ impl Write<'_> {
                     .execute(&mut *self.transaction)
                     .await?
             };
-            if moved.rows_affected() != 1 {
+            if result.rows_affected() != 1 {
                 return Err(WriteError::OtherWriter { stream });
             }
         }
@@ -535,8 +536,13 @@ fn scheduled_at(run: &Occurrence) -> Option<i64> {
 }
 
 fn wait_mask(record: &ExecutionRecord) -> i64 {
-    let in_doubt = record.may_have_been_done.is_some();
-    wait_bits(record.waiting_for.iter().flatten()) | if in_doubt { OUTCOME_UNKNOWN_BIT } else { 0 }
+    let outcome_unknown = record.may_have_been_done.is_some();
+    wait_bits(record.waiting_for.iter().flatten())
+        | if outcome_unknown {
+            OUTCOME_UNKNOWN_BIT
+        } else {
+            0
+        }
 }
 
 /// Returns a bit mask with one bit for each kind of wait.

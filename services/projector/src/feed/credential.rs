@@ -18,8 +18,8 @@ use crate::api::Api;
 /// The interval between checks on an idle feed. Such a feed ends at most this long after its credential is revoked.
 pub const CHECK_EVERY: Duration = Duration::from_secs(5);
 
-/// How long the result of a check is cached. A change to the principals files can take this long to be noticed.
-/// Each check verifies a signature, which is too expensive to do for every event.
+/// How long a successful credential check is cached. A change to the principals files can take this long to be
+/// noticed. Each check verifies a signature, which is too expensive to do for every event.
 const CHECK_TTL: Duration = Duration::from_secs(1);
 
 pub struct Credential {
@@ -31,12 +31,13 @@ pub struct Credential {
 
 impl Credential {
     pub fn of(api: &Api, principal: &Principal, headers: &HeaderMap) -> Self {
-        let carried = [AUTHORIZATION, COOKIE].into_iter();
-        let carried = carried.filter_map(|name| headers.get(&name).cloned().map(|own| (name, own)));
+        let credential_headers = [AUTHORIZATION, COOKIE].into_iter();
+        let credential_headers = credential_headers
+            .filter_map(|name| headers.get(&name).cloned().map(|value| (name, value)));
         Self {
             authenticator: Arc::clone(&api.authenticator),
             principal: principal.clone(),
-            headers: carried.collect(),
+            headers: credential_headers.collect(),
             validated_at: Mutex::new(Instant::now()),
         }
     }
@@ -47,11 +48,11 @@ impl Credential {
             return true;
         }
         let authenticated = self.authenticator.authenticate(&self.headers).await;
-        let stands = authenticated.as_ref() == Ok(&self.principal);
-        if stands {
+        let is_unchanged = authenticated.as_ref() == Ok(&self.principal);
+        if is_unchanged {
             *self.validated_at() = Instant::now();
         }
-        stands
+        is_unchanged
     }
 
     fn validated_at(&self) -> MutexGuard<'_, Instant> {

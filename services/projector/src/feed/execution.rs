@@ -46,7 +46,8 @@ use crate::{
     read_position::ReadPosition,
 };
 
-/// The maximum time a page waits for the read model, which usually has its events within milliseconds.
+/// The maximum time to wait for the read model to supply the statuses for a page of events. It usually has them
+/// within milliseconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Streams an execution's events as complete `CloudEvents`, from the beginning or from `after`, until it finishes.
@@ -66,7 +67,7 @@ pub async fn watch(
     if !api.read_position.covers(&after) {
         log::ensure_reached(&api.host, &after).await?;
     }
-    let sight = PayloadAccess::of(principal);
+    let access = PayloadAccess::of(principal);
     let mut feed = Feed {
         host: Arc::clone(&api.host),
         reader: api.reader.clone(),
@@ -79,15 +80,15 @@ pub async fn watch(
         head: None,
         finished: false,
         closed: false,
-        payloads: sight.payloads(None),
-        payload_access: sight,
+        payloads: access.payloads(None),
+        payload_access: access,
         credential: Credential::of(api, principal, headers),
         slot: place,
         progress: None,
     };
     let shutdown = feed.host.shutdown.clone();
     tokio::select! {
-        begun = feed.begin() => begun?,
+        result = feed.begin() => result?,
         () = shutdown.cancelled() => return Err(Problem::of(Code::ServiceUnavailable).into()),
     }
     if feed.head.is_none() {
@@ -121,7 +122,7 @@ struct Feed {
     unread: Page<(Position, RecordedEvent, Option<Status>)>,
     /// The head of the last event that was read.
     head: Option<Head>,
-    /// Whether that event finished the execution.
+    /// Whether the last event that was read finished the execution.
     finished: bool,
     /// Whether the feed is closed.
     closed: bool,
@@ -148,20 +149,21 @@ impl Feed {
     /// Reads up to the first event that the client has not seen. The feed has not started yet, so a failure is
     /// returned as an ordinary error response.
     async fn begin(&mut self) -> Result<(), Problem> {
-        let mut turn = self.slot.acquire_first_permit().await?;
+        let mut permit = self.slot.acquire_first_permit().await?;
         self.head = self.resume_head().await?;
         if self.head.is_some() {
-            // The first event identifies the requester, but it is not read again.
+            // A resumed feed does not reread the first event, which identifies the requester, so look the
+            // requester up in the read model.
             let requester = self.reader.requester(&self.aggregate).await;
             let requester = requester.map_err(|error| read_model_error(&error))?;
             self.payloads = self.payload_access.payloads(requester.as_ref());
         }
         loop {
-            self.read(turn).await?;
+            self.read(permit).await?;
             if !self.unread.is_empty() || !self.is_reading() {
                 return Ok(());
             }
-            turn = self.slot.acquire_first_permit().await?;
+            permit = self.slot.acquire_first_permit().await?;
         }
     }
 
@@ -170,8 +172,8 @@ impl Feed {
     async fn resume_head(&mut self) -> Result<Option<Head>, Problem> {
         let stream = self.host.journal.stream_count().stream_of(&self.aggregate);
         let sequence = self.after.get(stream);
-        let told = Position { stream, sequence };
-        let before = self.reader.head_before(&self.aggregate, told).await;
+        let last_sent = Position { stream, sequence };
+        let before = self.reader.head_before(&self.aggregate, last_sent).await;
         before.map_err(|error| read_model_error(&error))
     }
 
@@ -213,7 +215,7 @@ impl Feed {
                         return self.credential.is_valid().await.then_some(message);
                     }
                     received = live.next() => received,
-                    // The loop then checks the credential again.
+                    // Restart the loop, which checks the credential again.
                     () = sleep(CHECK_EVERY) => continue,
                 },
             };
@@ -232,30 +234,30 @@ impl Feed {
         }
     }
 
-    fn close(&mut self, why: &str) -> Message {
+    fn close(&mut self, reason: &str) -> Message {
         self.closed = true;
-        Message::default().comment(why)
+        Message::default().comment(reason)
     }
 
-    /// Waits for this client's turn and then reads the next page.
+    /// Waits for a `PagePermit` and then reads the next page.
     async fn read_next_page(&mut self) -> Result<(), Problem> {
         match self.slot.acquire_next_permit().await {
-            Some(turn) => self.read(turn).await,
+            Some(permit) => self.read(permit).await,
             None => Ok(()),
         }
     }
 
     /// Reads the next page of the history.
-    async fn read(&mut self, turn: PagePermit) -> Result<(), Problem> {
+    async fn read(&mut self, permit: PagePermit) -> Result<(), Problem> {
         // Subscribe before reading the page, so that no event is lost in between.
         let live = self.feeds.watches.watch_execution(&self.aggregate);
         let page = self.host.journal.page(&self.aggregate, self.head.as_ref());
         let page = page.await.map_err(log::load_error)?;
-        let understood = page
+        let supported = page
             .events
             .iter()
             .try_for_each(|(_, event)| check_rules_version(event));
-        understood.map_err(log::load_error)?;
+        supported.map_err(log::load_error)?;
         if let Some((_, first)) = page.events.first()
             && let Event::IntentReceived(intent) = &first.event
         {
@@ -267,11 +269,11 @@ impl Feed {
         }
         let mut statuses = self.statuses(&page.events).await.into_iter();
         let after = &self.after;
-        let is_untold = |position: &Position| position.sequence > after.get(position.stream);
+        let is_unsent = |position: &Position| position.sequence > after.get(position.stream);
         let events = page.events.into_iter();
         let events = events.map(|(position, event)| (position, event, statuses.next()));
-        let untold = events.filter(|(position, _, _)| is_untold(position));
-        self.unread = Page::new(untold.collect(), turn);
+        let unsent = events.filter(|(position, _, _)| is_unsent(position));
+        self.unread = Page::new(unsent.collect(), permit);
         if page.is_last {
             self.finished |= self.is_corrupt().await?;
             self.phase = Phase::Live(live);
@@ -302,17 +304,19 @@ impl Feed {
         Ok(status == Some(Status::Corrupt))
     }
 
-    /// Returns the message for a new event. An event that was already read is not resent, but it may be the one
-    /// that finishes the execution. If there is a gap before this event, the missing events are read from the log.
+    /// Returns the message for a new event. An event that was already read is not resent, but it may still mark the
+    /// execution as finished. If earlier versions are missing, returns `None` and switches back to reading from the
+    /// log.
     fn render_new_event(&mut self, item: &NewEvent) -> Option<Message> {
-        let status = item.standing.as_ref().map(|standing| standing.status);
+        let status = item.standing.as_ref().map(|state| state.status);
         let head = item.recorded.head();
         let read = self.head.as_ref().map_or(0, |head| head.version);
         if head.version < read {
             return None;
         }
         if head.version > read + 1 {
-            // An event is missing. This message's ID would make the client skip it permanently.
+            // An earlier event is missing, so read it from the log first. Sending this event would move the
+            // client's resume position past it.
             self.phase = Phase::Reading;
             return None;
         }

@@ -12,11 +12,11 @@ use super::{slots::PagePermit, watch::FellBehind};
 
 /// The time limit for a client to consume a whole page. A connection that reads nothing can stay open for this
 /// long, while an active client consumes a page in milliseconds. Without the limit, a stalled client would hold
-/// both memory and a turn that others are waiting for.
+/// both memory and a `PagePermit` that other clients are waiting for.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Events that have been read but not sent yet, and the turn under which they were read. They are held together, so
-/// that there are never more pages than turns.
+/// Events that have been read but not sent yet, and the `PagePermit` under which they were read. The page holds the
+/// permit, so that the number of permits limits the number of pages in memory.
 pub struct Page<T> {
     buffer: Arc<Mutex<PageBuffer<T>>>,
     timeout_task: Option<AbortHandle>,
@@ -69,23 +69,23 @@ impl<T: Send + 'static> Page<T> {
         lock(&self.buffer).unsent.is_empty()
     }
 
-    /// Returns the next event, or `None` once the page is exhausted, which releases the turn.
+    /// Returns the next event. Once the page is exhausted, releases the permit and returns `None`.
     pub fn pop(&mut self) -> Result<Option<T>, FellBehind> {
         let next = {
-            let mut held = lock(&self.buffer);
-            if held.fell_behind {
+            let mut buffer = lock(&self.buffer);
+            if buffer.fell_behind {
                 return Err(FellBehind);
             }
-            let next = held.unsent.pop_front();
+            let next = buffer.unsent.pop_front();
             if next.is_none() {
-                held.permit = None;
+                buffer.permit = None;
             }
             next
         };
         if next.is_none()
-            && let Some(patience) = self.timeout_task.take()
+            && let Some(timeout_task) = self.timeout_task.take()
         {
-            patience.abort();
+            timeout_task.abort();
         }
         Ok(next)
     }
@@ -101,13 +101,13 @@ impl<T> PageBuffer<T> {
 
 impl<T> Drop for Page<T> {
     fn drop(&mut self) {
-        if let Some(patience) = &self.timeout_task {
-            patience.abort();
+        if let Some(timeout_task) = &self.timeout_task {
+            timeout_task.abort();
         }
     }
 }
 
-fn lock<T>(held: &Mutex<PageBuffer<T>>) -> MutexGuard<'_, PageBuffer<T>> {
+fn lock<T>(buffer: &Mutex<PageBuffer<T>>) -> MutexGuard<'_, PageBuffer<T>> {
     // A panic cannot leave a page in an inconsistent state.
-    held.lock().unwrap_or_else(PoisonError::into_inner)
+    buffer.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -39,14 +39,14 @@ impl Reader {
     /// Lists schedules, ordered by ID.
     pub async fn schedules(
         &self,
-        wanted: &ScheduleFilter,
+        filter: &ScheduleFilter,
         after: Option<&ScheduleId>,
         limit: u32,
     ) -> Result<Page<StoredSchedule>, ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
-        let mut count = filtered_query("SELECT COUNT(*) FROM schedules", wanted);
+        let mut count = filtered_query("SELECT COUNT(*) FROM schedules", filter);
         let total = count.build_query_scalar().fetch_one(&mut *snapshot).await?;
-        let mut query = filtered_query(WITH_LAST_RUN, wanted);
+        let mut query = filtered_query(WITH_LAST_RUN, filter);
         if let Some(after) = after {
             query.push(" AND schedules.id > ").push_bind(after.as_str());
         }
@@ -58,13 +58,13 @@ impl Reader {
     }
 }
 
-fn filtered_query(select: &str, wanted: &ScheduleFilter) -> QueryBuilder<Sqlite> {
+fn filtered_query(select: &str, filter: &ScheduleFilter) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(select);
     query.push(" WHERE schedules.workspace = ");
-    query.push_bind(wanted.workspace.as_str().to_owned());
-    if let Some(id) = &wanted.id {
+    query.push_bind(filter.workspace.as_str().to_owned());
+    if let Some(id) = &filter.id {
         query.push(" AND schedules.id = ").push_bind(id.to_string());
-    } else if !wanted.with_disabled {
+    } else if !filter.with_disabled {
         query.push(" AND disabled IS NULL");
     }
     query

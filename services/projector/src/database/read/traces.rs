@@ -30,39 +30,39 @@ pub struct TracePage {
 }
 
 impl Reader {
-    pub async fn trace(&self, wanted: TraceFilter<'_>) -> Result<TracePage, ReadError> {
+    pub async fn trace(&self, filter: TraceFilter<'_>) -> Result<TracePage, ReadError> {
         // The inner query uses only the index. Only the page's events are read from the table.
         let mut query = QueryBuilder::<Sqlite>::new(
             "SELECT subject, headers, payload, status FROM (SELECT ordinal AS place",
         );
-        push_after_version(&mut query, wanted.aggregate, wanted.after);
-        if let Some(step) = wanted.step {
+        push_after_version(&mut query, filter.aggregate, filter.after);
+        if let Some(step) = filter.step {
             query.push(" AND step = ").push_bind(step.as_str());
         }
-        let most = wanted.limit.map_or(-1, |limit| i64::from(limit) + 1);
-        query.push(" ORDER BY ordinal LIMIT ").push_bind(most);
+        let row_limit = filter.limit.map_or(-1, |limit| i64::from(limit) + 1);
+        query.push(" ORDER BY ordinal LIMIT ").push_bind(row_limit);
         query.push(") CROSS JOIN events ON ordinal = place");
         let mut rows = query.build().fetch(&self.pool);
-        let (mut part, mut bytes) = (TracePage::default(), 0);
+        let (mut page, mut bytes) = (TracePage::default(), 0);
         while let Some(row) = rows.try_next().await? {
-            let is_full = wanted.limit.is_some_and(|limit| {
-                part.events.len() >= usize::try_from(limit).unwrap_or(usize::MAX)
+            let is_full = filter.limit.is_some_and(|limit| {
+                page.events.len() >= usize::try_from(limit).unwrap_or(usize::MAX)
                     || bytes >= PAGE_BYTES
             });
             if is_full {
-                part.more = true;
+                page.more = true;
                 break;
             }
             let raw = raw(&row)?;
             bytes += raw.payload.len();
             let status: Option<String> = row.try_get("status")?;
-            // An undecodable event means that the history is corrupt. The log has the details.
+            // An undecodable event means that the history is corrupt, so end the page here.
             let (Ok(recorded), Some(status)) = (raw.decode(), status) else {
                 break;
             };
-            part.events.push((recorded, parse_json_string(status)?));
+            page.events.push((recorded, parse_json_string(status)?));
         }
-        Ok(part)
+        Ok(page)
     }
 
     /// Returns the execution's status after each of the `count` events that follow version `after`.
@@ -81,20 +81,20 @@ impl Reader {
     }
 }
 
-/// Adds the condition that selects the events after a version. In an intact history, an event's version equals its
-/// position.
+/// Adds the condition that selects the events after a version. It skips `after` rows, because in an intact history
+/// the nth event has version n.
 fn push_after_version(query: &mut QueryBuilder<Sqlite>, aggregate: &AggregateId, after: u64) {
     const OF_AGGREGATE: &str = " FROM events INDEXED BY events_of_aggregate WHERE workspace = ";
-    let of_this = |query: &mut QueryBuilder<Sqlite>| {
+    let push_aggregate = |query: &mut QueryBuilder<Sqlite>| {
         query.push(OF_AGGREGATE);
         query.push_bind(aggregate.workspace().as_str().to_owned());
         query.push(" AND aggregate = ");
         query.push_bind(aggregate.id().to_owned());
     };
-    of_this(query);
+    push_aggregate(query);
     if let Some(skipped) = after.checked_sub(1) {
         query.push(" AND ordinal > (SELECT ordinal");
-        of_this(query);
+        push_aggregate(query);
         query.push(" ORDER BY ordinal LIMIT 1 OFFSET ");
         query.push_bind(signed(skipped)).push(")");
     }

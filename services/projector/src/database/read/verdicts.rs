@@ -25,7 +25,7 @@ pub const REEVALUATION_EVENTS: &[EventName] = &[
     EventName::StepStarted,
 ];
 
-/// The same events without the plan, which is large.
+/// [`REEVALUATION_EVENTS`] without `PlanCompiled`, which is large.
 pub const EVENTS_WITHOUT_PLAN: &[EventName] = &[
     EventName::PlanVerified,
     EventName::StepJudged,
@@ -55,14 +55,14 @@ impl Reader {
     pub async fn verdicts(
         &self,
         names: &[EventName],
-        wanted: &ExecutionFilter,
+        filter: &ExecutionFilter,
         after: Option<ExecutionCursor>,
         limit: u32,
     ) -> Result<VerdictPage, ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
-        let mut query = filtered_query("SELECT created_at, id FROM executions", wanted);
+        let mut query = filtered_query("SELECT created_at, id FROM executions", filter);
         let from = after.map_or(PageStart::Offset(0), PageStart::After);
-        push_order_and_limit(&mut query, wanted, from, i64::from(limit) + 1);
+        push_order_and_limit(&mut query, filter, from, i64::from(limit) + 1);
         let found: Vec<(i64, String)> = query.build_query_as().fetch_all(&mut *snapshot).await?;
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let (mut executions, mut bytes) = (Vec::new(), 0);
@@ -75,7 +75,7 @@ impl Reader {
                     at: Timestamp::from_millis(*created),
                     id: parse_json_string(id.clone())?,
                 },
-                events: load_verdict_events(&mut snapshot, names, wanted, id, &mut bytes).await?,
+                events: load_verdict_events(&mut snapshot, names, filter, id, &mut bytes).await?,
             });
         }
         Ok(VerdictPage {
@@ -89,7 +89,7 @@ impl Reader {
 async fn load_verdict_events(
     snapshot: &mut SqliteConnection,
     events: &[EventName],
-    wanted: &ExecutionFilter,
+    filter: &ExecutionFilter,
     id: &str,
     bytes: &mut usize,
 ) -> Result<Vec<Raw>, ReadError> {
@@ -97,7 +97,7 @@ async fn load_verdict_events(
         "SELECT subject, headers, payload FROM events INDEXED BY events_of_aggregate \
          WHERE workspace = ",
     );
-    query.push_bind(wanted.workspace.as_str());
+    query.push_bind(filter.workspace.as_str());
     query.push(" AND aggregate = ").push_bind(id);
     query.push(" AND event IN (");
     let mut names = query.separated(", ");

@@ -1,4 +1,5 @@
-//! The auxiliary tables of an execution. Each write replaces the previous data.
+//! The auxiliary tables of an execution: effects, cached records, skills and pending approvals. Each write replaces
+//! the previous data.
 
 use std::sync::LazyLock;
 
@@ -38,21 +39,21 @@ impl Write<'_> {
     ) -> Result<(), WriteError> {
         for chunk in chunks(rows) {
             let mut query = sqlx::query(UPSERT_EFFECTS.for_rows(chunk.len()));
-            for (aggregate, step, stands) in chunk {
+            for (aggregate, step, state) in chunk {
                 query = query
                     .bind(aggregate.workspace().as_str())
                     .bind(aggregate.id())
                     .bind(step.as_str())
-                    .bind(stands.fingerprint.bytes().to_vec())
-                    .bind(stands.status.as_str())
-                    .bind(stands.since.as_millis());
+                    .bind(state.fingerprint.bytes().to_vec())
+                    .bind(state.status.as_str())
+                    .bind(state.since.as_millis());
             }
             query.execute(&mut *self.transaction).await?;
         }
         Ok(())
     }
 
-    /// Removes the effect of a step that turned out to have none.
+    /// Removes a step's effect row, after the step failed without effect or was compensated.
     pub async fn delete_effect(
         &mut self,
         aggregate: &AggregateId,
@@ -102,7 +103,7 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Writes the skills used by plans that have none stored yet.
+    /// Records the skills that each execution's plan uses. The executions must have no skill rows yet.
     pub async fn execution_skills(
         &mut self,
         rows: &[(&AggregateId, SkillKey)],
@@ -171,7 +172,7 @@ impl Write<'_> {
         id: &str,
         approval: &ApprovalRow,
     ) -> Result<(), WriteError> {
-        let shown = &approval.open_approval;
+        let open_approval = &approval.open_approval;
         sqlx::query(
             "INSERT INTO approvals (workspace, execution, step, block, risk_tier, plan_hash, \
              inputs_digest, plan_hash_required, quorum, votes, eligible, reason, opened_at, \
@@ -180,19 +181,19 @@ impl Write<'_> {
         .bind(row.workspace.as_str())
         .bind(id)
         .bind(&approval.step)
-        .bind(shown.block_id.to_string())
+        .bind(open_approval.block_id.to_string())
         .bind(approval.tier.as_str())
-        .bind(shown.plan_hash.to_string())
-        .bind(shown.inputs_digest.to_string())
-        .bind(shown.plan_hash_required)
-        .bind(i64::from(shown.quorum))
-        .bind(serde_json::to_string(&shown.votes)?)
-        .bind(serde_json::to_string(&shown.eligible)?)
-        .bind(&shown.reason)
+        .bind(open_approval.plan_hash.to_string())
+        .bind(open_approval.inputs_digest.to_string())
+        .bind(open_approval.plan_hash_required)
+        .bind(i64::from(open_approval.quorum))
+        .bind(serde_json::to_string(&open_approval.votes)?)
+        .bind(serde_json::to_string(&open_approval.eligible)?)
+        .bind(&open_approval.reason)
         .bind(approval.opened_at.as_millis())
-        .bind(shown.expires_at.as_millis())
+        .bind(open_approval.expires_at.as_millis())
         .bind(
-            shown
+            open_approval
                 .deputies
                 .as_ref()
                 .map(serde_json::to_string)
@@ -211,7 +212,8 @@ impl Write<'_> {
     }
 }
 
-/// Returns the distinct names that determine who may and may not vote, each with its kind.
+/// Returns the distinct (kind, name) pairs that determine who may vote: eligible grants and principals, past
+/// voters, and the requester.
 fn eligibility_names<'a>(
     row: &'a ExecutionRow,
     approval: &'a ApprovalRow,
