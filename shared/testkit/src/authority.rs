@@ -39,8 +39,8 @@ impl Authority {
         write(path, "CERTIFICATE", self.issuer.der());
     }
 
-    /// Issues a certificate for these names, valid for servers and clients, and writes it as `<name>.crt` and
-    /// `<name>.key`.
+    /// Issues a certificate for the host names in `names`, valid for servers and clients, and writes it as
+    /// `<name>.crt` and `<name>.key`.
     pub fn issue(&self, directory: &Path, name: &str, names: &[&str]) -> Certificate {
         let mut params = params(names);
         params.extended_key_usages = vec![

@@ -57,7 +57,7 @@ impl SigningKey {
         Self::with_pair(id, pair.map(Pair::P256))
     }
 
-    /// Creates a different key for each seed.
+    /// Creates a deterministic Ed25519 key. Each seed yields a different key.
     pub fn ed25519(id: &str, seed: u8) -> Self {
         let pair = Ed25519KeyPair::from_seed_unchecked(&[seed; 32]);
         Self::with_pair(id, pair.map(Pair::Ed25519))
@@ -94,9 +94,9 @@ impl SigningKey {
                 json!({ "kty": "OKP", "crv": "Ed25519", "x": x })
             }
         };
-        if let Value::Object(members) = &mut key {
-            members.insert("kid".to_owned(), json!(self.id));
-            members.insert("use".to_owned(), json!("sig"));
+        if let Value::Object(fields) = &mut key {
+            fields.insert("kid".to_owned(), json!(self.id));
+            fields.insert("use".to_owned(), json!("sig"));
         }
         key
     }
@@ -197,17 +197,14 @@ impl KeyServer {
             requests: Arc::default(),
         };
         server.serve_keys(keys);
-        let (answer, asked) = (Arc::clone(&server.response), Arc::clone(&server.requests));
+        let (reply, counter) = (Arc::clone(&server.response), Arc::clone(&server.requests));
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
-                asked.fetch_add(1, Ordering::SeqCst);
-                let answer = answer
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .clone();
+                counter.fetch_add(1, Ordering::SeqCst);
+                let reply = reply.lock().unwrap_or_else(PoisonError::into_inner).clone();
                 tokio::spawn(async move {
                     let _ = stream.read(&mut [0; 4096]).await;
-                    let _ = stream.write_all(answer.as_bytes()).await;
+                    let _ = stream.write_all(reply.as_bytes()).await;
                 });
             }
         });

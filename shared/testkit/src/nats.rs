@@ -137,10 +137,11 @@ impl Cluster {
         Self::launch(ports, Vec::new(), sync_always).await
     }
 
-    /// Like [`Self::start`], but followers learn of each commit `lag` later than the writer. A read from a follower
-    /// then misses writes that were just acknowledged, which otherwise happens only on a busy machine.
+    /// Like [`Self::start`], but replication to Raft followers is delayed by `lag`. A read from a follower then
+    /// misses writes that were just acknowledged, which otherwise happens only on a busy machine.
     pub async fn start_lagging(size: usize, lag: Duration) -> Self {
-        /// The prefix of a Raft leader's log entries. They use a separate connection from client messages.
+        /// The protocol prefix of the messages in which a Raft leader replicates log entries. These messages use a
+        /// separate connection from client messages, so they can be delayed separately.
         const ENTRIES: &str = "RMSG $NRG.AE.";
         let ports: Vec<_> = (0..size).map(|_| Port::free()).collect();
         let mut relays = Vec::new();
@@ -152,7 +153,8 @@ impl Cluster {
         Self::launch(ports, relays, false).await
     }
 
-    /// Starts a server for each port. The other servers connect to it through its relay, if it has one.
+    /// Starts a server for each port. If a server has a [`Relay`], the other servers connect to it through that
+    /// relay.
     async fn launch(ports: Vec<Port>, relays: Vec<Relay>, sync_always: bool) -> Self {
         let address = |index: usize, port: &Port| {
             let number = relays.get(index).map_or(port.number, Relay::port);
@@ -174,7 +176,7 @@ impl Cluster {
         });
         let servers = join_all(starting).await;
         for server in &servers {
-            // Each server logs either that it is the leader or which server is.
+            // Wait for the leader election. Each server logs this text, whether it or another server was elected.
             server.process.line("metadata leader").await;
         }
         Self {
@@ -233,8 +235,8 @@ pub fn server_binary() -> &'static Path {
             clippy::disallowed_methods,
             reason = "tests have no host through which to read the environment"
         )]
-        if let Some(given) = std::env::var_os("CONTROL_PLANE_NATS_SERVER") {
-            return given.into();
+        if let Some(configured) = std::env::var_os("CONTROL_PLANE_NATS_SERVER") {
+            return configured.into();
         }
         if is_new_enough(OsStr::new("nats-server")) {
             return "nats-server".into();
@@ -274,7 +276,7 @@ struct Port {
 
 impl Port {
     fn free() -> Self {
-        let keep = || -> io::Result<Self> {
+        let reserve = || -> io::Result<Self> {
             let socket = TcpSocket::new_v4()?;
             socket.set_reuseaddr(true)?;
             socket.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
@@ -283,7 +285,7 @@ impl Port {
                 _socket: cfg!(target_os = "linux").then_some(socket),
             })
         };
-        keep().unwrap_or_else(|error| panic!("no free port: {error}"))
+        reserve().unwrap_or_else(|error| panic!("no free port: {error}"))
     }
 }
 

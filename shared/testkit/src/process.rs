@@ -42,7 +42,7 @@ impl Process {
             started.unwrap_or_else(|error| panic!("cannot start `{name}`: {error}"));
         let pid = libc::pid_t::try_from(child.id()).unwrap_or_else(|_| panic!("pid out of range"));
         let exit = Arc::new((Mutex::new(None), Condvar::new()));
-        let (announce, exited) = watch::channel(None);
+        let (exit_sender, exited) = watch::channel(None);
         thread::spawn({
             let exit = Arc::clone(&exit);
             move || {
@@ -50,7 +50,7 @@ impl Process {
                 let (exit, ended) = exit.as_ref();
                 let mut exit = lock(exit);
                 *exit = child.wait().ok();
-                announce.send_replace(*exit);
+                exit_sender.send_replace(*exit);
                 ended.notify_all();
             }
         });
@@ -113,7 +113,7 @@ impl Process {
         }
     }
 
-    /// Waits for a line of output that contains `text`. Earlier lines count too.
+    /// Waits for a line of output that contains `text`. Lines printed before this call also count.
     pub async fn line(&self, text: &str) -> String {
         self.nth_line(1, text).await
     }
@@ -161,10 +161,10 @@ impl Drop for Process {
             eprintln!("{}", self.tail());
         }
         self.signal(libc::SIGKILL);
-        // The process must exit before its directory can be removed.
+        // Wait for the process to exit, so that its directory can be removed afterward.
         let (exit, ended) = self.exit.as_ref();
-        let patience = Duration::from_secs(5);
-        drop(ended.wait_timeout_while(lock(exit), patience, |exit| exit.is_none()));
+        let exit_timeout = Duration::from_secs(5);
+        drop(ended.wait_timeout_while(lock(exit), exit_timeout, |exit| exit.is_none()));
     }
 }
 
@@ -194,7 +194,7 @@ fn start(command: &mut Command, log: &Path) -> io::Result<(Child, watch::Receive
     let (lines, output) = watch::channel(Vec::new());
     thread::spawn(move || {
         for line in BufReader::new(reader).lines().map_while(Result::ok) {
-            // The file is only for debugging, so a full disk must not fail the test.
+            // Ignore write errors. The file is only for debugging, so a full disk must not fail the test.
             let _ = writeln!(file, "{line}");
             lines.send_modify(|lines| {
                 if lines.len() < LINES_MAX {
@@ -221,8 +221,8 @@ fn die_with_parent(command: &mut Command) {
     let _ = command;
 }
 
-/// Spawns the command from a thread that never exits. The death signal is sent when the *thread* that forked exits,
-/// and a test's thread exits with the test.
+/// Spawns the command from a thread that never exits. Linux sends `PR_SET_PDEATHSIG` when the *thread* that forked
+/// exits, so a child spawned from a test's own thread would be killed when that test ends.
 fn spawn_from_lasting_thread(command: &mut Command) -> io::Result<Child> {
     type Job = (Command, mpsc::Sender<(Command, io::Result<Child>)>);
     static SPAWNER: OnceLock<mpsc::Sender<Job>> = OnceLock::new();
@@ -238,11 +238,11 @@ fn spawn_from_lasting_thread(command: &mut Command) -> io::Result<Child> {
     });
     let (done, result) = mpsc::channel();
     let taken = std::mem::replace(command, Command::new("true"));
-    let gone = |_| io::Error::other("the thread that spawns processes has exited");
+    let spawner_exited = |_| io::Error::other("the thread that spawns processes has exited");
     spawner
         .send((taken, done))
         .map_err(|_| io::Error::other("the thread that spawns processes has exited"))?;
-    let (returned, child) = result.recv().map_err(gone)?;
+    let (returned, child) = result.recv().map_err(spawner_exited)?;
     *command = returned;
     child
 }

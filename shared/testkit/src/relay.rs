@@ -1,4 +1,4 @@
-//! A TCP relay to a server that can delay, stall or drop its connections.
+//! A TCP proxy in front of a server, which can delay, stall or drop its connections.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -23,7 +23,7 @@ use tokio::{
 /// The maximum number of bytes that one connection reads at a time.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// An address that clients connect to instead of the server's. Dropping the relay closes it.
+/// A TCP proxy that clients connect to instead of the server. Dropping it closes its listener and all connections.
 pub struct Relay {
     address: SocketAddr,
     conditions: watch::Sender<LinkConditions>,
@@ -37,7 +37,7 @@ struct LinkConditions {
     /// Only writes that start with this prefix are delayed.
     delayed_prefix: &'static str,
     is_stalled: bool,
-    /// The number of times the connections were cut.
+    /// The number of calls to [`Relay::cut`]. Each open connection closes when this number changes.
     cuts: u64,
 }
 
@@ -55,25 +55,25 @@ impl Relay {
             Ok(address) => address,
             Err(error) => panic!("the relay has no address: {error}"),
         };
-        let (wire, carrying) = watch::channel(LinkConditions::default());
-        let carried = Arc::new(AtomicUsize::new(0));
+        let (link, link_receiver) = watch::channel(LinkConditions::default());
+        let open_count = Arc::new(AtomicUsize::new(0));
         let mut accepting = JoinSet::new();
-        let count = Arc::clone(&carried);
+        let count = Arc::clone(&open_count);
         accepting.spawn(async move {
             let mut all = JoinSet::new();
-            while let Ok((near, _)) = listener.accept().await {
-                let (wire, count) = (carrying.clone(), Arc::clone(&count));
+            while let Ok((client, _)) = listener.accept().await {
+                let (link, count) = (link_receiver.clone(), Arc::clone(&count));
                 all.spawn(async move {
                     count.fetch_add(1, Ordering::Relaxed);
-                    relay_connection(near, target, wire).await;
+                    relay_connection(client, target, link).await;
                     count.fetch_sub(1, Ordering::Relaxed);
                 });
             }
         });
         Self {
             address,
-            conditions: wire,
-            connections: carried,
+            conditions: link,
+            connections: open_count,
             _accepting: accepting,
         }
     }
@@ -99,43 +99,43 @@ impl Relay {
     /// Delays the writes that start with `prefix`. Later bytes on the same connection are queued behind them.
     pub fn delay_only(&self, prefix: &'static str, each_way: Duration) {
         self.conditions
-            .send_modify(|wire| (wire.delayed_prefix, wire.delay) = (prefix, each_way));
+            .send_modify(|link| (link.delayed_prefix, link.delay) = (prefix, each_way));
     }
 
     /// Stops all traffic without closing any connection. New connections get no response.
     pub fn stall(&self) {
-        self.conditions.send_modify(|wire| wire.is_stalled = true);
+        self.conditions.send_modify(|link| link.is_stalled = true);
     }
 
     /// Closes every connection but continues to accept new ones.
     pub fn cut(&self) {
-        self.conditions.send_modify(|wire| wire.cuts += 1);
+        self.conditions.send_modify(|link| link.cuts += 1);
     }
 }
 
 async fn relay_connection(
-    near: TcpStream,
+    client: TcpStream,
     target: SocketAddr,
-    mut wire: watch::Receiver<LinkConditions>,
+    mut link: watch::Receiver<LinkConditions>,
 ) {
-    if wire.wait_for(|wire| !wire.is_stalled).await.is_err() {
+    if link.wait_for(|link| !link.is_stalled).await.is_err() {
         return;
     }
-    let breaks = wire.borrow().cuts;
-    let Ok(far) = TcpStream::connect(target).await else {
+    let initial_cuts = link.borrow().cuts;
+    let Ok(upstream) = TcpStream::connect(target).await else {
         return;
     };
-    for stream in [&near, &far] {
+    for stream in [&client, &upstream] {
         if stream.set_nodelay(true).is_err() {
             return;
         }
     }
-    let ((near_reads, near_writes), (far_reads, far_writes)) =
-        (near.into_split(), far.into_split());
+    let ((client_reads, client_writes), (upstream_reads, upstream_writes)) =
+        (client.into_split(), upstream.into_split());
     tokio::select! {
-        () = pump(near_reads, far_writes, wire.clone()) => {}
-        () = pump(far_reads, near_writes, wire.clone()) => {}
-        _ = wire.wait_for(|wire| wire.cuts != breaks) => {}
+        () = pump(client_reads, upstream_writes, link.clone()) => {}
+        () = pump(upstream_reads, client_writes, link.clone()) => {}
+        _ = link.wait_for(|link| link.cuts != initial_cuts) => {}
     }
 }
 
@@ -143,10 +143,10 @@ async fn relay_connection(
 async fn pump(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
-    mut wire: watch::Receiver<LinkConditions>,
+    mut link: watch::Receiver<LinkConditions>,
 ) {
-    let (take, mut chunks) = mpsc::unbounded_channel();
-    let settings = wire.clone();
+    let (sender, mut chunks) = mpsc::unbounded_channel();
+    let settings = link.clone();
     let reading = async move {
         let mut buffer = vec![0; CHUNK_BYTES];
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
@@ -158,7 +158,7 @@ async fn pump(
             } = *settings.borrow();
             let is_delayed = chunk.starts_with(delayed.as_bytes());
             let due = is_delayed.then(|| Instant::now() + delay);
-            if take.send((due, chunk)).is_err() {
+            if sender.send((due, chunk)).is_err() {
                 return;
             }
         }
@@ -168,8 +168,8 @@ async fn pump(
             if let Some(due) = due {
                 sleep_until(due).await;
             }
-            let passes = wire.wait_for(|wire| !wire.is_stalled).await.is_ok();
-            if !passes || to.write_all(&chunk).await.is_err() {
+            let is_open = link.wait_for(|link| !link.is_stalled).await.is_ok();
+            if !is_open || to.write_all(&chunk).await.is_err() {
                 return;
             }
         }

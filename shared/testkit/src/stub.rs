@@ -28,7 +28,7 @@ impl StubServer {
         );
         let task = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
-                // A client may disconnect early.
+                // Ignore errors, because a client may disconnect early.
                 let _ = serve(client, &info).await;
             }
         });

@@ -17,8 +17,8 @@ const DENIAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum time to wait for a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A subject that no user can publish to. The broker processes messages in order, so once it has denied this
-/// subject, it has reported all earlier denials.
+/// A subject that no user can publish to, used as a marker. The broker processes messages in order, so once it has
+/// denied this subject, it has reported all earlier denials.
 const FORBIDDEN_SUBJECT: &str = "nobody.may.publish.this";
 
 /// A request for the connection's own user information. Any response, even a denial, shows that the broker has
@@ -44,8 +44,8 @@ pub struct ReceivedMessage {
 impl UserClient {
     /// Connects as a user. `inbox` is the prefix of the subjects on which the user can receive responses.
     pub async fn connect(url: &str, user: &str, password: &str, inbox: &str) -> Self {
-        let (tell, refusals) = mpsc::unbounded_channel();
-        let (counts, unasked) = watch::channel(0);
+        let (sender, denial_receiver) = mpsc::unbounded_channel();
+        let (counts, info_denials) = watch::channel(0);
         let options = ConnectOptions::new()
             .user_and_password(user.to_owned(), password.to_owned())
             .custom_inbox_prefix(inbox)
@@ -54,14 +54,14 @@ impl UserClient {
                 if text.contains(USER_INFO_SUBJECT) {
                     counts.send_modify(|count| *count += 1);
                 }
-                let _ = tell.send(text);
+                let _ = sender.send(text);
                 std::future::ready(())
             });
         match options.connect(url).await {
             Ok(client) => Self {
                 client,
-                user_info_denials: unasked,
-                denials: refusals,
+                user_info_denials: info_denials,
+                denials: denial_receiver,
             },
             Err(error) => panic!("`{user}` cannot connect: {error}"),
         }
@@ -92,18 +92,18 @@ impl UserClient {
 
     /// Returns once the broker has received everything that was published.
     pub async fn flush(&self) {
-        let mut unasked = self.user_info_denials.clone();
-        unasked.mark_unchanged();
-        let question = Request::new().timeout(None);
-        let answered = async {
+        let mut info_denials = self.user_info_denials.clone();
+        info_denials.mark_unchanged();
+        let request = Request::new().timeout(None);
+        let response = async {
             tokio::select! {
-                _ = self.client.send_request(USER_INFO_SUBJECT, question) => {}
-                _ = unasked.changed() => {}
+                _ = self.client.send_request(USER_INFO_SUBJECT, request) => {}
+                _ = info_denials.changed() => {}
             }
         };
-        let taken = timeout(DENIAL_TIMEOUT, answered).await;
+        let result = timeout(DENIAL_TIMEOUT, response).await;
         assert!(
-            taken.is_ok(),
+            result.is_ok(),
             "the broker did not confirm the published messages"
         );
     }
@@ -138,28 +138,29 @@ impl UserClient {
     pub async fn listen(&self, subject: &str) -> mpsc::UnboundedReceiver<ReceivedMessage> {
         let mut subscriber = self.subscribe(subject).await;
         self.flush().await;
-        let (tell, heard) = mpsc::unbounded_channel();
+        let (sender, receiver) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             while let Some(message) = subscriber.next().await {
                 let headers = message.headers.as_ref().map(pairs).unwrap_or_default();
-                let said = tell.send(ReceivedMessage {
+                let outcome = sender.send(ReceivedMessage {
                     subject: message.subject.to_string(),
                     headers,
                     payload: message.payload.to_vec(),
                 });
-                if said.is_err() {
+                if outcome.is_err() {
                     return;
                 }
             }
         });
-        heard
+        receiver
     }
 
-    /// Responds to each message on this subject with the result of `answer`.
+    /// Responds to each message on this subject with the bytes that the given function returns for its headers and
+    /// payload.
     pub async fn respond(
         &self,
         subject: &str,
-        answer: impl Fn(&[(String, String)], &[u8]) -> Vec<u8> + Send + 'static,
+        handler: impl Fn(&[(String, String)], &[u8]) -> Vec<u8> + Send + 'static,
     ) -> JoinHandle<()> {
         let mut subscriber = self.subscribe(subject).await;
         self.flush().await;
@@ -168,9 +169,9 @@ impl UserClient {
             while let Some(message) = subscriber.next().await {
                 let headers = message.headers.as_ref().map(pairs).unwrap_or_default();
                 let Some(reply) = message.reply else { continue };
-                let said = answer(&headers, &message.payload);
-                // The caller may have disconnected.
-                let _ = client.publish(reply, said.into()).await;
+                let outcome = handler(&headers, &message.payload);
+                // Ignore errors, because the caller may have disconnected.
+                let _ = client.publish(reply, outcome.into()).await;
             }
         })
     }
@@ -182,16 +183,16 @@ impl UserClient {
         }
     }
 
-    async fn is_denied(&mut self, what: &str) -> bool {
+    async fn is_denied(&mut self, expected: &str) -> bool {
         self.publish(FORBIDDEN_SUBJECT, b"x").await;
-        let mut refused = false;
+        let mut was_denied = false;
         loop {
             let Ok(Some(text)) = timeout(DENIAL_TIMEOUT, self.denials.recv()).await else {
                 panic!("expected the broker to deny `{FORBIDDEN_SUBJECT}`");
             };
-            refused |= text.contains(what);
+            was_denied |= text.contains(expected);
             if text.contains(FORBIDDEN_SUBJECT) {
-                return refused;
+                return was_denied;
             }
         }
     }

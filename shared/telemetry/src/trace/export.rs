@@ -68,17 +68,18 @@ impl Tracer {
         queue.processor.on_end(span.data(queue.scope.clone()));
     }
 
-    /// Returns the context with the configured sampler's decision applied. `is_callers` is true if the context came
-    /// with a request. Otherwise its trace starts here.
-    pub fn sampled(&self, context: &SpanContext, is_callers: bool) -> SpanContext {
-        let above = is_callers.then(|| Context::new().with_remote_span_context(context.clone()));
+    /// Returns the context with the configured sampler's decision applied. `is_from_caller` is true if the context
+    /// came with a request, and false if the trace starts in this process.
+    pub fn sampled(&self, context: &SpanContext, is_from_caller: bool) -> SpanContext {
+        let parent =
+            is_from_caller.then(|| Context::new().with_remote_span_context(context.clone()));
         let trace = context.trace_id();
         let sampled =
             self.0
                 .sampler
-                .should_sample(above.as_ref(), trace, "", &SpanKind::Server, &[], &[]);
-        let is_wanted = sampled.decision == SamplingDecision::RecordAndSample;
-        let flags = context.trace_flags().with_sampled(is_wanted);
+                .should_sample(parent.as_ref(), trace, "", &SpanKind::Server, &[], &[]);
+        let is_sampled = sampled.decision == SamplingDecision::RecordAndSample;
+        let flags = context.trace_flags().with_sampled(is_sampled);
         let state = context.trace_state().clone();
         SpanContext::new(trace, context.span_id(), flags, context.is_remote(), state)
     }
@@ -95,43 +96,43 @@ pub enum StartError {
 
 /// Starts exporting spans to the configured collector.
 pub fn start(
-    to: &Collector,
+    collector: &Collector,
     resource: &Resource,
     metrics: &Arc<Metrics>,
 ) -> Result<Tracer, StartError> {
     let reported = LastReport::default();
-    let http = Http::open(to, Handle::current(), reported.clone())?;
+    let http = Http::open(collector, Handle::current(), reported.clone())?;
     let mut exporter = SpanExporter::builder()
         .with_http()
         .with_http_client(http)
         .with_protocol(Protocol::HttpBinary)
-        .with_endpoint(&to.endpoint)
-        .with_timeout(to.timeout.unwrap_or(Duration::MAX))
+        .with_endpoint(&collector.endpoint)
+        .with_timeout(collector.timeout.unwrap_or(Duration::MAX))
         .build()
         .map_err(|_| StartError::Address)?;
     exporter.set_resource(resource);
-    let waiting = Arc::<AtomicUsize>::default();
-    let losses = Arc::new(DropReporter::new(metrics.spans.clone()));
+    let queued_count = Arc::<AtomicUsize>::default();
+    let drop_reporter = Arc::new(DropReporter::new(metrics.spans.clone()));
     let counted = CountingExporter {
         exporter,
         last_report: reported,
-        queued: Arc::clone(&waiting),
-        drops: Arc::clone(&losses),
+        queued: Arc::clone(&queued_count),
+        drops: Arc::clone(&drop_reporter),
     };
     let config = BatchConfigBuilder::default()
-        .with_max_queue_size(to.queue_max)
-        .with_scheduled_delay(to.delay)
+        .with_max_queue_size(collector.queue_max)
+        .with_scheduled_delay(collector.delay)
         .build();
     let scope = InstrumentationScope::builder("control-plane")
         .with_version(env!("CARGO_PKG_VERSION"))
         .build();
     Ok(Tracer(Arc::new(Queue {
         processor: BatchSpanProcessor::new(counted, config),
-        span_count: waiting,
-        capacity: to.queue_max,
-        drops: losses,
+        span_count: queued_count,
+        capacity: collector.queue_max,
+        drops: drop_reporter,
         scope,
-        sampler: to.sampler.clone(),
+        sampler: collector.sampler.clone(),
     })))
 }
 
@@ -139,7 +140,8 @@ impl Tracer {
     /// Flushes the remaining spans within the shutdown timeout.
     pub async fn finish(&self) {
         let queue = Arc::clone(&self.0);
-        // The call blocks on the SDK's thread, which in turn needs this runtime.
+        // Use a blocking thread: the shutdown call waits for the SDK's export thread, which needs this runtime to
+        // send the spans.
         let finishing = tokio::task::spawn_blocking(move || {
             queue.processor.shutdown_with_timeout(FLUSH_TIMEOUT)
         });

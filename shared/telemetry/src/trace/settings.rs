@@ -104,14 +104,14 @@ const QUEUE_SIZE_LIMIT: usize = 1 << 20;
 impl TraceSettings {
     /// Reads the settings, using `var` to look up environment variables.
     pub fn read(var: &dyn Fn(&str) -> Option<String>) -> Self {
-        let mut reading = EnvReader {
+        let mut reader = EnvReader {
             var,
             ignored: Vec::new(),
         };
-        let to = reading.collector();
+        let to = reader.collector();
         Self {
             collector: to,
-            ignored: reading.ignored,
+            ignored: reader.ignored,
         }
     }
 }
@@ -147,14 +147,14 @@ struct EnvReader<'a> {
 
 impl EnvReader<'_> {
     fn collector(&mut self) -> Option<Collector> {
-        let off = self.first(&[names::DISABLED], "use `true` or `false`", parse_flag);
-        let asked = self.first(&[names::EXPORTER], "use `otlp` or `none`", parse_exporter);
-        if off == Some(true) || asked == Some(false) {
+        let is_disabled = self.first(&[names::DISABLED], "use `true` or `false`", parse_flag);
+        let otlp_requested = self.first(&[names::EXPORTER], "use `otlp` or `none`", parse_exporter);
+        if is_disabled == Some(true) || otlp_requested == Some(false) {
             return None;
         }
-        let collector = Collector::at(self.endpoint(asked.is_some())?);
-        let spoken = "spans are always sent as `http/protobuf`, usually to port 4318";
-        let _ = self.first(&names::PROTOCOL, spoken, |text| {
+        let collector = Collector::at(self.endpoint(otlp_requested.is_some())?);
+        let protocol_hint = "spans are always sent as `http/protobuf`, usually to port 4318";
+        let _ = self.first(&names::PROTOCOL, protocol_hint, |text| {
             (text == "http/protobuf").then_some(())
         });
         let _ = self.first(&names::COMPRESSION, "use `gzip` or `none`", |text| {
@@ -164,8 +164,8 @@ impl EnvReader<'_> {
                 .then_some(())
         });
         let _ = self.secret(&names::HEADERS, PAIRS_HINT, parse_pairs);
-        let passed_on = "only `tracecontext` is propagated";
-        let _ = self.first(&[names::PROPAGATORS], passed_on, |text| {
+        let propagator_hint = "only `tracecontext` is propagated";
+        let _ = self.first(&[names::PROPAGATORS], propagator_hint, |text| {
             let names: Vec<&str> = text.split(',').map(str::trim).collect();
             let is_known = |name: &&str| ["tracecontext", "baggage"].contains(name);
             (names.contains(&"tracecontext") && names.iter().all(is_known)).then_some(())
@@ -201,7 +201,7 @@ impl EnvReader<'_> {
                 .unwrap_or(collector.queue_max),
             delay: self
                 .first(&[names::DELAY], milliseconds, |text| {
-                    // With a zero delay, the SDK would busy-poll an empty queue.
+                    // Use at least 1 ms. With a zero delay, the SDK would busy-poll an empty queue.
                     text.parse::<u64>().ok().map(|ms| ms.max(1))
                 })
                 .map_or(collector.delay, Duration::from_millis),
@@ -215,7 +215,7 @@ impl EnvReader<'_> {
         })
     }
 
-    fn endpoint(&mut self, is_asked: bool) -> Option<String> {
+    fn endpoint(&mut self, is_requested: bool) -> Option<String> {
         const EXPECTED: &str = "use `http://<host>:<port>` or `https://…`";
         let exact = |text: &str| is_http(text).then(|| text.to_owned());
         self.secret(&[names::TRACES_ENDPOINT], EXPECTED, exact)
@@ -224,12 +224,12 @@ impl EnvReader<'_> {
                     exact(&format!("{}/v1/traces", text.trim_end_matches('/')))
                 })
             })
-            .or_else(|| is_asked.then(|| ENDPOINT.to_owned()))
+            .or_else(|| is_requested.then(|| ENDPOINT.to_owned()))
     }
 
     fn sampler(&mut self) -> Option<Sampler> {
         const KNOWN: &str = "use `always_on`, `always_off` or `traceidratio`, optionally prefixed with `parentbased_`";
-        let named = self.first(&[names::SAMPLER], KNOWN, |text| {
+        let parsed = self.first(&[names::SAMPLER], KNOWN, |text| {
             let root = text.strip_prefix("parentbased_").unwrap_or(text);
             let sampler = match root {
                 "always_on" => Sampler::AlwaysOn,
@@ -239,15 +239,16 @@ impl EnvReader<'_> {
             };
             Some((sampler, root.len() < text.len()))
         });
-        let (mut sampler, is_by_parent) = named?;
-        if let Sampler::TraceIdRatioBased(share) = &mut sampler {
-            let given = self.first(&[names::SAMPLER_ARG], "use a number from 0 to 1", |text| {
-                let share = text.parse().ok()?;
-                (0.0..=1.0).contains(&share).then_some(share)
-            });
-            *share = given.unwrap_or(*share);
+        let (mut sampler, is_parent_based) = parsed?;
+        if let Sampler::TraceIdRatioBased(ratio) = &mut sampler {
+            let configured =
+                self.first(&[names::SAMPLER_ARG], "use a number from 0 to 1", |text| {
+                    let ratio = text.parse().ok()?;
+                    (0.0..=1.0).contains(&ratio).then_some(ratio)
+                });
+            *ratio = configured.unwrap_or(*ratio);
         }
-        Some(if is_by_parent {
+        Some(if is_parent_based {
             Sampler::ParentBased(Box::new(sampler))
         } else {
             sampler

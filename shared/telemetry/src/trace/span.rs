@@ -59,8 +59,10 @@ impl Span {
     pub(super) fn data(self, scope: InstrumentationScope) -> SpanData {
         SpanData {
             span_context: self.context,
-            parent_span_id: self.parent.map_or(SpanId::INVALID, |above| above.id),
-            parent_span_is_remote: self.parent.is_some_and(|above| above.is_remote),
+            parent_span_id: self
+                .parent
+                .map_or(SpanId::INVALID, |parent_span| parent_span.id),
+            parent_span_is_remote: self.parent.is_some_and(|parent_span| parent_span.is_remote),
             span_kind: self.kind,
             name: self.name,
             start_time: system_time(self.started),
@@ -94,7 +96,7 @@ pub fn context(traceparent: &str, tracestate: Option<&str>) -> Option<SpanContex
     Some(SpanContext::new(trace, span, flags, true, state))
 }
 
-/// Returns the context of another span in the same trace, in this process.
+/// Returns the context for the local span with ID `span`, in the same trace as `context`.
 pub fn context_in_trace(context: &SpanContext, span: SpanId) -> SpanContext {
     let (trace, flags) = (context.trace_id(), context.trace_flags());
     SpanContext::new(trace, span, flags, false, context.trace_state().clone())
@@ -111,7 +113,7 @@ pub fn event_span_id(id: EventId) -> SpanId {
     span_id_from_bytes(id.uuid().as_bytes())
 }
 
-/// Returns the span ID of the call that follows a stored `step.started`.
+/// Returns the span ID of the worker call that follows the `step.started` event with ID `started`.
 pub fn call_span_id(started: EventId) -> SpanId {
     let digest = Digest::of_parts([b"call".as_slice(), started.uuid().as_bytes()]);
     span_id_from_bytes(digest.bytes())
