@@ -69,7 +69,8 @@ pub struct Condition {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RetryPolicy {
-    /// The maximum number of attempts, including the first. 1 disables retries. Takeovers are not counted.
+    /// The maximum number of attempts, including the first. 1 disables retries. An attempt that takes over from an
+    /// abandoned one is not counted.
     #[serde(default = "RetryPolicy::default_attempts")]
     pub max_attempts: u32,
     /// The delay before the second attempt, in milliseconds. It doubles after each attempt.
@@ -139,10 +140,10 @@ impl PlanStep {
 fn contains_key(value: &Value, keys: &[&str]) -> bool {
     match value {
         // The content of a literal is plain data.
-        Value::Object(members) if members.contains_key("$literal") => false,
-        Value::Object(members) => {
-            keys.iter().any(|key| members.contains_key(*key))
-                || members.values().any(|item| contains_key(item, keys))
+        Value::Object(fields) if fields.contains_key("$literal") => false,
+        Value::Object(fields) => {
+            keys.iter().any(|key| fields.contains_key(*key))
+                || fields.values().any(|item| contains_key(item, keys))
         }
         Value::Array(items) => items.iter().any(|item| contains_key(item, keys)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,

@@ -1,7 +1,8 @@
 //! Positions in the log, and the opaque position token returned to callers.
 //!
-//! A position is a stream and a sequence number in it. A token is a set of positions, compared stream by stream,
-//! which ensures that a reader never sees an older state than an earlier response showed.
+//! A position is a stream and a sequence number in it. A token contains at most one position per stream. A client
+//! passes the token from one response to the next request, so that it never reads an older state than it has
+//! already seen.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 

@@ -79,7 +79,7 @@ impl RecordedEvent {
                 subject: subject.event.to_string(),
             });
         }
-        // The hash covers only the reference, so verify the referenced payload here.
+        // The event hash covers only the `ce-dataref` header, so check here that the payload matches that digest.
         let data_ref = attributes.data_ref;
         if let Some(expected) = data_ref.filter(|it| *it != Digest::of(payload)) {
             return Err(EventDecodeError::PayloadMismatch { expected });
@@ -138,7 +138,7 @@ fn with_event_span_id(traceparent: &str, id: EventId) -> String {
         (Some(version), Some(trace), Some(_), Some(flags), None) => {
             [version, trace, span, flags].join("-")
         }
-        // Incoming values are validated on entry, so they are always well formed.
+        // Unreachable in practice: `traceparent` is validated when a request is received.
         _ => traceparent.to_owned(),
     }
 }
@@ -207,9 +207,9 @@ impl Attributes {
     /// Adds a reference to the payload if it is too large to store inline.
     #[must_use]
     pub fn with_payload(self, payload: &[u8]) -> Self {
-        let is_apart = payload.len() > INLINE_PAYLOAD_BYTES_MAX;
+        let is_too_large = payload.len() > INLINE_PAYLOAD_BYTES_MAX;
         Self {
-            data_ref: is_apart.then(|| Digest::of(payload)),
+            data_ref: is_too_large.then(|| Digest::of(payload)),
             ..self
         }
     }

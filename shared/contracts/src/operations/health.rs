@@ -1,4 +1,4 @@
-//! `controlPlane.health.*`
+//! The `controlPlane.health.*` operations, which report the status of the services.
 
 use std::collections::BTreeMap;
 

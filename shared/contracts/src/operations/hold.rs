@@ -1,4 +1,4 @@
-//! `controlPlane.hold.*`
+//! The `controlPlane.hold.*` operations, which place, lift and list holds.
 
 use crate::{
     hold::{Hold, HoldScope, REASON_CHARS_MAX, RESUMES_PER_SECOND_MAX},

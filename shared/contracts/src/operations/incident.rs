@@ -1,4 +1,4 @@
-//! `controlPlane.incident.*`
+//! The `controlPlane.incident.*` operations, which list and resolve incidents.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! `controlPlane.intent.*`
+//! The `controlPlane.intent.*` operations, which submit intents.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -54,13 +54,14 @@ message! {
     }
 }
 
-/// Which earlier executions an identical request may join.
+/// When a request returns the execution of an earlier identical request instead of creating a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Join {
-    /// Any execution. Use this for requests with side effects.
+    /// Always return the earlier execution. Use this for requests with side effects.
     Always,
-    /// Only an execution that requires approval. Use this for reads, whose results must be current.
+    /// Return the earlier execution only if it requires approval. Use this for reads, whose results must be
+    /// current.
     IfApprovalRequired,
 }
 

@@ -1,4 +1,4 @@
-//! `controlPlane.notice.*`
+//! The `controlPlane.notice.*` operations, which manage notification rules and test destinations.
 
 use crate::{
     ids::{DestinationName, PrincipalId},

@@ -1,4 +1,4 @@
-//! `controlPlane.plan.*`
+//! The `controlPlane.plan.*` operations, which compile and verify plans.
 
 use serde_json::{Map, Value};
 
@@ -11,8 +11,8 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. Without a draft, it
-    /// waits for the plan and returns it.
+    /// `controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. If `draft` is omitted,
+    /// the operation waits until the plan is compiled and returns it.
     input CompileInput {
         execution_id: ExecutionId,
         intent_id: IntentId,

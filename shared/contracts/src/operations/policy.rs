@@ -1,4 +1,4 @@
-//! `controlPlane.policy.*`
+//! The `controlPlane.policy.*` operations, which manage policy bundles and explain or simulate verdicts.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ message! {
         reevaluation: Reevaluation,
         /// The version of the policy engine that produced the verdict.
         engine_version: String,
-        /// The catalog position that the verdict was based on.
+        /// The log position of the catalog (installed skills and active policy) that the verdict was based on.
         catalogue: u64,
         position: Positions,
     }

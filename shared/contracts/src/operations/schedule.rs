@@ -1,4 +1,4 @@
-//! `controlPlane.schedule.*`
+//! The `controlPlane.schedule.*` operations, which create, disable and list schedules.
 
 use serde_json::{Map, Value};
 

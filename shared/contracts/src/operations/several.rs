@@ -18,7 +18,7 @@ impl<T: Ord> Several<T> {
         Self(BTreeSet::from([value]))
     }
 
-    /// Returns `None` if `values` is empty.
+    /// Creates a set from `values`. Returns `None` if there are none.
     pub fn of(values: impl IntoIterator<Item = T>) -> Option<Self> {
         let values: BTreeSet<T> = values.into_iter().collect();
         (!values.is_empty()).then_some(Self(values))

@@ -1,4 +1,4 @@
-//! `controlPlane.skill.*`
+//! The `controlPlane.skill.*` operations, which install, verify, disable and list skills.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! `controlPlane.execution.step.*`
+//! The `controlPlane.execution.step.*` operations, which report the results of asynchronous steps.
 
 use serde_json::Value;
 

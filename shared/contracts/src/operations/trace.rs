@@ -1,4 +1,4 @@
-//! `controlPlane.trace.*`
+//! The `controlPlane.trace.*` operations, which return an execution's audit trail.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -33,7 +33,7 @@ pub const SIGNATURE: &str =
 /// Returns an example input for the operation.
 pub fn input(name: OperationName) -> Map<String, Value> {
     match (name.entry().example)() {
-        Value::Object(members) => members,
+        Value::Object(fields) => fields,
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
             Map::new()
         }
