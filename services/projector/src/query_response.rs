@@ -24,17 +24,17 @@ pub struct RequestHead<'a> {
 
 /// Builds the response, or a 304 if the caller's cached copy is current.
 pub fn respond_with_etag<T: Serialize>(
-    asked: RequestHead<'_>,
-    answer: &T,
+    request: RequestHead<'_>,
+    result: &T,
 ) -> Result<Response, Problem> {
-    let body = serde_json::to_vec(answer)
+    let body = serde_json::to_vec(result)
         .map(decimal::untag_bytes)
         .map_err(|error| {
             tracing::error!(%error, "failed to serialize a response as JSON");
             Problem::of(Code::Internal)
         })?;
     let tag = format!("W/\"{}\"", Digest::of(without_position(&body)));
-    let mut response = if *asked.method == Method::GET && matches_etag(asked.headers, &tag) {
+    let mut response = if *request.method == Method::GET && matches_etag(request.headers, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
         let json = HeaderValue::from_static("application/json");
@@ -64,10 +64,10 @@ fn without_position(body: &[u8]) -> &[u8] {
 pub fn matches_etag(headers: &HeaderMap, tag: &str) -> bool {
     let opaque = |tag: &'_ str| tag.strip_prefix("W/").unwrap_or(tag).to_owned();
     let tag = opaque(tag);
-    let named = headers.get_all(IF_NONE_MATCH).iter();
-    named
+    let listed = headers.get_all(IF_NONE_MATCH).iter();
+    listed
         .filter_map(|value| value.to_str().ok())
         .flat_map(|value| value.split(','))
         .map(str::trim)
-        .any(|named| named == "*" || opaque(named) == tag)
+        .any(|listed| listed == "*" || opaque(listed) == tag)
 }

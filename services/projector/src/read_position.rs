@@ -34,7 +34,7 @@ pub struct Waiters {
     arrived: Notify,
 }
 
-/// A waiting caller. Dropping it ends the wait.
+/// Counts a caller as waiting until the guard is dropped.
 struct WaiterGuard<'a>(&'a Waiters);
 
 impl Waiters {
@@ -64,12 +64,12 @@ impl ReadPosition {
     pub fn new(
         positions: watch::Receiver<Positions>,
         streams: Vec<StreamId>,
-        waits: Arc<Waiters>,
+        shared_waiters: Arc<Waiters>,
     ) -> Self {
         Self {
             positions,
             streams,
-            waiters: waits,
+            waiters: shared_waiters,
         }
     }
 

@@ -15,7 +15,7 @@ const DENIED_RETRY_AFTER: Duration = Duration::from_mins(10);
 pub async fn watch(host: &Host, archiver: &Archiver) -> Infallible {
     let metrics = &host.metrics.archiving;
     let mut was_half_full = false;
-    let mut refused: Option<Instant> = None;
+    let mut denied_at: Option<Instant> = None;
     loop {
         metrics.store_refresh.notified().await;
         let mut is_half_full = false;
@@ -29,10 +29,10 @@ pub async fn watch(host: &Host, archiver: &Archiver) -> Infallible {
                 tracing::debug!(reason, "failed to query the broker's storage usage");
             }
         }
-        if refused.is_none_or(|since| since.elapsed() > DENIED_RETRY_AFTER) {
+        if denied_at.is_none_or(|since| since.elapsed() > DENIED_RETRY_AFTER) {
             match archiver.servers().await {
                 Ok(servers) => {
-                    refused = servers.is_empty().then(Instant::now);
+                    denied_at = servers.is_empty().then(Instant::now);
                     let mut limited = servers.values().filter(|server| server.bytes_max > 0);
                     is_half_full |= limited.any(|server| server.bytes > server.bytes_max / 2);
                     metrics.set_servers(servers);

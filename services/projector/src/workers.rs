@@ -32,8 +32,8 @@ impl Workers {
         workspace: &WorkspaceId,
         name: &str,
     ) -> Option<bool> {
-        let is_silent = |since: Instant| since.elapsed() < RETRY_AFTER;
-        if self.unresponsive_at().is_some_and(is_silent) {
+        let is_recent = |since: Instant| since.elapsed() < RETRY_AFTER;
+        if self.unresponsive_at().is_some_and(is_recent) {
             return None;
         }
         match query_subscribers(journal, &skill_subject(workspace, name)).await {
@@ -48,7 +48,7 @@ impl Workers {
     }
 
     fn unresponsive_at(&self) -> MutexGuard<'_, Option<Instant>> {
-        // A panic cannot leave the timestamp partially written.
+        // Ignore lock poisoning, because a panic cannot leave the timestamp partially written.
         self.unresponsive_at
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -1,5 +1,5 @@
-//! A cache of aggregates shared by concurrent wake-ups, which avoids reloading them and prevents conflicts between
-//! the wake-ups.
+//! A cache of aggregates shared by concurrent message handlers. It avoids reloading an aggregate, and locks each
+//! one so that handlers in the same process do not conflict.
 
 use std::{
     collections::BTreeMap,

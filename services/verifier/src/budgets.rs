@@ -35,7 +35,7 @@ use crate::aggregate_cache::AggregateCache;
 /// The maximum number of budgets cached between decisions.
 const CACHED_BUDGETS_MAX: usize = 1024;
 
-/// The maximum number of evaluations of a step after conflicts, before its wake-up is postponed.
+/// The maximum number of times a step is evaluated after write conflicts, before its message is retried later.
 const ATTEMPTS_MAX: u32 = 50;
 
 pub struct BudgetEvaluator {
@@ -52,9 +52,9 @@ struct LockedBudget {
 }
 
 impl BudgetEvaluator {
-    pub fn new(judge: Arc<PolicyEvaluator>) -> Self {
+    pub fn new(evaluate: Arc<PolicyEvaluator>) -> Self {
         Self {
-            evaluator: judge,
+            evaluator: evaluate,
             budgets: AggregateCache::new(CACHED_BUDGETS_MAX),
         }
     }
@@ -64,9 +64,9 @@ impl BudgetEvaluator {
         &self,
         host: &Host,
         workspace: &WorkspaceId,
-        slots: &BTreeSet<BudgetCounter>,
+        counters: &BTreeSet<BudgetCounter>,
     ) -> BTreeMap<Digest, LockedBudget> {
-        let ids: BTreeSet<Digest> = slots.iter().map(|slot| slot.digest).collect();
+        let ids: BTreeSet<Digest> = counters.iter().map(|counter| counter.digest).collect();
         let mut locked = BTreeMap::new();
         for id in ids {
             let aggregate = AggregateId::budget(workspace.clone(), &id);
@@ -86,19 +86,20 @@ impl Decide<Execution> for BudgetEvaluator {
         catalogue: &Catalogue,
         now: Timestamp,
     ) -> Result<Vec<Event>, ProcessingError> {
-        let judge = |budgets: &_| {
+        let evaluate = |budgets: &_| {
             self.evaluator
                 .decide_execution(state, catalogue, now, budgets)
         };
-        let (MissingBudgets(slots), known) = match (judge(&Budgets::new()), state.valid_state()) {
-            (Ok(decision), _) => return Ok(decision.events),
-            (Err(_), None) => return Ok(Vec::new()),
-            (Err(missing), Some(known)) => (missing, known),
-        };
-        let mut locked = self.lock(host, &known.workspace, &slots).await;
-        let may_reserve = known.steps().is_some();
+        let (MissingBudgets(counters), execution) =
+            match (evaluate(&Budgets::new()), state.valid_state()) {
+                (Ok(decision), _) => return Ok(decision.events),
+                (Err(_), None) => return Ok(Vec::new()),
+                (Err(missing), Some(execution)) => (missing, execution),
+            };
+        let mut locked = self.lock(host, &execution.workspace, &counters).await;
+        let may_reserve = execution.steps().is_some();
         for _ in 0..ATTEMPTS_MAX {
-            let legacy = legacy_totals(host, &known.workspace, &slots);
+            let legacy = legacy_totals(host, &execution.workspace, &counters);
             let (legacy, ()) = try_join(legacy, catch_up(host, &mut locked)).await?;
             if may_reserve {
                 failpoint::reach("limits-read");
@@ -107,8 +108,8 @@ impl Decide<Execution> for BudgetEvaluator {
                 .iter()
                 .map(|(id, it)| (*id, it.tracked.state.clone()));
             let mut budgets: Budgets = states.collect();
-            let mut updates = import(&mut budgets, &slots, &legacy, now);
-            let decision = judge(&budgets).map_err(|_| {
+            let mut updates = import(&mut budgets, &counters, &legacy, now);
+            let decision = evaluate(&budgets).map_err(|_| {
                 ProcessingError::Transient(
                     "the step's budgets changed during evaluation".to_owned(),
                 )
@@ -154,9 +155,9 @@ async fn catch_up(
 async fn legacy_totals(
     host: &Host,
     workspace: &WorkspaceId,
-    slots: &BTreeSet<BudgetCounter>,
+    counters: &BTreeSet<BudgetCounter>,
 ) -> Result<BTreeMap<Digest, Tally>, ProcessingError> {
-    let ids: BTreeSet<Digest> = slots.iter().flat_map(legacy_ids).collect();
+    let ids: BTreeSet<Digest> = counters.iter().flat_map(legacy_ids).collect();
     let totals = host
         .journal
         .legacy_budget_totals(workspace, &Vec::from_iter(ids))
@@ -173,26 +174,26 @@ async fn legacy_totals(
     parsed.collect()
 }
 
-/// Returns the IDs of a budget's legacy totals. Earlier releases did not normalize keys, so a total may be stored
-/// under the exact keys.
-fn legacy_ids(slot: &BudgetCounter) -> impl Iterator<Item = Digest> {
-    slot.exact.into_iter().chain([slot.digest])
+/// Returns the IDs of a budget's legacy totals. Earlier releases did not normalize keys, so a total may also be
+/// stored under the ID of the unnormalized keys.
+fn legacy_ids(counter: &BudgetCounter) -> impl Iterator<Item = Digest> {
+    counter.exact.into_iter().chain([counter.digest])
 }
 
 fn import(
     budgets: &mut Budgets,
-    slots: &BTreeSet<BudgetCounter>,
+    counters: &BTreeSet<BudgetCounter>,
     legacy: &BTreeMap<Digest, Tally>,
     now: Timestamp,
 ) -> Vec<(Digest, Event)> {
-    let pairs = slots
+    let pairs = counters
         .iter()
-        .flat_map(|slot| legacy_ids(slot).map(move |id| (slot, id)));
-    let updates = pairs.filter_map(|(slot, id)| {
-        let budget = budgets.get_mut(&slot.digest)?;
+        .flat_map(|counter| legacy_ids(counter).map(move |id| (counter, id)));
+    let updates = pairs.filter_map(|(counter, id)| {
+        let budget = budgets.get_mut(&counter.digest)?;
         Some((
-            slot.digest,
-            budget.import(slot.label(), (id, legacy.get(&id)?), now)?,
+            counter.digest,
+            budget.import(counter.label(), (id, legacy.get(&id)?), now)?,
         ))
     });
     updates.collect()

@@ -1,7 +1,7 @@
 //! The verifier, which issues verdicts on plans and steps, and decides skill installations and policy activations.
 //!
-//! Decisions are made in `decide_activations::verifier`, which replay also uses. This crate determines which messages wake the
-//! verifier, and reads and stores budgets (`budgets`).
+//! Decisions are made in `policy::verifier`, which replay also uses. This crate determines which messages trigger
+//! the verifier, and reads and stores budgets (`budgets`).
 
 mod aggregate_cache;
 mod budgets;
@@ -25,30 +25,33 @@ use tokio::time::Instant;
 
 use crate::{aggregate_cache::AggregateCache, budgets::BudgetEvaluator};
 
-/// The version from which an execution's state is cached between wake-ups, and the number of executions in that
-/// cache. A list step proposes each of its items separately, so reloading the history for each would take quadratic
-/// time.
+/// The version from which an execution's state is cached between messages, and the number of executions in that
+/// cache. A `forEach` step proposes each of its items separately, so reloading the history for each item would take
+/// quadratic time.
 const CACHE_FROM_VERSION: u64 = 16;
 const CACHED_EXECUTIONS_MAX: usize = 2;
 
 /// Starts the verifier.
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
-    let judge = PolicyEvaluator::with_failure_callback(|hash| {
+    let policy_evaluator = PolicyEvaluator::with_failure_callback(|hash| {
         tracing::error!(%hash, "failed to load the active policy bundle: denying everything");
     });
-    start_with(host, Arc::new(judge)).await
+    start_with(host, Arc::new(policy_evaluator)).await
 }
 
 /// Starts the verifier with a `PolicyEvaluator` that may already have loaded bundles.
 #[expect(clippy::unused_async, reason = "all services share this signature")]
-pub async fn start_with(host: Arc<Host>, judge: Arc<PolicyEvaluator>) -> anyhow::Result<Work> {
+pub async fn start_with(
+    host: Arc<Host>,
+    policy_evaluator: Arc<PolicyEvaluator>,
+) -> anyhow::Result<Work> {
     let specs = vec![
         ConsumerSpec::of(Service::Verifier, Purpose::Drive),
         ConsumerSpec::of(Service::Verifier, Purpose::OnDemand),
         ConsumerSpec::of(Service::Verifier, Purpose::Steps),
         ConsumerSpec::of(Service::Verifier, Purpose::Control),
-        // The verifier sets no timers for its own decisions. Messages that only a newer binary can evaluate are
-        // postponed and redelivered as timers.
+        // The verifier sets no timers for its own decisions. It consumes timers only because messages that need a
+        // newer binary are postponed and redelivered as timers.
         ConsumerSpec::timers(Service::Verifier),
     ];
     anyhow::ensure!(
@@ -56,8 +59,8 @@ pub async fn start_with(host: Arc<Host>, judge: Arc<PolicyEvaluator>) -> anyhow:
         "the log was created by an earlier release and cannot store budgets: run `controlplane install`"
     );
     let verifier = Arc::new(Verifier {
-        budget_evaluator: BudgetEvaluator::new(Arc::clone(&judge)),
-        evaluator: judge,
+        budget_evaluator: BudgetEvaluator::new(Arc::clone(&policy_evaluator)),
+        evaluator: policy_evaluator,
         executions: AggregateCache::new(CACHED_EXECUTIONS_MAX),
     });
     let task = tokio::spawn(async move {
@@ -84,11 +87,11 @@ impl MessageHandler for Verifier {
         wake: Wake,
         received: Instant,
     ) -> Result<(), ProcessingError> {
-        let judge = &self.evaluator;
+        let policy_evaluator = &self.evaluator;
         let workspace = wake.aggregate.workspace();
         match wake.aggregate.kind() {
             AggregateKind::Execution => {
-                let waits = |_: &Execution| Vec::new();
+                let timers = |_: &Execution| Vec::new();
                 let (mut own, mut shared);
                 let tracked = if wake.event.is_some() && wake.version >= CACHE_FROM_VERSION {
                     shared = self.executions.lock(host, &wake.aggregate).await;
@@ -103,18 +106,19 @@ impl MessageHandler for Verifier {
                     received,
                     tracked,
                     &self.budget_evaluator,
-                    waits,
+                    timers,
                 )
                 .await
             }
             AggregateKind::Skill => {
                 let decide = |state: &Skill, catalogue: &_, now| {
-                    judge.decide_installation(workspace, state, catalogue, now)
+                    policy_evaluator.decide_installation(workspace, state, catalogue, now)
                 };
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
             AggregateKind::Policy => {
-                let decide = |state: &Policy, _: &_, now| judge.decide_activations(state, now);
+                let decide =
+                    |state: &Policy, _: &_, now| policy_evaluator.decide_activations(state, now);
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
             AggregateKind::Incident

@@ -27,9 +27,9 @@ use crate::{
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    let is_part = input.step_id.is_some() || input.after.is_some() || input.limit.is_some();
-    if is_part && let Some(part) = get_page(api, principal, &input).await? {
-        return Ok(part);
+    let is_paged = input.step_id.is_some() || input.after.is_some() || input.limit.is_some();
+    if is_paged && let Some(page) = get_page(api, principal, &input).await? {
+        return Ok(page);
     }
     let at_least = input.at_least.as_ref();
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
@@ -40,9 +40,9 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         entry.version.is_some_and(|version| version > after)
             && (input.step_id.is_none() || entry.step_id == input.step_id)
     });
-    let most = input.limit.and_then(|limit| usize::try_from(limit).ok());
-    let more = most.is_some_and(|most| entries.len() > most);
-    entries.truncate(most.unwrap_or(usize::MAX));
+    let max_entries = input.limit.and_then(|limit| usize::try_from(limit).ok());
+    let more = max_entries.is_some_and(|max_entries| entries.len() > max_entries);
+    entries.truncate(max_entries.unwrap_or(usize::MAX));
     Ok(GetOutput {
         execution_id: input.execution_id,
         next_after: next_after(&entries, more),
@@ -51,8 +51,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     })
 }
 
-/// Returns part of a trace from the read model, which avoids reading a long history. Returns `None` if the history
-/// is unknown or corrupt, so that the caller reads the log and reports the error.
+/// Returns one page of a trace from the read model, which avoids reading a long history. Returns `None` if the
+/// history is unknown or corrupt, so that the caller reads the log and reports the error.
 async fn get_page(
     api: &Api,
     principal: &Principal,
@@ -73,11 +73,11 @@ async fn get_page(
         return Ok(None);
     };
     api.read_position.wait_for(Some(&last.into())).await?;
-    let asked_for_by = api.reader.requester(&aggregate).await;
-    let asked_for_by = asked_for_by.map_err(|error| read_model_error(&error))?;
-    let payloads = payloads(principal, input, asked_for_by.as_ref())?;
+    let requester_actor = api.reader.requester(&aggregate).await;
+    let requester_actor = requester_actor.map_err(|error| read_model_error(&error))?;
+    let payloads = payloads(principal, input, requester_actor.as_ref())?;
     let _turn = api.limiter.acquire(principal).await?;
-    let wanted = TraceFilter {
+    let filter = TraceFilter {
         aggregate: &aggregate,
         step: input.step_id.as_ref(),
         after: input.after.map_or(0, u64::from),
@@ -87,7 +87,7 @@ async fn get_page(
     if status.map_err(|error| read_model_error(&error))? == Some(Status::Corrupt) {
         return Ok(None);
     }
-    let found = api.reader.trace(wanted).await;
+    let found = api.reader.trace(filter).await;
     let found = found.map_err(|error| read_model_error(&error))?;
     let events = found.events.iter();
     let entries: Vec<TraceEntry> = events

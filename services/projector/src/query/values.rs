@@ -10,9 +10,9 @@ use domain::execution::{ExecutionState, Step};
 use serde_json::Value;
 
 /// Returns the inputs and outputs of each step in the plan. `known` is the fold of `events`.
-pub fn of(known: &ExecutionState, events: &[RecordedEvent]) -> Vec<StepValues> {
+pub fn of(execution: &ExecutionState, events: &[RecordedEvent]) -> Vec<StepValues> {
     let mut replies = replies(events);
-    let values = known.effective_steps().map(|step| {
+    let values = execution.effective_steps().map(|step| {
         let (native, deviations) = replies.remove(&step.planned.id).unwrap_or_default();
         StepValues {
             step_id: step.planned.id.clone(),
@@ -26,7 +26,7 @@ pub fn of(known: &ExecutionState, events: &[RecordedEvent]) -> Vec<StepValues> {
 }
 
 /// Returns the native result and the schema deviations from the last reply for each step. They are read from the
-/// events, because the state omits them: no decision needs them.
+/// events, because the execution state does not store them.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "no other event ends or resets an attempt"
