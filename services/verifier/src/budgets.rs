@@ -52,9 +52,9 @@ struct LockedBudget {
 }
 
 impl BudgetEvaluator {
-    pub fn new(evaluate: Arc<PolicyEvaluator>) -> Self {
+    pub fn new(policy_evaluator: Arc<PolicyEvaluator>) -> Self {
         Self {
-            evaluator: evaluate,
+            evaluator: policy_evaluator,
             budgets: AggregateCache::new(CACHED_BUDGETS_MAX),
         }
     }
