@@ -57,11 +57,11 @@ pub struct ApiRejection {
 
 impl Failure {
     pub fn unreachable(
-        what: impl Into<String>,
+        message: impl Into<String>,
         source: impl Into<Box<dyn Error + Send + Sync>>,
     ) -> Self {
         Self::Unreachable {
-            what: what.into(),
+            what: message.into(),
             source: source.into(),
         }
     }
@@ -78,7 +78,7 @@ impl Failure {
     pub fn is_outcome_unknown(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
-            Self::Rejected(refusal) => refusal.status >= 500,
+            Self::Rejected(rejection) => rejection.status >= 500,
             Self::Unsuccessful(_)
             | Self::Usage(_)
             | Self::Inconclusive(_)
@@ -87,11 +87,11 @@ impl Failure {
         }
     }
 
-    /// The message, followed by those of its causes.
+    /// Returns the error message, followed by the messages of its causes.
     pub fn chain(&self) -> String {
         let mut text = self.to_string();
         let mut source = match self {
-            // This variant is transparent, so its source chain starts one level down.
+            // These variants already display their inner error's message, so start with that error's source.
             Self::Other(error) => error.source(),
             Self::Inconclusive(error) => error.source(),
             Self::Rejected(_)
@@ -113,7 +113,7 @@ impl Failure {
 
     pub fn to_json(&self) -> serde_json::Value {
         match self {
-            Self::Rejected(refusal) => json!({ "error": refusal.title, "problem": refusal }),
+            Self::Rejected(rejection) => json!({ "error": rejection.title, "problem": rejection }),
             Self::Unsuccessful(_)
             | Self::Usage(_)
             | Self::Inconclusive(_)
@@ -132,12 +132,16 @@ impl ApiRejection {
             sanitize_text(&self.detail),
             sanitize_text(&self.code)
         )];
-        // Skip findings about the whole input, such as a missing signature, that the detail already includes.
-        let is_said = |finding: &Finding| {
+        // Skip a finding about the whole input, such as a missing signature, if `detail` already contains its
+        // message.
+        let is_in_detail = |finding: &Finding| {
             finding.path.is_empty() && self.detail.contains(finding.message.as_str())
         };
-        let unsaid = self.findings.iter().filter(|finding| !is_said(finding));
-        lines.extend(format_findings(unsaid).map(|line| format!("  {line}")));
+        let remaining = self
+            .findings
+            .iter()
+            .filter(|finding| !is_in_detail(finding));
+        lines.extend(format_findings(remaining).map(|line| format!("  {line}")));
         let advice = self.code.parse::<Code>().ok().map(Code::advice);
         // The advice for invalid input refers to the findings, so omit it when there are none.
         let lacks_findings = self.code == Code::InvalidInput.as_str() && self.findings.is_empty();

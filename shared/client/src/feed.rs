@@ -25,7 +25,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 const RECONNECTS_MAX: u32 = 7;
 const RECONNECT_DELAY_MIN: Duration = Duration::from_millis(100);
 
-/// The maximum delay before an endless feed reconnects.
+/// The maximum reconnect delay of a feed created with [`Feed::endless`].
 const RECONNECT_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// The maximum size of an event in a feed. A stored payload can grow when encoded as JSON.
@@ -56,11 +56,11 @@ impl CloudEvent {
         EventName::parse(self.name())
     }
 
-    pub fn string_field(&self, member: &str) -> Option<&str> {
-        self.data.get(member)?.as_str()
+    pub fn string_field(&self, field: &str) -> Option<&str> {
+        self.data.get(field)?.as_str()
     }
 
-    /// Returns true if only a retry can follow this event.
+    /// Returns true if the execution has finished as of this event. It can then resume only through a retry.
     pub fn is_terminal(&self) -> bool {
         match self.event_name() {
             Some(EventName::ExecutionCompleted | EventName::ExecutionFailed) => true,
@@ -83,7 +83,7 @@ pub enum Item {
 #[derive(PartialEq)]
 enum EndState {
     No,
-    /// The event finishes the execution unless it is retried.
+    /// The execution has finished, but more events follow if it was retried.
     UnlessRetried,
     Yes,
 }
@@ -100,10 +100,11 @@ pub struct Feed<'a> {
     ready: VecDeque<Item>,
     last_event_id: Option<String>,
     reconnects: u32,
-    /// True once the feed has connected. The server was recently reachable, so later failures may be transient.
+    /// True once the feed has connected. After that, transient failures cause a reconnect instead of an error.
     has_connected: bool,
     end: EndState,
-    /// `tells` enables a message when the connection is lost. `told` is true once it has been printed.
+    /// Whether to print a message when the connection is lost. `disconnect_reported` is true once that message has
+    /// been printed.
     reports_disconnects: bool,
     disconnect_reported: bool,
 }
@@ -121,19 +122,20 @@ impl<'a> Feed<'a> {
         Self::with_path(api, path, Some(RECONNECTS_MAX))
     }
 
-    /// Returns an endless feed. If `tells` is set, it reports disconnects and reconnects on standard error.
-    pub fn endless(api: &'a Api, path: String, tells: bool) -> Self {
+    /// Returns a feed that never ends and always reconnects. If `report_disconnects` is set, it reports disconnects
+    /// and reconnects on standard error.
+    pub fn endless(api: &'a Api, path: String, report_disconnects: bool) -> Self {
         Self {
-            reports_disconnects: tells,
+            reports_disconnects: report_disconnects,
             ..Self::with_path(api, path, None)
         }
     }
 
-    fn with_path(api: &'a Api, path: String, reopened_max: Option<u32>) -> Self {
+    fn with_path(api: &'a Api, path: String, reconnect_limit: Option<u32>) -> Self {
         Self {
             api,
             path,
-            reconnects_max: reopened_max,
+            reconnects_max: reconnect_limit,
             response: None,
             buffer: Vec::new(),
             ready: VecDeque::new(),
@@ -177,7 +179,7 @@ impl<'a> Feed<'a> {
             match self.end {
                 EndState::No => {}
                 EndState::UnlessRetried => {
-                    // Reconnect to find out whether more events follow.
+                    // Reconnect to check whether the execution was retried and has more events.
                     self.end = EndState::No;
                     self.response = None;
                     self.buffer.clear();
@@ -217,11 +219,12 @@ impl<'a> Feed<'a> {
             self.end = EndState::Yes;
             return Ok(());
         }
-        let silence = tokio::time::timeout(IDLE_TIMEOUT, response.chunk()).await;
-        if let Ok(Ok(Some(bytes))) = silence {
+        let chunk_result = tokio::time::timeout(IDLE_TIMEOUT, response.chunk()).await;
+        if let Ok(Ok(Some(bytes))) = chunk_result {
             self.buffer.extend_from_slice(&bytes);
             self.response = Some(response);
-            // Rescanning a large event for every chunk would take quadratic time.
+            // Parse only if this chunk can complete an event. Rescanning a large event for every chunk would take
+            // quadratic time.
             if !bytes.contains(&b'\n') && self.buffer.len() <= BLOCK_BYTES_MAX {
                 return Ok(());
             }
@@ -273,7 +276,7 @@ impl<'a> Feed<'a> {
 fn is_transient(failure: &Failure) -> bool {
     match failure {
         Failure::Unreachable { .. } => true,
-        Failure::Rejected(refusal) => matches!(refusal.status, 429 | 503),
+        Failure::Rejected(rejection) => matches!(rejection.status, 429 | 503),
         Failure::Unsuccessful(_)
         | Failure::Usage(_)
         | Failure::Inconclusive(_)
@@ -282,8 +285,8 @@ fn is_transient(failure: &Failure) -> bool {
     }
 }
 
-/// Parses a block into its ID and event. A block without an event can still have an ID, which is the reader's
-/// position.
+/// Parses one server-sent event block into its ID and item. A block without data can still have an ID, which
+/// advances the feed's position.
 fn parse(block: &str) -> Result<(Option<String>, Option<Item>), Failure> {
     let mut id = None;
     let mut is_progress = false;
@@ -322,6 +325,6 @@ fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
         .position(|window| window == wanted)
 }
 
-fn read_error(why: &str) -> Failure {
-    Failure::Other(anyhow::anyhow!("cannot read the live feed: {why}"))
+fn read_error(cause: &str) -> Failure {
+    Failure::Other(anyhow::anyhow!("cannot read the live feed: {cause}"))
 }

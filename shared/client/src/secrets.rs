@@ -7,9 +7,9 @@ use host::clock::{Ambient as _, System};
 
 /// Atomically writes a file that only its owner can read.
 pub fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    let part = path.with_extension("part");
-    // A killed process may have left this file behind, possibly with different permissions.
-    match fs::remove_file(&part) {
+    let temporary = path.with_extension("part");
+    // Remove any temporary file left by a killed process, because it may have different permissions.
+    match fs::remove_file(&temporary) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}
     }
@@ -17,10 +17,10 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
         .write(true)
         .create_new(true)
         .mode(0o600)
-        .open(&part)?;
+        .open(&temporary)?;
     file.write_all(bytes)?;
     file.sync_all()?;
-    fs::rename(part, path)
+    fs::rename(temporary, path)
 }
 
 /// Returns 32 random bytes in hexadecimal.

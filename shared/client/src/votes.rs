@@ -99,7 +99,7 @@ pub async fn readable_entries(
 ) -> Result<Option<Vec<TraceEntry>>, Failure> {
     match calls::trace(api, execution, true, at_least).await {
         Ok(output) => Ok(Some(output.entries)),
-        Err(Failure::Rejected(refusal)) if refusal.code == Code::Forbidden.as_str() => Ok(None),
+        Err(Failure::Rejected(rejection)) if rejection.code == Code::Forbidden.as_str() => Ok(None),
         Err(failure) => Err(failure),
     }
 }
@@ -122,13 +122,14 @@ pub fn ballot(
             step.status.as_str()
         )));
     };
-    let seen = entries.map(|entries| find_step_details(entries, wanted, &approval.inputs_digest));
+    let step_details =
+        entries.map(|entries| find_step_details(entries, wanted, &approval.inputs_digest));
     Ok(Ballot {
         record: found.execution.clone(),
         step: step.clone(),
         approval,
         position: found.position.clone(),
-        details: seen.transpose()?,
+        details: step_details.transpose()?,
     })
 }
 
@@ -166,8 +167,8 @@ pub async fn cast_rejection(
     api.call(OperationName::ExecutionReject, &input).await
 }
 
-/// Finds the inputs that the vote applies to, in the step's latest proposal or else in the plan. They are matched
-/// by digest, so that no other inputs can be shown.
+/// Finds the inputs that the vote applies to, in the step's latest proposal or else in the plan. Only inputs that
+/// match `digest` are returned, so the approver sees exactly what is being voted on.
 pub fn find_step_details(
     entries: &[TraceEntry],
     step: &StepId,

@@ -23,8 +23,8 @@ use terminal::{
 /// this machine.
 pub fn approver_warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
     let file = global.context_sibling("principals.json");
-    let is_kept_here = file.exists() && !global.is_logged_in();
-    match (is_kept_here, global.context()) {
+    let is_local = file.exists() && !global.is_logged_in();
+    match (is_local, global.context()) {
         (true, Ok(context)) => {
             warnings_for_file(bundle, &file, &context.workspace, &global.command_prefix())
         }
@@ -32,12 +32,13 @@ pub fn approver_warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
     }
 }
 
-/// Like [`approver_warnings`], for a given principals file. `typed` is the command prefix for the suggested fix.
+/// Like [`approver_warnings`], for a given principals file. `command_prefix` starts the command in the suggested
+/// fix.
 pub fn warnings_for_file(
     bundle: &Bundle,
     file: &Path,
     workspace: &WorkspaceId,
-    typed: &str,
+    command_prefix: &str,
 ) -> Vec<String> {
     // Bundle errors are reported elsewhere.
     if !bounds::findings(bundle).is_empty() {
@@ -46,30 +47,30 @@ pub fn warnings_for_file(
     let (Ok(document), Ok(engine)) = (Document::read(file), Engine::load(bundle)) else {
         return Vec::new();
     };
-    let lacks = find_shortages(
+    let shortages = find_shortages(
         engine.approvers(),
         &document.principals,
         workspace,
         System.now(),
     );
-    lacks
+    shortages
         .iter()
-        .map(|lack| describe_shortage(lack, file, typed))
+        .map(|shortage| describe_shortage(shortage, file, command_prefix))
         .collect()
 }
 
-fn describe_shortage(lack: &ApproverShortage, file: &Path, typed: &str) -> String {
-    let there = match lack.voters {
+fn describe_shortage(shortage: &ApproverShortage, file: &Path, command_prefix: &str) -> String {
+    let available = match shortage.voters {
         0 => "nobody".to_owned(),
         number => format!("only {}", count(number as u64, "voter")),
     };
     format!(
-        "policy `{}` requires {} from {}, but `{}` has {there} who can approve: {}",
-        lack.policy,
-        count(u64::from(lack.quorum), "vote"),
-        describe_eligible(&lack.eligible),
+        "policy `{}` requires {} from {}, but `{}` has {available} who can approve: {}",
+        shortage.policy,
+        count(u64::from(shortage.quorum), "vote"),
+        describe_eligible(&shortage.eligible),
         file.display(),
-        suggest_fix(&lack.eligible, typed),
+        suggest_fix(&shortage.eligible, command_prefix),
     )
 }
 
@@ -81,8 +82,8 @@ fn describe_eligible(eligible: &BTreeSet<Eligible>) -> String {
     names.collect::<Vec<_>>().join(" or ")
 }
 
-fn suggest_fix(eligible: &BTreeSet<Eligible>, typed: &str) -> String {
-    let add = format!("{typed} user add <ID> --role approver");
+fn suggest_fix(eligible: &BTreeSet<Eligible>, command_prefix: &str) -> String {
+    let add = format!("{command_prefix} user add <ID> --role approver");
     let grant = eligible.iter().find_map(|eligible| match eligible {
         Eligible::Grant(grant) => Some(grant.as_str()),
         Eligible::Principal(_) => None,

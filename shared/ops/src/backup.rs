@@ -63,11 +63,11 @@ pub struct SnapshotFile {
 }
 
 fn prepare(directory: &Path) -> Result<(), Failure> {
-    let made = DirBuilder::new()
+    let result = DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(directory);
-    let entries = made.and_then(|()| fs::read_dir(directory));
+    let entries = result.and_then(|()| fs::read_dir(directory));
     let mut entries = entries.map_err(|error| write_error(directory, &error))?;
     if entries.next().is_some() {
         return Err(Failure::Usage(format!(
@@ -95,11 +95,11 @@ fn write_error(path: &Path, error: &io::Error) -> Failure {
 
 /// Writes each stream to its own file. Also returns the broker version.
 async fn snapshot_streams(
-    keeper: &SnapshotClient,
+    client: &SnapshotClient,
     directory: &Path,
 ) -> Result<(String, Vec<SnapshotFile>), Failure> {
-    let version = keeper.version().map_err(snapshot_error)?;
-    let names = keeper.streams().await.map_err(snapshot_error)?;
+    let version = client.version().map_err(snapshot_error)?;
+    let names = client.streams().await.map_err(snapshot_error)?;
     if names.is_empty() {
         return Err(Failure::Unsuccessful(
             "the broker has no event log: run `controlplane install` to create one".to_owned(),
@@ -110,19 +110,20 @@ async fn snapshot_streams(
     for name in names {
         let stage = Stage::of(&name);
         if matches!(stage, Stage::Log | Stage::Catalogue) {
-            let found = keeper.consumers(&name).await.map_err(snapshot_error)?;
+            let found = client.consumers(&name).await.map_err(snapshot_error)?;
             consumers.insert(name.clone(), found);
         }
         stages.entry(stage).or_default().push(name);
     }
     let mut files = Vec::new();
-    let mut log_begun = Instant::now();
+    let mut log_started = Instant::now();
     for (stage, names) in stages {
         match stage {
-            Stage::Log => log_begun = Instant::now(),
-            // Events younger than `LIVE_AGE_MIN` are never archived, so within that time the archive cannot gain
-            // events that the log snapshot lacks.
-            Stage::Archive if log_begun.elapsed() >= LIVE_AGE_MIN => {
+            Stage::Log => log_started = Instant::now(),
+            // The log and the archive are consistent only if they are backed up within `LIVE_AGE_MIN` of each
+            // other. Events younger than that are never archived, so the archive cannot gain events that the log
+            // snapshot lacks.
+            Stage::Archive if log_started.elapsed() >= LIVE_AGE_MIN => {
                 return Err(Failure::Unsuccessful(format!(
                     "backing up the live log took over {} minutes, so it may be inconsistent with the \
                      archive: use a faster disk or one closer to the broker",
@@ -137,7 +138,7 @@ async fn snapshot_streams(
         }
         let taken = names.into_iter().map(|name| {
             let consumers = consumers.remove(&name).unwrap_or_default();
-            snapshot_stream(keeper, directory, name, consumers)
+            snapshot_stream(client, directory, name, consumers)
         });
         files.extend(try_join_all(taken).await?);
     }
@@ -145,7 +146,7 @@ async fn snapshot_streams(
 }
 
 async fn snapshot_stream(
-    keeper: &SnapshotClient,
+    client: &SnapshotClient,
     directory: &Path,
     stream: String,
     consumers: Vec<Consumer>,
@@ -158,7 +159,7 @@ async fn snapshot_stream(
         .mode(0o600)
         .open(&path);
     let mut output = tokio::fs::File::from_std(output.map_err(failed)?);
-    let taken = keeper.export(&stream, consumers, &mut output).await;
+    let taken = client.export(&stream, consumers, &mut output).await;
     let snapshot = taken.map_err(|error| match error {
         SnapshotError::File(error) => failed(error),
         other @ (SnapshotError::TooOld { .. }
@@ -189,13 +190,13 @@ async fn digest(path: &Path) -> Result<(Digest, u64), Failure> {
     let read = tokio::task::spawn_blocking(move || -> io::Result<(Digest, u64)> {
         let mut file = File::open(reading)?;
         let (mut digest, mut bytes) = (Sha256::new(), 0);
-        let mut piece = vec![0; 1 << 20];
+        let mut buffer = vec![0; 1 << 20];
         loop {
-            let length = file.read(&mut piece)?;
+            let length = file.read(&mut buffer)?;
             if length == 0 {
                 return Ok((Digest::from_bytes(digest.finalize().into()), bytes));
             }
-            digest.update(piece.get(..length).unwrap_or_default());
+            digest.update(buffer.get(..length).unwrap_or_default());
             bytes += length as u64;
         }
     });
@@ -216,27 +217,30 @@ impl Backup {
         workspace: Option<WorkspaceId>,
     ) -> Result<Self, Failure> {
         prepare(directory)?;
-        let keeper = SnapshotClient::open(options)
+        let client = SnapshotClient::open(options)
             .await
             .map_err(connection_error)?;
         let taken_at = System.now();
-        let written = match snapshot_streams(&keeper, directory).await {
+        let written = match snapshot_streams(&client, directory).await {
             Ok((broker_version, files)) => {
-                let of_log = |kept: &&SnapshotFile| Stage::of(&kept.snapshot.stream) == Stage::Log;
+                let is_log_stream = |snapshot_file: &&SnapshotFile| {
+                    Stage::of(&snapshot_file.snapshot.stream) == Stage::Log
+                };
                 let backup = Backup {
                     format: FORMAT,
                     taken_at,
                     version: env!("CARGO_PKG_VERSION").to_owned(),
                     broker_version,
                     workspace,
-                    streams: u8::try_from(files.iter().filter(of_log).count()).unwrap_or(u8::MAX),
+                    streams: u8::try_from(files.iter().filter(is_log_stream).count())
+                        .unwrap_or(u8::MAX),
                     files,
                 };
                 backup.write(directory).map(|()| backup)
             }
             Err(failure) => Err(failure),
         };
-        keeper.close().await;
+        client.close().await;
         written.inspect_err(|_| clear(directory))
     }
 
@@ -263,26 +267,26 @@ impl Backup {
                 path.display()
             ))
         })?;
-        let unfit = |error: serde_json::Error| {
+        let corrupt_error = |error: serde_json::Error| {
             Failure::Unsuccessful(format!(
                 "`{}` is corrupt ({error}): use another copy of the backup",
                 path.display()
             ))
         };
-        let made: Made = serde_json::from_slice(&bytes).map_err(unfit)?;
-        if made.format > FORMAT {
+        let result: Made = serde_json::from_slice(&bytes).map_err(corrupt_error)?;
+        if result.format > FORMAT {
             return Err(Failure::Unsuccessful(
                 "the backup was created by a newer version of `controlplane`: restore it with that version"
                     .to_owned(),
             ));
         }
-        let backup: Self = serde_json::from_slice(&bytes).map_err(unfit)?;
-        for kept in &backup.files {
-            let stream = &kept.snapshot.stream;
+        let backup: Self = serde_json::from_slice(&bytes).map_err(corrupt_error)?;
+        for snapshot_file in &backup.files {
+            let stream = &snapshot_file.snapshot.stream;
             let file = snapshot_path(directory, stream);
-            let is_whole =
-                kept.snapshot.has_valid_name() && digest(&file).await? == (kept.sha256, kept.bytes);
-            if !is_whole {
+            let is_intact = snapshot_file.snapshot.has_valid_name()
+                && digest(&file).await? == (snapshot_file.sha256, snapshot_file.bytes);
+            if !is_intact {
                 return Err(Failure::Unsuccessful(format!(
                     "`{}` is corrupt: use another copy of the backup",
                     file.display()

@@ -45,7 +45,8 @@ impl BrokerArgs {
         } else {
             self.tls
         };
-        let kept = context.and_then(|context| context.reader.as_ref()?.password_file.parent());
+        let context_passwords =
+            context.and_then(|context| context.reader.as_ref()?.password_file.parent());
         let streams = context.map_or(1, |context| context.streams);
         BrokerSettings {
             url: self
@@ -55,7 +56,7 @@ impl BrokerArgs {
             tls,
             passwords: self
                 .passwords
-                .or_else(|| kept.map(PathBuf::from))
+                .or_else(|| context_passwords.map(PathBuf::from))
                 .map(Passwords),
             streams: StreamCount::try_new(streams).unwrap_or(StreamCount::ONE),
         }
@@ -77,7 +78,7 @@ impl BrokerSettings {
         let Some(passwords) = &self.passwords else {
             return Ok(Some(options));
         };
-        // `Passwords::of` would generate a missing password.
+        // Read the file directly, because `Passwords::read_or_generate` would create a missing password.
         let password = fs::read_to_string(passwords.file(user)).ok();
         Ok(password.map(|password| options.credentials(user, password.trim_end())))
     }

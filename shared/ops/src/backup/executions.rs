@@ -1,8 +1,9 @@
 //! Resumes the executions that were unfinished at backup time, or cancels them before any service sees them.
 //!
-//! A service handles a message by storing the resulting events, arming the next timer, and then removing the
+//! A service handles a message by storing the resulting events, setting the next timer, and then removing the
 //! message. If that happens while the timers are being backed up, the backup may contain neither the message nor
-//! the timer. Each resumed execution is therefore woken once, so that it arms its own timers again.
+//! the timer. The restore therefore sets an immediate timer for each resumed execution, which makes the services
+//! process it and set any missing timers.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -30,15 +31,15 @@ use crate::broker::BrokerSettings;
 /// The number of executions processed concurrently. Most of the time is spent waiting for the broker.
 const CONCURRENCY: usize = 64;
 
-/// Wakes every service that may have pending work for an unfinished execution.
+/// Sets an immediate timer for every service that may have pending work for an unfinished execution.
 pub async fn wake(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let now = System.now();
     for service in [Service::Planner, Service::Verifier, Service::Executor] {
         let journal = crate::log::connect(&broker.required_options(service.as_str())?).await?;
-        let woken = unfinished
+        let pending = unfinished
             .iter()
             .filter(|it| may_have_work(service, &it.status));
-        let armed = stream::iter(woken)
+        let armed = stream::iter(pending)
             .map(|it| set_timer(&journal, service, it, now))
             .buffer_unordered(CONCURRENCY)
             .try_collect::<()>();
@@ -51,7 +52,7 @@ pub async fn wake(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<
 
 /// Returns true if the service may have work to do for an execution with this status.
 fn may_have_work(service: Service, status: &str) -> bool {
-    let is_one_of = |these: &[Status]| these.iter().any(|it| it.to_string() == status);
+    let is_one_of = |statuses: &[Status]| statuses.iter().any(|it| it.to_string() == status);
     let unplanned = [Status::Received, Status::AwaitingDraft, Status::Drafted];
     match service {
         Service::Planner => is_one_of(&unplanned),
@@ -86,7 +87,7 @@ fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failu
     Ok((AggregateId::execution(execution.workspace.clone(), id), id))
 }
 
-/// Requests cancellation of the executions, as intake does for a caller.
+/// Cancels the executions by storing the same event that intake stores for a cancellation request.
 pub async fn cancel(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let by = Actor {
         kind: ActorType::Service,
@@ -114,12 +115,12 @@ async fn cancel_one(
     let state = load(journal.as_ref(), &aggregate, execution.version).await;
     let state: Execution = state.map_err(anyhow::Error::new)?;
     let now = System.now();
-    let decided = intake::require_existing(&state, id)
+    let events = intake::require_existing(&state, id)
         .and_then(|known| intake::cancel(known, by, Some(REASON), now));
-    let decided = match decided {
-        // The execution is already stopping and cannot resume.
+    let events = match events {
+        // The execution is already stopping and cannot resume, so there is nothing to cancel.
         Err(intake::Rejection::Finished(_)) => Vec::new(),
-        decided => decided.map_err(anyhow::Error::new)?,
+        events => events.map_err(anyhow::Error::new)?,
     };
     let cause = Cause {
         id: None,
@@ -127,7 +128,7 @@ async fn cancel_one(
         tracestate: state.tracestate().map(str::to_owned),
     };
     // Cancellation produces one event, or none if it was already requested.
-    for event in decided.into_iter().take(1) {
+    for event in events.into_iter().take(1) {
         let sealed = seal(
             &aggregate,
             state.head(),

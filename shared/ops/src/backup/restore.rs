@@ -1,4 +1,4 @@
-//! Loads a backup into an empty broker, replays it, and resumes or cancels what was unfinished.
+//! Loads a backup into an empty broker, replays the log, and resumes or cancels the unfinished executions.
 
 use std::{path::Path, sync::Arc};
 
@@ -22,10 +22,10 @@ use crate::{broker::BrokerSettings, log::connection_error, users::INSTALLER};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum UnfinishedAction {
-    /// Resume them from their state in the backup
+    /// Resume unfinished executions from their state in the backup
     #[default]
     GoOn,
-    /// Cancel them before any service starts, and discard intents that were queued for intake
+    /// Cancel unfinished executions before any service starts, and discard intents that were queued for intake
     Cancel,
 }
 
@@ -50,21 +50,21 @@ impl Backup {
         replicas: Option<u8>,
         screen: Screen,
     ) -> Result<RestoreSummary, Failure> {
-        let keeper = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
-        let keeper = keeper.map_err(connection_error)?;
-        keeper.version().map_err(snapshot_error)?;
-        if let Some(stream) = keeper.streams().await.map_err(snapshot_error)?.first() {
+        let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
+        let client = client.map_err(connection_error)?;
+        client.version().map_err(snapshot_error)?;
+        if let Some(stream) = client.streams().await.map_err(snapshot_error)?.first() {
             return Err(Failure::Unsuccessful(format!(
                 "the broker already has the stream `{stream}`: restore into an empty broker"
             )));
         }
-        let mut left_out = 0;
-        for kept in &self.files {
-            let mut snapshot = kept.snapshot.clone();
+        let mut skipped = 0;
+        for snapshot_file in &self.files {
+            let mut snapshot = snapshot_file.snapshot.clone();
             if unfinished == UnfinishedAction::Cancel
                 && Stage::of(&snapshot.stream) == Stage::Inboxes
             {
-                left_out += snapshot.messages();
+                skipped += snapshot.messages();
                 continue;
             }
             if let Some(replicas) = replicas {
@@ -73,8 +73,8 @@ impl Backup {
             let file = snapshot_path(directory, &snapshot.stream);
             let input = tokio::fs::File::open(&file).await;
             let mut input = input.map_err(anyhow::Error::new)?;
-            let put = keeper.restore(&snapshot, &mut input).await;
-            put.map_err(snapshot_error)?;
+            let restored = client.restore(&snapshot, &mut input).await;
+            restored.map_err(snapshot_error)?;
             if snapshot.may_have_gaps() {
                 let archiver = SnapshotClient::open(&broker.required_options(archive::USER)?).await;
                 let archiver = archiver.map_err(connection_error)?;
@@ -82,12 +82,12 @@ impl Backup {
                 archiver.close().await;
                 purged.map_err(snapshot_error)?;
             }
-            keeper
+            client
                 .restore_consumers(&snapshot)
                 .await
                 .map_err(snapshot_error)?;
         }
-        keeper.close().await;
+        client.close().await;
         screen.note("log", "loaded, replaying all events");
         let journal = crate::log::connect(&broker.required_options(OPERATOR)?).await?;
         let options = Options {
@@ -113,7 +113,7 @@ impl Backup {
         replay.unfinished.truncate(LISTED_MAX);
         Ok(RestoreSummary {
             cancelled,
-            left_out,
+            left_out: skipped,
             replay,
         })
     }

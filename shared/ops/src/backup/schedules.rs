@@ -1,7 +1,8 @@
 //! Resumes the schedules of a restored control plane.
 //!
-//! Schedule timers are part of the backup, but a timer may be missing if its message was being handled at that
-//! moment. Each schedule is therefore woken once, so that it arms its own timer again.
+//! Schedule timers are part of the backup, but a timer may be missing if it was being handled when the backup ran.
+//! The restore therefore sets an extra timer for each schedule, which makes intake set the schedule's regular timer
+//! again.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -31,9 +32,9 @@ use crate::broker::BrokerSettings;
 /// How to handle the runs that were due after the backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MissedRuns {
-    /// Catch up on them, using their original ids.
+    /// Start the runs that were due since this time, with their original IDs.
     CatchUp(Timestamp),
-    /// Skip them, because they may already have run.
+    /// Skip the missed runs, because they may already have run after the backup.
     Skip,
 }
 
@@ -59,7 +60,9 @@ async fn resume_each(journal: &Arc<dyn Journal>, since: MissedRuns) -> Result<()
             continue;
         };
         match since {
-            MissedRuns::CatchUp(instant) => wake(journal, &aggregate, &active, instant).await?,
+            MissedRuns::CatchUp(backup_time) => {
+                wake(journal, &aggregate, &active, backup_time).await?
+            }
             MissedRuns::Skip => recreate(journal, &aggregate, schedule, &active).await?,
         }
     }
@@ -104,11 +107,11 @@ async fn recreate(
     let disabled = schedule::disable(&schedule, id, &by, Some(REASON), now);
     let disabled = disabled.map_err(anyhow::Error::new)?;
     let schedule = store(journal, aggregate, schedule, disabled, now).await?;
-    let again = ScheduleCreated {
+    let recreated = ScheduleCreated {
         created_at: now,
         ..active.created.as_ref().clone()
     };
-    let created = schedule::create(&schedule, again, false).map_err(anyhow::Error::new)?;
+    let created = schedule::create(&schedule, recreated, false).map_err(anyhow::Error::new)?;
     store(journal, aggregate, schedule, created, now).await?;
     Ok(())
 }

@@ -20,32 +20,38 @@ pub struct AccessInfo {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Policy {
     Missing,
-    /// A policy is active. `unvoted` has a warning for each rule that has no eligible approvers, or is `None` if
+    /// A policy is active. `unvoted` has a warning for each rule with too few eligible approvers, or is `None` if
     /// the principals file is not available.
     Active {
         unvoted: Option<Vec<String>>,
     },
 }
 
-pub async fn check(setup: &Setup, broker: &Broker, typed: &str) -> Result<Vec<Finding>, Failure> {
-    let mut people = AccessInfo::default();
+pub async fn check(
+    setup: &Setup,
+    broker: &Broker,
+    command_prefix: &str,
+) -> Result<Vec<Finding>, Failure> {
+    let mut access = AccessInfo::default();
     if let Some(file) = &setup.principals {
         let document = Document::read(file).map_err(anyhow::Error::new)?;
-        people.file = Some((file.display().to_string(), document.principals.len()));
+        access.file = Some((file.display().to_string(), document.principals.len()));
     }
     let Some(context) = &setup.context else {
-        return Ok(evaluate(&people));
+        return Ok(evaluate(&access));
     };
     for (name, identity) in &context.identities {
         let Ok(api) = Api::token_client(context, &identity.token) else {
             continue;
         };
         match api.current_principal().await {
-            Ok(_) => people.identities.push((name.clone(), None)),
-            Err(Failure::Rejected(refusal)) => {
-                people.identities.push((name.clone(), Some(refusal.detail)));
+            Ok(_) => access.identities.push((name.clone(), None)),
+            Err(Failure::Rejected(rejection)) => {
+                access
+                    .identities
+                    .push((name.clone(), Some(rejection.detail)));
             }
-            // The address checks already report this.
+            // Ignore other failures, such as an unreachable API: the address checks report them.
             Err(_) => {}
         }
     }
@@ -53,44 +59,52 @@ pub async fn check(setup: &Setup, broker: &Broker, typed: &str) -> Result<Vec<Fi
         && let Ok(Some(reader)) = setup.broker.options(OPERATOR)
         && let Ok(active) = log::active_policy(context, &reader).await
     {
-        people.policy = Some(match (active, &setup.principals) {
+        access.policy = Some(match (active, &setup.principals) {
             (None, _) => Policy::Missing,
             (Some(_), None) => Policy::Active { unvoted: None },
             (Some(bundle), Some(file)) => Policy::Active {
-                unvoted: Some(warnings_for_file(&bundle, file, &context.workspace, typed)),
+                unvoted: Some(warnings_for_file(
+                    &bundle,
+                    file,
+                    &context.workspace,
+                    command_prefix,
+                )),
             },
         });
     }
-    Ok(evaluate(&people))
+    Ok(evaluate(&access))
 }
 
-pub fn evaluate(people: &AccessInfo) -> Vec<Finding> {
+pub fn evaluate(access: &AccessInfo) -> Vec<Finding> {
     let mut findings = Vec::new();
-    if let Some((file, 0)) = &people.file {
+    if let Some((file, 0)) = &access.file {
         findings.push(Finding::problem(
             format!("`{file}` has no principals, so callers can authenticate only through an identity provider"),
             "add users with `controlplane user add`, or specify the file that intake reads with `--principals`",
         ));
     }
-    let (refused, good): (Vec<_>, Vec<_>) = people
+    let (rejected, accepted): (Vec<_>, Vec<_>) = access
         .identities
         .iter()
-        .partition(|(_, refused)| refused.is_some());
-    if !good.is_empty() {
-        let names: Vec<_> = good.iter().map(|(name, _)| format!("`{name}`")).collect();
+        .partition(|(_, rejected)| rejected.is_some());
+    if !accepted.is_empty() {
+        let names: Vec<_> = accepted
+            .iter()
+            .map(|(name, _)| format!("`{name}`"))
+            .collect();
         findings.push(Finding::ok(format!(
             "the tokens of {} are valid",
             names.join(", ")
         )));
     }
-    findings.extend(refused.iter().map(|(name, why)| {
-        let why = why.as_deref().unwrap_or_default();
+    findings.extend(rejected.iter().map(|(name, reason)| {
+        let reason = reason.as_deref().unwrap_or_default();
         Finding::problem(
-            format!("the token of `{name}` was rejected: {why}"),
+            format!("the token of `{name}` was rejected: {reason}"),
             "create a new token with `controlplane user rotate` and log in with it",
         )
     }));
-    match &people.policy {
+    match &access.policy {
         None => {}
         Some(Policy::Missing) => findings.push(Finding::problem(
             "no policy is active, so everything is denied",

@@ -51,14 +51,15 @@ impl Probe {
 }
 
 pub async fn probe_all(setup: &Setup) -> Vec<Probe> {
-    let mut places: Vec<(String, String, &str)> = Vec::new();
+    let mut targets: Vec<(String, String, &str)> = Vec::new();
     if let Some(context) = &setup.context {
-        places.push(("the API".to_owned(), context.url.clone(), "/v1/me"));
+        targets.push(("the API".to_owned(), context.url.clone(), "/v1/me"));
         let queries = context.queries_url.iter();
-        places.extend(queries.map(|url| ("the query API".to_owned(), url.clone(), "/v1/me")));
+        targets.extend(queries.map(|url| ("the query API".to_owned(), url.clone(), "/v1/me")));
     }
     let services = setup.services.iter();
-    places.extend(services.map(|(who, url)| (who.clone(), url.clone(), "/readyz")));
+    targets
+        .extend(services.map(|(service_name, url)| (service_name.clone(), url.clone(), "/readyz")));
     let tls = outbound::Tls {
         ca_file: setup.ca_file().map(Into::into),
         ..setup
@@ -67,50 +68,50 @@ pub async fn probe_all(setup: &Setup) -> Vec<Probe> {
             .map(client::context::Context::tls)
             .unwrap_or_default()
     };
-    let mut answers = Vec::new();
-    for (who, url, path) in places {
-        let (answer, clock) = match &api::client_at(&url, tls.clone()) {
+    let mut probes = Vec::new();
+    for (service_name, url, path) in targets {
+        let (probe_reply, clock) = match &api::client_at(&url, tls.clone()) {
             Ok(client) => probe_url(client, &format!("{}{path}", url.trim_end_matches('/'))).await,
             Err(failure) => (Reply::NoResponse(failure.to_string()), None),
         };
-        answers.push(Probe {
-            name: who,
+        probes.push(Probe {
+            name: service_name,
             url,
-            reply: answer,
+            reply: probe_reply,
             clock,
         });
     }
-    answers
+    probes
 }
 
 async fn probe_url(client: &reqwest::Client, url: &str) -> (Reply, Option<ClockSample>) {
-    let asked = System.now();
+    let sent = System.now();
     let response = match client.get(url).timeout(PROBE_TIMEOUT).send().await {
         Ok(response) => response,
         Err(error) => return (Reply::NoResponse(outbound::cause(&error)), None),
     };
-    let answered = System.now();
+    let received = System.now();
     let date = response.headers().get(DATE);
     let date = date.and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
-    let clock = date.map(|theirs| ClockSample {
-        server_time: timestamp_from(theirs),
-        sent_at: asked,
-        received_at: answered,
+    let clock = date.map(|remote_time| ClockSample {
+        server_time: timestamp_from(remote_time),
+        sent_at: sent,
+        received_at: received,
     });
     let status = response.status();
     let kind = response.headers().get(CONTENT_TYPE);
-    let is_refused = kind.is_some_and(|kind| kind == MEDIA_TYPE) && status.is_client_error();
-    let answer = match status {
+    let is_api_rejection = kind.is_some_and(|kind| kind == MEDIA_TYPE) && status.is_client_error();
+    let probe_reply = match status {
         StatusCode::OK => Reply::Ready,
         // A rejection in the API's own error format shows that it is up. It rejects the probe because there is no
         // token, or because this address accepts only commands.
-        _ if is_refused => Reply::Ready,
+        _ if is_api_rejection => Reply::Ready,
         StatusCode::SERVICE_UNAVAILABLE => {
             Reply::NotReady(reasons(&response.json().await.unwrap_or_default()))
         }
         _ => Reply::Unrecognized(status.as_u16()),
     };
-    (answer, clock)
+    (probe_reply, clock)
 }
 
 fn timestamp_from(time: SystemTime) -> Timestamp {
@@ -122,38 +123,38 @@ fn reasons(body: &Value) -> Vec<String> {
     let reasons = body.get("reasons").and_then(Value::as_object);
     let reasons = reasons.into_iter().flatten();
     reasons
-        .filter_map(|(_, why)| why.as_str().map(str::to_owned))
+        .filter_map(|(_, reason)| reason.as_str().map(str::to_owned))
         .collect()
 }
 
-pub fn evaluate(answers: &[Probe]) -> Vec<Finding> {
-    let judged = answers.iter().map(
+pub fn evaluate(probes: &[Probe]) -> Vec<Finding> {
+    let findings = probes.iter().map(
         |Probe {
-             name: who,
+             name: service_name,
              url,
-             reply: answer,
+             reply: probe_reply,
              ..
-         }| match answer {
-            Reply::Ready => Finding::ok(format!("{who} is responding at {url}")),
+         }| match probe_reply {
+            Reply::Ready => Finding::ok(format!("{service_name} is responding at {url}")),
             Reply::NotReady(reasons) if reasons.is_empty() => Finding::problem(
-                format!("{who} at {url} is not ready and reports no reason"),
+                format!("{service_name} at {url} is not ready and reports no reason"),
                 "check its log",
             ),
             Reply::NotReady(reasons) => Finding::problem(
-                format!("{who} at {url} is not ready: {}", reasons.join("; ")),
+                format!("{service_name} at {url} is not ready: {}", reasons.join("; ")),
                 "see the broker checks in this report, and the service's log for details",
             ),
             Reply::Unrecognized(status) => Finding::problem(
                 format!(
-                    "expected {who} at {url}, but a different server responded (status {status})"
+                    "expected {service_name} at {url}, but a different server responded (status {status})"
                 ),
                 "correct the address or the proxy configuration",
             ),
             Reply::NoResponse(cause) => Finding::problem(
-                format!("{who} is not responding at {url}: {cause}"),
+                format!("{service_name} is not responding at {url}: {cause}"),
                 "start it or check network access; if it exited, its log shows why",
             ),
         },
     );
-    judged.collect()
+    findings.collect()
 }

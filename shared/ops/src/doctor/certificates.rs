@@ -33,7 +33,8 @@ use super::{finding::Finding, setup::Setup};
 /// How long to wait for a server to present its certificate.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Certificates with fewer days left must be renewed now. Automatic renewal happens earlier than this.
+/// A certificate that expires in fewer days than this is reported as a problem. Automatic renewal would normally
+/// have replaced it by then.
 const REMAINING_DAYS_MIN: u64 = 14;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
@@ -61,14 +62,14 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
     });
     let services = setup.services.iter().map(|(_, url)| url);
     let urls = urls.chain(services).filter(|url| url.starts_with("https:"));
-    let mut places: Vec<(&str, Option<&Path>)> =
+    let mut targets: Vec<(&str, Option<&Path>)> =
         urls.map(|url| (url.as_str(), authorities)).collect();
     if setup.broker.is_encrypted() {
         let addresses = setup.broker.url.split(',').map(str::trim);
-        places.extend(addresses.map(|url| (url, setup.broker.tls.ca_file.as_deref())));
+        targets.extend(addresses.map(|url| (url, setup.broker.tls.ca_file.as_deref())));
     }
     let mut findings = Vec::new();
-    for (url, authorities) in places {
+    for (url, authorities) in targets {
         match timeout(HANDSHAKE_TIMEOUT, fetch_certificate(url, authorities)).await {
             Ok(Ok(certificate)) => findings.push(evaluate(
                 &ServerCertificate {
@@ -107,13 +108,13 @@ async fn fetch_certificate(url: &str, authorities: Option<&Path>) -> anyhow::Res
     let port = parsed.port().unwrap_or(if is_broker { 4222 } else { 443 });
     let provider = Arc::new(ring::default_provider());
     let roots = Arc::new(roots(authorities)?);
-    let judge =
+    let standard_verifier =
         WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build()?;
-    let watching = Arc::new(RecordingVerifier {
-        inner: judge,
+    let recorder = Arc::new(RecordingVerifier {
+        inner: standard_verifier,
         result: Mutex::default(),
     });
-    let verifier: Arc<dyn ServerCertVerifier> = Arc::clone(&watching) as _;
+    let verifier: Arc<dyn ServerCertVerifier> = Arc::clone(&recorder) as _;
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .dangerous()
@@ -126,14 +127,15 @@ async fn fetch_certificate(url: &str, authorities: Option<&Path>) -> anyhow::Res
         stream.read_line(&mut String::new()).await?;
     }
     let connector = TlsConnector::from(Arc::new(config));
-    let shaken = connector.connect(ServerName::try_from(host)?, stream).await;
-    let seen = watching
+    let handshake = connector.connect(ServerName::try_from(host)?, stream).await;
+    let recorded = recorder
         .result
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .take();
-    // A server that requires a client certificate may abort the handshake after presenting its own.
-    match (seen, shaken) {
+    // Ignore a handshake error if a certificate was recorded: a server that requires a client certificate may
+    // abort after presenting its own.
+    match (recorded, handshake) {
         (Some(certificate), _) => Ok(certificate),
         (None, Err(error)) => Err(error.into()),
         (None, Ok(_)) => Err(io::Error::other("the server presented no certificate").into()),
@@ -153,7 +155,8 @@ fn roots(file: Option<&Path>) -> anyhow::Result<RootCertStore> {
     Ok(roots)
 }
 
-/// Wraps the standard verifier and also uses it to find the certificate's expiry time.
+/// Wraps the standard verifier and records its result. It finds the expiry time by verifying again at a time far in
+/// the future, which fails with an error that contains the expiry.
 #[derive(Debug)]
 struct RecordingVerifier {
     inner: Arc<WebPkiServerVerifier>,
@@ -172,8 +175,14 @@ impl ServerCertVerifier for RecordingVerifier {
         /// Longer than the lifetime of any certificate.
         const FAR_AHEAD: Duration = Duration::from_hours(10_000 * 365 * 24);
         let at = |time| {
-            let judge = &self.inner;
-            judge.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, time)
+            let standard_verifier = &self.inner;
+            standard_verifier.verify_server_cert(
+                end_entity,
+                intermediates,
+                server_name,
+                ocsp_response,
+                time,
+            )
         };
         let verdict = at(now);
         let later = at(UnixTime::since_unix_epoch(
@@ -223,8 +232,8 @@ pub fn evaluate(
     now: Timestamp,
 ) -> Finding {
     match certificate {
-        Certificate::Rejected(why) => Finding::problem(
-            format!("the certificate of {url} is not trusted: {why}"),
+        Certificate::Rejected(cause) => Finding::problem(
+            format!("the certificate of {url} is not trusted: {cause}"),
             "renew it, or specify its CA with the context's `caFile` or `--nats-ca`",
         ),
         Certificate::Trusted(until) => {

@@ -1,5 +1,5 @@
-//! Checks the clocks of the services and the broker against the local clock. Votes and tokens expire by the
-//! services' clocks, and timers fire by the broker's.
+//! Checks the clocks of the services and the broker against the local clock. Skew matters because the services'
+//! clocks determine when votes and tokens expire, and the broker's clock determines when timers fire.
 
 use super::{
     addresses::{ClockSample, Probe},
@@ -22,18 +22,18 @@ pub struct ClockReading {
     pub resolution_ms: u64,
 }
 
-pub fn collect_readings(answers: &[Probe], broker: &Broker) -> Vec<ClockReading> {
-    let of_services = answers.iter().filter_map(|it| {
+pub fn collect_readings(probes: &[Probe], broker: &Broker) -> Vec<ClockReading> {
+    let of_services = probes.iter().filter_map(|it| {
         Some(ClockReading {
             source: it.name.clone(),
             clock: it.clock?,
             resolution_ms: HTTP_RESOLUTION_MS,
         })
     });
-    let of_broker = broker.info().and_then(|seen| {
+    let of_broker = broker.info().and_then(|info| {
         Some(ClockReading {
             source: "the broker".to_owned(),
-            clock: seen.clock?,
+            clock: info.clock?,
             resolution_ms: 1,
         })
     });
@@ -42,35 +42,37 @@ pub fn collect_readings(answers: &[Probe], broker: &Broker) -> Vec<ClockReading>
 
 /// Returns the minimum number of milliseconds by which a clock is ahead of the local clock (negative if it is
 /// behind).
-fn ahead_ms(read: &ClockReading) -> i64 {
+fn ahead_ms(reading: &ClockReading) -> i64 {
     let ClockSample {
-        server_time: theirs,
-        sent_at: asked,
-        received_at: answered,
-    } = read.clock;
+        server_time: remote_time,
+        sent_at: sent,
+        received_at: received,
+    } = reading.clock;
     // The remote clock was read between the request and the response, and rounded down to its resolution.
-    let too_late = theirs.since_ms(answered);
-    let too_early = asked.since_ms(theirs).saturating_sub(read.resolution_ms);
+    let too_late = remote_time.since_ms(received);
+    let too_early = sent
+        .since_ms(remote_time)
+        .saturating_sub(reading.resolution_ms);
     i64::try_from(too_late).unwrap_or(i64::MAX) - i64::try_from(too_early).unwrap_or(i64::MAX)
 }
 
 pub fn evaluate(clocks: &[ClockReading]) -> Vec<Finding> {
-    let apart: Vec<Finding> = clocks
+    let problems: Vec<Finding> = clocks
         .iter()
-        .map(|read| (&read.source, ahead_ms(read)))
+        .map(|reading| (&reading.source, ahead_ms(reading)))
         .filter(|(_, ahead)| ahead.unsigned_abs() > SKEW_MS_MAX)
-        .map(|(whose, ahead)| {
+        .map(|(clock_name, ahead)| {
             let side = if ahead > 0 { "ahead of" } else { "behind" };
             let seconds = ahead.unsigned_abs() / 1000;
             Finding::problem(
-                format!("the clock of {whose} is {seconds} s {side} this machine's"),
+                format!("the clock of {clock_name} is {seconds} s {side} this machine's"),
                 "synchronize both machines with NTP, for example using chrony",
             )
         })
         .collect();
-    match (clocks.is_empty(), apart.is_empty()) {
+    match (clocks.is_empty(), problems.is_empty()) {
         (true, _) => vec![Finding::unknown("no server reported its time")],
         (false, true) => vec![Finding::ok("all clocks agree with this machine's")],
-        (false, false) => apart,
+        (false, false) => problems,
     }
 }

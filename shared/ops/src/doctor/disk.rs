@@ -16,13 +16,13 @@ pub struct StorageUsage {
 }
 
 pub fn check(setup: &Setup, broker: &Broker) -> Vec<Finding> {
-    let servers = broker.info().map(|seen| &seen.servers);
-    let is_alone = servers.is_some_and(|servers| servers.len() == 1);
+    let servers = broker.info().map(|info| &info.servers);
+    let is_single_server = servers.is_some_and(|servers| servers.len() == 1);
     let limited = servers.into_iter().flatten();
     let limited = limited.filter(|(_, it)| it.server.bytes_max > 0);
-    let mut rooms: Vec<StorageUsage> = limited
+    let mut usages: Vec<StorageUsage> = limited
         .map(|(name, it)| StorageUsage {
-            name: if is_alone {
+            name: if is_single_server {
                 "the nats-server store".to_owned()
             } else {
                 format!("the store of nats-server `{name}`")
@@ -31,8 +31,8 @@ pub fn check(setup: &Setup, broker: &Broker) -> Vec<Finding> {
             capacity: it.server.bytes_max,
         })
         .collect();
-    rooms.extend(setup.directory.as_deref().and_then(disk_usage));
-    evaluate(&rooms)
+    usages.extend(setup.directory.as_deref().and_then(disk_usage));
+    evaluate(&usages)
 }
 
 fn disk_usage(directory: &Path) -> Option<StorageUsage> {
@@ -45,21 +45,21 @@ fn disk_usage(directory: &Path) -> Option<StorageUsage> {
     })
 }
 
-pub fn evaluate(rooms: &[StorageUsage]) -> Vec<Finding> {
-    if rooms.is_empty() {
+pub fn evaluate(usages: &[StorageUsage]) -> Vec<Finding> {
+    if usages.is_empty() {
         return vec![Finding::unknown(
             "no information about free space is available",
         )];
     }
-    let judged = rooms.iter().map(
+    let findings = usages.iter().map(
         |StorageUsage {
-             name: what,
+             name: storage_name,
              used,
              capacity: all,
          }| {
             let percent = used.saturating_mul(100) / (*all).max(1);
             let text = format!(
-                "{what} is {percent}% full, with {} free",
+                "{storage_name} is {percent}% full, with {} free",
                 format_size(all - used.min(all))
             );
             if percent > USAGE_PERCENT_MAX {
@@ -70,7 +70,7 @@ pub fn evaluate(rooms: &[StorageUsage]) -> Vec<Finding> {
             }
         },
     );
-    judged.collect()
+    findings.collect()
 }
 
 fn format_size(bytes: u64) -> String {

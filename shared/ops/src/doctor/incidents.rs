@@ -1,4 +1,4 @@
-//! Open incidents, which require an operator.
+//! Checks for open incidents, which require an operator's attention.
 
 use client::api::{Api, ApiTransport};
 use contracts::{

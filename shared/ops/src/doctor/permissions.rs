@@ -30,29 +30,29 @@ pub enum ReportedPermissions {
 }
 
 pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
-    let Some(seen) = broker.info().filter(|seen| seen.has_users) else {
+    let Some(broker_info) = broker.info().filter(|broker_info| broker_info.has_users) else {
         return Ok(Vec::new());
     };
     let principals = setup.principals.as_deref().map(Document::read);
     let principals = principals.transpose().map_err(anyhow::Error::new)?;
-    let known = UserInputs {
-        streams: seen.streams,
+    let inputs = UserInputs {
+        streams: broker_info.streams,
         principals: &principals.unwrap_or_default(),
-        // The workspace only determines which skills the worker serves, and this check covers none.
+        // Any workspace will do: it affects only the worker's permissions for skills, which are not checked here.
         workspace: &WorkspaceId::global(),
         entry_points: &[],
         events_reader: None,
     };
     let mut users = Vec::new();
-    for (name, needs) in user_permissions(&known) {
+    for (name, needs) in user_permissions(&inputs) {
         let Some(options) = setup.broker.options(&name)? else {
             continue;
         };
-        let told = match BrokerInspector::open(&options.streams(seen.streams)).await {
+        let actual = match BrokerInspector::open(&options.streams(broker_info.streams)).await {
             Err(error) => ReportedPermissions::Rejected(format_error_chain(&error)),
-            Ok(visit) => {
-                let rights = visit.user_access().await;
-                visit.close().await;
+            Ok(inspector) => {
+                let rights = inspector.user_access().await;
+                inspector.close().await;
                 match rights {
                     Ok(Some(UserAccess { permissions, .. })) => {
                         ReportedPermissions::Granted(permissions)
@@ -65,7 +65,7 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
         users.push(User {
             name,
             required: needs,
-            reported: told,
+            reported: actual,
         });
     }
     Ok(evaluate(&users))
@@ -74,9 +74,9 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
 pub fn evaluate(users: &[User]) -> Vec<Finding> {
     const ANEW: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
      `controlplane up` does this on startup";
-    let faults: Vec<Finding> = users
+    let problems: Vec<Finding> = users
         .iter()
-        .filter_map(|User { name, required: needs, reported: told }| match told {
+        .filter_map(|User { name, required: needs, reported: actual }| match actual {
             ReportedPermissions::Rejected(cause) => Some(Finding::problem(
                 format!("the broker rejected the user `{name}`: {cause}"),
                 "configure the broker with the locally stored password, or specify the correct password \
@@ -86,46 +86,46 @@ pub fn evaluate(users: &[User]) -> Vec<Finding> {
                 format!("the permissions of `{name}` are from a different version"),
                 ANEW,
             )),
-            ReportedPermissions::Granted(may) => describe_mismatch(needs, may).map(|fault| {
-                Finding::problem(format!("`{name}` {fault}"), ANEW)
+            ReportedPermissions::Granted(granted) => describe_mismatch(needs, granted).map(|mismatch| {
+                Finding::problem(format!("`{name}` {mismatch}"), ANEW)
             }),
         })
         .collect();
-    match (users.len(), faults.is_empty()) {
+    match (users.len(), problems.is_empty()) {
         (0, _) => vec![Finding::unknown(
             "the broker users' passwords are not available: specify their directory with `--nats-passwords`",
         )],
         (number, true) => vec![Finding::ok(format!(
             "checked {number} of the broker's users, and all have the required permissions"
         ))],
-        (_, false) => faults,
+        (_, false) => problems,
     }
 }
 
 /// Describes a missing or excessive permission. Returns `None` if there is neither.
-fn describe_mismatch(needs: &Permissions, may: &Permissions) -> Option<String> {
-    let lacks = |what: &str, needs: &[String], may: &[String]| {
+fn describe_mismatch(needs: &Permissions, granted: &Permissions) -> Option<String> {
+    let lacks = |operation: &str, needs: &[String], granted: &[String]| {
         let lacking: Vec<&String> = needs
             .iter()
-            .filter(|need| !may.iter().any(|may| covers(may, need)))
+            .filter(|need| !granted.iter().any(|granted| covers(granted, need)))
             .collect();
         let first = lacking.first()?;
         let others = match lacking.len() - 1 {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
-        Some(format!("lacks permission to {what} `{first}`{others}"))
+        Some(format!("lacks permission to {operation} `{first}`{others}"))
     };
-    if may.publish.iter().any(|subject| subject == ">") && may.deny_publish.is_empty() {
+    if granted.publish.iter().any(|subject| subject == ">") && granted.deny_publish.is_empty() {
         return Some(
             "can publish to every subject, so it could write events that belong to other services"
                 .to_owned(),
         );
     }
-    lacks("publish to", &needs.publish, &may.publish)
-        .or_else(|| lacks("subscribe to", &needs.subscribe, &may.subscribe))
+    lacks("publish to", &needs.publish, &granted.publish)
+        .or_else(|| lacks("subscribe to", &needs.subscribe, &granted.subscribe))
         .or_else(|| {
-            let forbidden = |subject: &&String| !may.deny_publish.contains(subject);
+            let forbidden = |subject: &&String| !granted.deny_publish.contains(subject);
             let open = needs.deny_publish.iter().find(forbidden)?;
             Some(format!(
                 "can publish to `{open}`, which belongs to another service"
