@@ -298,7 +298,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
 
     fn comprehension(
         &mut self,
-        kind: ComprehensionKind,
+        each: ComprehensionKind,
         list: &Expression,
         body: &Expression,
     ) -> TypeInfo<'s> {
@@ -318,7 +318,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
         if each != ComprehensionKind::Map {
             self.expect(body, TypeSet::BOOL, "the predicate");
         }
-        match kind {
+        match each {
             ComprehensionKind::All | ComprehensionKind::Exists | ComprehensionKind::ExistsOne => {
                 TypeInfo::of(TypeSet::BOOL)
             }
