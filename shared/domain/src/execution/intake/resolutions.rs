@@ -74,16 +74,16 @@ pub fn resolve(
         };
     }
     let checked = known.check_resolution(&request.step, request.resolution, known.rules);
-    if let (Some(requested_run), Stage::Failed { run: Some(run), .. } | Stage::Running(run)) =
+    if let (Some(named), Stage::Failed { run: Some(run), .. } | Stage::Running(run)) =
         (request.run, &known.stage)
         && (known.is_finished() || checked.is_ok())
     {
         let last = run.id(known.id);
-        if requested_run.execution != known.id || requested_run.number > last.number {
-            return Err(Rejection::RunNotFound(requested_run));
+        if named.execution != known.id || named.number > last.number {
+            return Err(Rejection::RunNotFound(named));
         }
         if named != last {
-            return Err(Rejection::RunEnded(requested_run));
+            return Err(Rejection::RunEnded(named));
         }
     }
     let run = checked?;
