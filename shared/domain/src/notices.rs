@@ -74,9 +74,9 @@ impl Notices {
         trigger: Happening,
         at: Timestamp,
     ) -> impl Iterator<Item = &DestinationName> {
-        let subscription = self.subscriptions.iter();
-        subscription
-            .filter(move |((of, _), subscription)| *of == trigger && subscription.since <= at)
+        let subscribed = self.subscriptions.iter();
+        subscribed
+            .filter(move |((of, _), subscribed)| *of == trigger && subscribed.since <= at)
             .map(|((_, destination), _)| destination)
     }
 
@@ -94,8 +94,8 @@ impl Notices {
         expires: Timestamp,
     ) -> Timestamp {
         let pair = (Happening::ApprovalExpires, destination.clone());
-        let subscription = self.subscriptions.get(&pair);
-        let minutes = subscription.and_then(|subscription| subscription.minutes_before);
+        let subscribed = self.subscriptions.get(&pair);
+        let minutes = subscribed.and_then(|subscribed| subscribed.minutes_before);
         let before = u64::from(minutes.unwrap_or(REMINDER_MINUTES_DEFAULT)) * MINUTE_MS;
         let duration = expires.since_ms(opened);
         opened.plus_ms(duration - before.min(duration / 2))
@@ -114,15 +114,15 @@ fn build_subscriptions(
     before: &BTreeMap<(Happening, DestinationName), TriggerSubscription>,
     set: &NoticesSet,
 ) -> BTreeMap<(Happening, DestinationName), TriggerSubscription> {
-    let mut subscription: BTreeMap<_, TriggerSubscription> = BTreeMap::new();
+    let mut subscribed: BTreeMap<_, TriggerSubscription> = BTreeMap::new();
     for rule in &set.notices {
         for trigger in &rule.on {
             for destination in &rule.to {
                 let pair = (*trigger, destination.clone());
                 let since = before
                     .get(&pair)
-                    .map_or(set.set_at, |subscription| subscription.since);
-                let entry = subscription.entry(pair).or_insert(TriggerSubscription {
+                    .map_or(set.set_at, |subscribed| subscribed.since);
+                let entry = subscribed.entry(pair).or_insert(TriggerSubscription {
                     since,
                     minutes_before: None,
                 });
@@ -131,7 +131,7 @@ fn build_subscriptions(
             }
         }
     }
-    subscription
+    subscribed
 }
 
 /// Replaces the rules. Setting the same rules again refreshes the status of their destinations.

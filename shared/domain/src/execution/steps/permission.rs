@@ -155,8 +155,7 @@ fn proposal_reason(
     inputs_digest: Digest,
     basis: Basis,
 ) -> Option<ProposalReason> {
-    let (policy_version_used, catalogue, inputs_known) = if let Some(evaluation) = &state.evaluation
-    {
+    let (judged_by, catalogue, inputs_known) = if let Some(evaluation) = &state.evaluation {
         let evaluation = &evaluation.event;
         let same = evaluation.inputs_digest == inputs_digest;
         (evaluation.policy_version, evaluation.catalogue, same)
@@ -171,7 +170,7 @@ fn proposal_reason(
     };
     let is_planned = state.evaluation.is_none() && state.corrected.is_none();
     let evaluation = state.evaluation.as_ref();
-    let specified_approvers = evaluation.is_some_and(|it| it.event.facts.requires_approval);
+    let named_approvers = evaluation.is_some_and(|it| it.event.facts.requires_approval);
     if !inputs_known && is_planned && !step.has_bindings() {
         Some(ProposalReason::AboutToStart)
     } else if !inputs_known || state.needs_verdict || named_approvers != basis.needs_approvers {
