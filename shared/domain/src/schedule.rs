@@ -38,7 +38,7 @@ pub struct Schedule {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Definition {
     pub created: Arc<ScheduleCreated>,
-    /// The event that created the definition. Run IDs are derived from it.
+    /// The ID of the event that created the definition. The execution ID of each run is derived from it.
     pub event: EventId,
     pub version: u64,
     pub disabled: Option<Arc<ScheduleDisabled>>,
@@ -103,7 +103,8 @@ pub fn create(
     }
 }
 
-/// Compares two definitions and their owners. Grants are ignored because they may have changed.
+/// Returns whether two definitions are identical and have the same owner. The owner's grants are ignored because
+/// they may have changed.
 fn is_same(created: &ScheduleCreated, wanted: &ScheduleCreated) -> bool {
     let as_created = ScheduleCreated {
         by: created.by.clone(),

@@ -33,7 +33,8 @@ pub struct Installation {
     pub version: u64,
     pub request: Arc<SkillInstallRequested>,
     pub outcome: Option<InstallOutcome>,
-    /// Set if the version was disabled while the request was pending. The later command wins.
+    /// Set if the version was disabled while the request was pending. The skill is then installed disabled, because
+    /// the disable command is the more recent one.
     pub disabled: Option<Arc<SkillDisabled>>,
 }
 
@@ -132,12 +133,10 @@ impl Skill {
                             .get_or_insert_with(|| Arc::clone(disabled));
                     }
                 }
-                for (version, standing) in &mut self.installed {
+                for (version, current) in &mut self.installed {
                     let named = disabled.version.as_ref();
                     if named.is_none_or(|named| named.as_str() == version) {
-                        standing
-                            .disabled
-                            .get_or_insert_with(|| Arc::clone(disabled));
+                        current.disabled.get_or_insert_with(|| Arc::clone(disabled));
                     }
                 }
             }
@@ -198,8 +197,8 @@ fn content_digest(manifest: &SkillManifest) -> Digest {
     facts_digest(&unsigned)
 }
 
-/// Requests an installation. Returns the events and the installation to wait for. Content that is already installed
-/// or pending is not requested again, but rejected content is.
+/// Requests an installation. Returns the events and the ID of the installation to wait for. Appends nothing if the
+/// same content is already installed or pending. Content that was rejected before is requested again.
 pub fn request_install(
     skill: &Skill,
     install: &InstallRequest,
@@ -209,10 +208,10 @@ pub fn request_install(
     let of_version = |installation: &&Installation| {
         installation.outcome.is_none() && installation.request.version == install.version
     };
-    let mut asked = skill.installations.values().filter(of_version);
-    let standing = skill.installed.get(install.version.as_str());
-    let other_content = standing.is_some_and(|standing| standing.content != digest)
-        || asked.any(|installation| content_digest(&installation.request.manifest) != digest);
+    let mut requested = skill.installations.values().filter(of_version);
+    let current = skill.installed.get(install.version.as_str());
+    let other_content = current.is_some_and(|current| current.content != digest)
+        || requested.any(|installation| content_digest(&installation.request.manifest) != digest);
     if other_content {
         return Err(Rejection::VersionConflict {
             key: install.key.clone(),
@@ -221,23 +220,23 @@ pub fn request_install(
     }
     // Only an identical request reuses the earlier result. The same content with a different signature or artifact
     // must be verified again.
-    let asked_for = facts_digest(&install.manifest);
+    let manifest_digest = facts_digest(&install.manifest);
     let same = |installation: &&Installation| {
         installation.request.version == install.version
-            && facts_digest(&installation.request.manifest) == asked_for
+            && facts_digest(&installation.request.manifest) == manifest_digest
             && installation.request.artifact_digest == install.artifact_digest
     };
-    let stands = standing
-        .filter(|standing| standing.disabled.is_none())
-        .and_then(|standing| skill.installations.get(&standing.installation))
+    let active = current
+        .filter(|current| current.disabled.is_none())
+        .and_then(|current| skill.installations.get(&current.installation))
         .filter(same);
     let pending = skill
         .installations
         .values()
         .filter(|installation| installation.outcome.is_none())
         .find(same);
-    if let Some(asked) = stands.or(pending) {
-        return Ok((Vec::new(), asked.request.installation_id));
+    if let Some(requested) = active.or(pending) {
+        return Ok((Vec::new(), requested.request.installation_id));
     }
     let id = installation_id(skill, install, &digest);
     let event = SkillInstallRequested {
@@ -275,7 +274,7 @@ pub fn disable(
         .installed
         .iter()
         .filter(|(installed, _)| version.is_none_or(|version| version.as_str() == *installed))
-        .map(|(_, standing)| standing)
+        .map(|(_, current)| current)
         .collect();
     if named.is_empty() {
         return Err(match version {
@@ -286,7 +285,7 @@ pub fn disable(
             None => Rejection::NotFound(key.clone()),
         });
     }
-    if named.iter().all(|standing| standing.disabled.is_some()) {
+    if named.iter().all(|current| current.disabled.is_some()) {
         return Ok(Vec::new());
     }
     Ok(vec![
@@ -319,11 +318,11 @@ pub fn decide_installation(
     checked: VerificationResult,
     now: Timestamp,
 ) -> Vec<Event> {
-    let answered = skill
+    let is_decided = skill
         .installations
         .get(&request.installation_id)
         .is_none_or(|installation| installation.outcome.is_some());
-    if answered {
+    if is_decided {
         return Vec::new();
     }
     let publisher = &request.manifest.publisher;

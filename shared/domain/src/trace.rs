@@ -71,7 +71,7 @@ fn service(recorded: &RecordedEvent) -> &str {
 
 fn payload(event: &Event) -> Map<String, Value> {
     match event.to_json() {
-        Ok(Value::Object(members)) => members,
+        Ok(Value::Object(fields)) => fields,
         // Payloads are structs, and everything decoded from MessagePack also has a JSON form.
         Ok(_) | Err(_) => Map::new(),
     }
@@ -86,15 +86,15 @@ fn masked_payload(event: &Event) -> Map<String, Value> {
     masked
 }
 
-fn select(payload: &Map<String, Value>, members: &[&str]) -> Map<String, Value> {
-    members
+fn select(payload: &Map<String, Value>, fields: &[&str]) -> Map<String, Value> {
+    fields
         .iter()
-        .filter_map(|member| Some(((*member).to_owned(), payload.get(*member)?.clone())))
+        .filter_map(|field| Some(((*field).to_owned(), payload.get(*field)?.clone())))
         .collect()
 }
 
-/// Returns the payload fields that distinguish events and never contain user or skill data: no text, draft, input,
-/// output, note or free-form reason.
+/// Returns the payload fields that remain visible in a masked trace. They help to tell events apart, and never
+/// contain user or skill data: no text, draft, input, output, note or free-form reason.
 #[expect(clippy::too_many_lines, reason = "one table, a row per event")]
 const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
     match event {
@@ -268,7 +268,8 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::ScheduleCreated(event) => Some(&event.by),
         Event::ScheduleDisabled(event) => Some(&event.by),
         Event::IncidentResolved(event) => Some(&event.by),
-        // A worker is identified by its token, not by its name.
+        // The services append these events. `StepReported` has no actor either, because a worker is identified by
+        // its completion token.
         Event::StepReported(_)
         | Event::DraftRequested(_)
         | Event::PlanCompiled(_)

@@ -1,5 +1,5 @@
-//! Explains an execution in sentences: what it is waiting for, since when, and what would unblock it. All such
-//! user-facing text is here and in [`outcome`].
+//! Explains an execution in plain language: what it is waiting for, since when, and what would unblock it. This
+//! module and [`outcome`] contain all of that user-facing text.
 
 mod outcome;
 
@@ -92,23 +92,28 @@ fn with_next_action(
 fn explain_step(
     kind: Standing,
     step: &StepSummary,
-    what: &str,
+    description: &str,
     since: Option<Timestamp>,
     until: Option<Timestamp>,
 ) -> Explained {
     Explained {
         step_id: Some(step.id.clone()),
-        ..explain_with_period(kind, &format!("Step `{}` {what}", step.id), since, until)
+        ..explain_with_period(
+            kind,
+            &format!("Step `{}` {description}", step.id),
+            since,
+            until,
+        )
     }
 }
 
 fn explain_with_period(
     kind: Standing,
-    what: &str,
+    description: &str,
     since: Option<Timestamp>,
     until: Option<Timestamp>,
 ) -> Explained {
-    let mut text = what.to_owned();
+    let mut text = description.to_owned();
     if let Some(since) = since {
         text = format!("{text} since {since}");
     }
@@ -128,14 +133,18 @@ fn trim_period(message: &str) -> &str {
 }
 
 fn explain_pause(Pause { by, at, reason }: &Pause) -> Explained {
-    let why = reason
+    let reason_text = reason
         .as_deref()
         .map(trim_period)
-        .filter(|why| !why.is_empty());
-    let why = why.map_or_else(String::new, |why| format!(": {why}"));
+        .filter(|reason_text| !reason_text.is_empty());
+    let reason_text =
+        reason_text.map_or_else(String::new, |reason_text| format!(": {reason_text}"));
     let explained = Explained {
         since: Some(*at),
-        ..build_explanation(Standing::Paused, format!("Paused by `{by}` at {at}{why}."))
+        ..build_explanation(
+            Standing::Paused,
+            format!("Paused by `{by}` at {at}{reason_text}."),
+        )
     };
     with_next_action(
         explained,
@@ -147,24 +156,25 @@ fn explain_pause(Pause { by, at, reason }: &Pause) -> Explained {
 /// Explains the steps blocked by one hold.
 fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
     let (by, at) = (&hold.placed_by, hold.placed_at);
-    let what = match &hold.scope {
+    let description = match &hold.scope {
         HoldScope::All => "All new work".to_owned(),
         HoldScope::Actor(id) => format!("All work requested by `{id}`"),
         HoldScope::Publisher(id) => format!("Every skill published by `{}`", sanitize_text(id)),
         HoldScope::Skill(key) => format!("Skill `{key}`"),
     };
-    let why = hold
+    let reason_text = hold
         .reason
         .as_deref()
         .map(trim_period)
-        .filter(|why| !why.is_empty());
-    let why = why.map_or_else(String::new, |why| format!(": {why}"));
+        .filter(|reason_text| !reason_text.is_empty());
+    let reason_text =
+        reason_text.map_or_else(String::new, |reason_text| format!(": {reason_text}"));
     let explained = Explained {
         since: Some(at),
         step_id: steps.first().filter(|_| steps.len() == 1).cloned(),
         ..build_explanation(
             Standing::Held,
-            format!("{what} has been on hold since {at}, placed by `{by}`{why}."),
+            format!("{description} has been on hold since {at}, placed by `{by}`{reason_text}."),
         )
     };
     if hold.everywhere {
@@ -183,16 +193,16 @@ fn explain_execution_wait(record: &ExecutionRecord) -> Option<Explained> {
     let waits = |kind| record.waiting_for.iter().flatten().any(|it| *it == kind);
     let (since, until) = (Some(record.updated_at), record.due_at);
     if waits(WaitingFor::Draft) {
-        let what = "The execution has been waiting for a draft from an external planner";
+        let description = "The execution has been waiting for a draft from an external planner";
         Some(with_next_action(
-            explain_with_period(Standing::Draft, what, since, until),
+            explain_with_period(Standing::Draft, description, since, until),
             "Submit a draft.",
             [OperationName::PlanCompile],
         ))
     } else if waits(WaitingFor::Start) {
-        let what = "The execution has been waiting for a manual start";
+        let description = "The execution has been waiting for a manual start";
         Some(with_next_action(
-            explain_with_period(Standing::Start, what, since, until),
+            explain_with_period(Standing::Start, description, since, until),
             "Start or cancel the execution.",
             [
                 OperationName::ExecutionStart,
@@ -200,7 +210,8 @@ fn explain_execution_wait(record: &ExecutionRecord) -> Option<Explained> {
             ],
         ))
     } else if waits(WaitingFor::Resume) && record.paused.is_none() {
-        // Records of long histories stored by an earlier release do not include who paused them.
+        // The record may lack `paused` if an earlier release stored it for a long history, so use a generic
+        // sentence.
         let explained = build_explanation(Standing::Paused, "The execution is paused.");
         Some(with_next_action(
             explained,
@@ -217,16 +228,22 @@ fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Exp
     match step.status {
         StepStatus::Blocked => {
             let approval = step.approval.as_ref()?;
-            let what = format!(
+            let description = format!(
                 "has been waiting for {}",
                 describe_missing_approvals(approval)
             );
             let until = Some(approval.expires_at);
-            let asked = explain_step(Standing::Approval, step, &what, step.blocked_at, until);
-            let why = trim_period(&approval.reason);
-            let text = match why {
+            let asked = explain_step(
+                Standing::Approval,
+                step,
+                &description,
+                step.blocked_at,
+                until,
+            );
+            let reason_text = trim_period(&approval.reason);
+            let text = match reason_text {
                 "" => asked.text,
-                why => format!("{}: {why}.", trim_period(&asked.text)),
+                reason_text => format!("{}: {reason_text}.", trim_period(&asked.text)),
             };
             let requester = record.actor.as_ref();
             let next = requester.map_or_else(String::new, |actor| {
@@ -254,8 +271,9 @@ fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Exp
         StepStatus::RetryWait if is_held(record, step) => None,
         StepStatus::RetryWait if step.error_code.as_deref() == Some(NO_WORKER) => {
             let skill = &step.uses.key;
-            let what = format!("has been waiting for a `{skill}` worker to connect");
-            let explained = explain_step(Standing::Worker, step, &what, step.started_at, None);
+            let description = format!("has been waiting for a `{skill}` worker to connect");
+            let explained =
+                explain_step(Standing::Worker, step, &description, step.started_at, None);
             let next = "Start the worker. If it is already running, check its log for broker authentication errors.";
             Some(Explained {
                 until: step.next_attempt_at,
@@ -263,8 +281,9 @@ fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Exp
             })
         }
         StepStatus::RetryWait if step.awaits_tool == Some(true) => {
-            let why = trim_period(step.error_message.as_deref().unwrap_or("it is unavailable"));
-            let text = format!("Step `{}` is waiting for its tool: {why}.", step.id);
+            let reason_text =
+                trim_period(step.error_message.as_deref().unwrap_or("it is unavailable"));
+            let text = format!("Step `{}` is waiting for its tool: {reason_text}.", step.id);
             Some(Explained {
                 step_id: Some(step.id.clone()),
                 until: step.next_attempt_at,
@@ -275,9 +294,9 @@ fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Exp
             let at = step.next_attempt_at?;
             let code = step.error_code.as_deref().unwrap_or("FAILED");
             let message = step.error_message.as_deref().map(trim_period);
-            let why = message.map_or_else(String::new, |message| format!(": {message}"));
+            let reason_text = message.map_or_else(String::new, |message| format!(": {message}"));
             let text = format!(
-                "Step `{}` will be retried at {at} after failing with `{code}`{why}.",
+                "Step `{}` will be retried at {at} after failing with `{code}`{reason_text}.",
                 step.id
             );
             Some(Explained {
@@ -287,8 +306,14 @@ fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Exp
             })
         }
         StepStatus::Proposed => {
-            let what = "is being evaluated with its resolved inputs";
-            Some(explain_step(Standing::Working, step, what, None, None))
+            let description = "is being evaluated with its resolved inputs";
+            Some(explain_step(
+                Standing::Working,
+                step,
+                description,
+                None,
+                None,
+            ))
         }
         StepStatus::Started | StepStatus::Waiting => explain_in_flight(step),
         StepStatus::Pending
@@ -332,12 +357,24 @@ fn explain_in_flight(step: &StepSummary) -> Option<Explained> {
             [OperationName::ExecutionSignal],
         )),
         StepStatus::Started if step.uses.key.as_str() == "core.wait" => {
-            let what = "has been waiting on a timer";
-            Some(explain_step(Standing::Time, step, what, since, until))
+            let description = "has been waiting on a timer";
+            Some(explain_step(
+                Standing::Time,
+                step,
+                description,
+                since,
+                until,
+            ))
         }
         StepStatus::Started => {
-            let what = "has been running";
-            Some(explain_step(Standing::Working, step, what, since, until))
+            let description = "has been running";
+            Some(explain_step(
+                Standing::Working,
+                step,
+                description,
+                since,
+                until,
+            ))
         }
         StepStatus::Pending
         | StepStatus::Proposed
@@ -353,9 +390,9 @@ fn explain_in_flight(step: &StepSummary) -> Option<Explained> {
 
 /// Describes the missing approvals and who may give them.
 fn describe_missing_approvals(approval: &OpenApproval) -> String {
-    let given = u32::try_from(approval.votes.len()).unwrap_or(u32::MAX);
-    let missing = approval.quorum.saturating_sub(given);
-    let missing = match (missing, given) {
+    let received = u32::try_from(approval.votes.len()).unwrap_or(u32::MAX);
+    let missing = approval.quorum.saturating_sub(received);
+    let missing = match (missing, received) {
         (1, 0) => "one approval".to_owned(),
         (1, _) => "one more approval".to_owned(),
         (some, 0) => count(some.into(), "approval"),

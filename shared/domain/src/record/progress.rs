@@ -1,5 +1,5 @@
 //! The progress of each step, for display: its position in the plan, when it was blocked, started and finished, and
-//! who voted on it. The execution state omits this because no decision depends on it.
+//! who voted on it. `ExecutionState` omits this information because no decision depends on it.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub struct Progress {
 struct StepTimeline {
     order: u32,
     needs: Vec<StepId>,
-    /// The last block, and the votes on it.
+    /// The ID of the last approval request, and the votes on that request.
     block: Option<BlockId>,
     votes: Vec<CastVote>,
     blocked_at: Option<Timestamp>,
@@ -129,19 +129,19 @@ impl Progress {
             .clone()
             .filter(|_| record.status == Status::Paused);
         for step in record.steps.iter_mut().flatten() {
-            let Some(moves) = self.steps.get(&step.id) else {
+            let Some(timeline) = self.steps.get(&step.id) else {
                 continue;
             };
-            step.order = Some(moves.order);
-            step.needs = Some(moves.needs.clone());
-            step.blocked_at = moves.blocked_at;
-            step.started_at = moves.started_at;
-            // A step that was never approved has no end event, so use the time of the stop.
-            let given_up_at = self
+            step.order = Some(timeline.order);
+            step.needs = Some(timeline.needs.clone());
+            step.blocked_at = timeline.blocked_at;
+            step.started_at = timeline.started_at;
+            // A step that was never approved has no end event, so use the time at which the execution stopped.
+            let failed_at = self
                 .stopped_at
                 .filter(|_| step.status == StepStatus::Failed);
-            step.ended_at = moves.ended_at.or(given_up_at);
-            step.votes = (!moves.votes.is_empty()).then(|| moves.votes.clone());
+            step.ended_at = timeline.ended_at.or(failed_at);
+            step.votes = (!timeline.votes.is_empty()).then(|| timeline.votes.clone());
         }
     }
 
@@ -178,12 +178,12 @@ fn initial_timelines(plan: &Plan) -> BTreeMap<StepId, StepTimeline> {
         });
         let Some(next) = next else { break };
         let needs = next.needs.clone();
-        let moves = StepTimeline {
+        let timeline = StepTimeline {
             order,
             needs,
             ..StepTimeline::default()
         };
-        steps.insert(next.id.clone(), moves);
+        steps.insert(next.id.clone(), timeline);
     }
     steps
 }

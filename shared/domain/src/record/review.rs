@@ -22,7 +22,7 @@ const COMMENTS_MAX: usize = 5;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Review<'a> {
     pub step: &'a PlanStep,
-    /// `None` unless the inputs match the digest that votes are bound to.
+    /// The resolved inputs, or `None` if they do not match the inputs digest of the approval request.
     pub inputs: Option<Value>,
     pub amount: Option<&'a Amount>,
     pub changes: Vec<InputChange>,
@@ -34,13 +34,13 @@ pub struct Review<'a> {
 impl<'a> Review<'a> {
     pub fn of(known: &'a ExecutionState, block: &Block) -> Option<Self> {
         let step = known.effective(&block.opened.step_id)?;
-        let reversed = step
+        let compensated = step
             .planned
             .undoes
             .as_ref()
             .and_then(|id| known.effective(id));
         let mut changes = step.influences();
-        let influences = reversed.into_iter().flat_map(EffectiveStep::influences);
+        let influences = compensated.into_iter().flat_map(EffectiveStep::influences);
         for correction in influences.filter(|it| it.is_correction()) {
             if !changes.contains(&correction) {
                 changes.push(correction);
@@ -69,16 +69,16 @@ pub(super) fn comments(known: &ExecutionState) -> impl Iterator<Item = Comment> 
     })
 }
 
-/// Returns the step's block if it is still accepting votes.
+/// Returns the step's approval request if it is still accepting votes.
 pub(super) fn block_awaiting_votes<'a>(
     known: &ExecutionState,
     step: &'a Step,
 ) -> Option<&'a Block> {
-    let under_way = matches!(known.stage, Stage::Running(_)) && known.may_progress(step);
-    under_way.then(|| step.open_block()).flatten()
+    let is_active = matches!(known.stage, Stage::Running(_)) && known.may_progress(step);
+    is_active.then(|| step.open_block()).flatten()
 }
 
-/// Returns the blocks that are awaiting votes, by step.
+/// Returns the approval requests that are awaiting votes, by step.
 pub fn open_approvals(known: &ExecutionState) -> BTreeMap<StepId, &Block> {
     let steps = known.steps().into_iter().flatten();
     steps

@@ -10,23 +10,23 @@ use crate::execution::{ExecutionState, StepState};
 /// steps.
 pub(super) fn steps_without_compensation(known: &ExecutionState) -> Option<Vec<StepId>> {
     let plan = &known.compiled()?.plan;
-    let undone: BTreeSet<&StepId> = plan
+    let compensated: BTreeSet<&StepId> = plan
         .steps
         .iter()
         .filter_map(|it| it.undoes.as_ref())
         .collect();
-    if undone.is_empty() {
+    if compensated.is_empty() {
         return None;
     }
     let facts = &known.evaluated_plan()?.verdict.facts.steps;
-    let changes = |id: &StepId| facts.get(id).is_none_or(|it| it.effect != Effect::Read);
+    let has_side_effect = |id: &StepId| facts.get(id).is_none_or(|it| it.effect != Effect::Read);
     let steps = plan.steps.iter().filter(|step| step.undoes.is_none());
     let ids = steps.map(|step| &step.id);
-    let never: Vec<_> = ids
-        .filter(|id| !undone.contains(id) && changes(id))
+    let uncompensated: Vec<_> = ids
+        .filter(|id| !compensated.contains(id) && has_side_effect(id))
         .cloned()
         .collect();
-    (!never.is_empty()).then_some(never)
+    (!uncompensated.is_empty()).then_some(uncompensated)
 }
 
 /// Returns the unfinished compensations of a failed execution.
@@ -39,12 +39,12 @@ pub(super) fn unfinished_compensations(known: &ExecutionState) -> Option<Vec<Ste
 /// Describes the first step whose effect could not be compensated, and why.
 pub(super) fn describe_failed_compensation(known: &ExecutionState) -> Option<String> {
     let steps = known.steps()?;
-    let mut undoing = steps.values().filter_map(|step| {
+    let mut failures = steps.values().filter_map(|step| {
         let id = step.compensates.as_ref()?;
-        let undone = steps.get(id)?;
-        let was_done = matches!(undone.state, StepState::Completed { .. });
-        if undone.compensated {
-            return undone.describe_earlier_effects(id);
+        let compensated = steps.get(id)?;
+        let was_done = matches!(compensated.state, StepState::Completed { .. });
+        if compensated.compensated {
+            return compensated.describe_earlier_effects(id);
         }
         if !step.unknown_outcomes.is_empty() {
             return None;
@@ -55,12 +55,12 @@ pub(super) fn describe_failed_compensation(known: &ExecutionState) -> Option<Str
                 step.failure_or_skip_reason()?
             ));
         }
-        let why = step
+        let reason = step
             .failure_or_skip_reason()
-            .filter(|_| !undone.unknown_outcomes.is_empty())?;
+            .filter(|_| !compensated.unknown_outcomes.is_empty())?;
         Some(format!(
-            "step `{id}` may have taken effect and was not compensated: {why}"
+            "step `{id}` may have taken effect and was not compensated: {reason}"
         ))
     });
-    undoing.next()
+    failures.next()
 }

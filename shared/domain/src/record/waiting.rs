@@ -42,8 +42,8 @@ fn run_waiting_for(known: &ExecutionState, run: &Run) -> BTreeSet<WaitingFor> {
     if !open_approvals(known).is_empty() {
         waits.insert(WaitingFor::Approval);
     }
-    let mut moving = run.steps.values().filter(|step| known.may_progress(step));
-    let is_held = moving.any(|step| step.awaited_hold().is_some());
+    let mut runnable = run.steps.values().filter(|step| known.may_progress(step));
+    let is_held = runnable.any(|step| step.awaited_hold().is_some());
     if is_held && !is_paused {
         waits.insert(WaitingFor::Hold);
     }

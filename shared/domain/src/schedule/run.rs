@@ -43,7 +43,7 @@ const MISSED_COUNT_MAX: usize = 1000;
 pub struct DueWork {
     /// The scheduled time of the run to submit now.
     pub run: Option<Timestamp>,
-    /// The runs that will not be caught up.
+    /// The missed runs that are too old to be submitted late.
     pub missed: Option<MissedRuns>,
     /// The next scheduled time, if any.
     pub next: Option<Timestamp>,
@@ -55,7 +55,7 @@ pub struct MissedRuns {
     pub first: Timestamp,
     /// The time of the first catch-up run, or else the time at which the miss was detected.
     pub before: Timestamp,
-    /// At most [`MISSED_COUNT_MAX`].
+    /// The number of missed runs, capped at [`MISSED_COUNT_MAX`].
     pub count: usize,
 }
 
@@ -121,9 +121,9 @@ pub fn due(created: &ScheduleCreated, timing: &Timing, at: Timestamp, now: Times
     }
 }
 
-/// Returns the scheduled times at or after `instant`.
-fn times_from(timing: &Timing, instant: Timestamp) -> impl Iterator<Item = Timestamp> {
-    timing.times(Timestamp::from_millis(instant.as_millis() - 1))
+/// Returns the scheduled times at or after `start`.
+fn times_from(timing: &Timing, start: Timestamp) -> impl Iterator<Item = Timestamp> {
+    timing.times(Timestamp::from_millis(start.as_millis() - 1))
 }
 
 /// Derives the execution ID for the run at `at`. `created` is the event that defined the schedule. Each scheduled
@@ -145,8 +145,8 @@ pub fn derive_execution_id(
     ExecutionId::of(derive_uuid(&NAMESPACE, parts))
 }
 
-/// Builds the intent for the run at `at`. `after` is set if this run is skipped because that earlier run is still
-/// active.
+/// Builds the intent for the run at `at`. If the run must be skipped because an earlier run is still active,
+/// `after` is the ID of that earlier execution.
 pub fn submission(
     created: &ScheduleCreated,
     owner: Actor,
@@ -160,7 +160,8 @@ pub fn submission(
         text: created.text.clone(),
         metadata: created.metadata.clone(),
         draft: created.draft.clone().map(Value::Object),
-        // A skipped run must not start before it is cancelled.
+        // A skipped run is submitted and then cancelled. Require a manual start, so that it cannot start in
+        // between.
         start: if after.is_some() {
             Start::Manual
         } else {
@@ -176,8 +177,8 @@ pub fn submission(
     }
 }
 
-/// Submits the intent for a run, and cancels it immediately if the run is skipped. The first submission determines
-/// whether it is.
+/// Submits the intent for a run, and cancels it immediately if the run is skipped. If the intent is submitted more
+/// than once, the first submission determines whether the run is skipped.
 pub fn submit(
     state: &Execution,
     id: ExecutionId,
@@ -227,8 +228,8 @@ pub fn validate(
     catalogue: &Catalogue,
 ) -> Vec<Finding> {
     let (id, now) = (ExecutionId::of(Uuid::nil()), created.created_at);
-    let wanted = submission(created, created.by.clone(), now, None, now);
-    let events = intake::submit(&Execution::NeverReceived, id, &wanted, now).unwrap_or_default();
+    let intent = submission(created, created.by.clone(), now, None, now);
+    let events = intake::submit(&Execution::NeverReceived, id, &intent, now).unwrap_or_default();
     let aggregate = AggregateId::execution(workspace.clone(), id);
     let state = events
         .into_iter()
@@ -243,36 +244,38 @@ pub fn validate(
                 now,
             ) {
                 Ok((_, recorded)) => state.evolve(&recorded),
-                // An event that cannot be encoded is rejected later, when it is stored.
+                // Ignore an encoding error here. The same error is reported later, when the event is stored.
                 Err(_) => state,
             }
         });
     let planned = planning::decide(&state, catalogue, now);
-    let refused = planned.into_iter().find_map(|event| {
+    let findings = planned.into_iter().find_map(|event| {
         if let Event::PlanRejected(rejected) = event {
             Some(rejected.findings.clone())
         } else {
             None
         }
     });
-    refused.unwrap_or_default()
+    findings.unwrap_or_default()
 }
 
-/// Returns how long to postpone the run for `at`, if the previous run is unfinished only because both were missed.
+/// Returns how many milliseconds to postpone the run for `at` during catch-up, or `None` if it should not wait. The
+/// run waits if the previous run also started late and is still unfinished.
 ///
-/// A missed run waits for at most one interval of the schedule. A run that takes longer would have caused the next
-/// one to be skipped even without an outage. The delay grows with the time waited, from one second to one minute.
+/// The total wait is at most one interval of the schedule, because a previous run that takes longer would have
+/// caused this run to be skipped even without an outage. The delay grows with the time waited, from one second to
+/// one minute.
 pub fn catch_up_delay(
     previous: &Execution,
     timing: &Timing,
     at: Timestamp,
     now: Timestamp,
 ) -> Option<u64> {
-    let began = previous
+    let started_at = previous
         .valid_state()
         .filter(|it| !it.is_finished())?
         .intent
         .received_at;
-    let (interval, waited) = (timing.after(at)?.since_ms(at), now.since_ms(began));
-    (began >= at && waited < interval).then(|| (waited / 4).clamp(1000, 60_000))
+    let (interval, waited) = (timing.after(at)?.since_ms(at), now.since_ms(started_at));
+    (started_at >= at && waited < interval).then(|| (waited / 4).clamp(1000, 60_000))
 }

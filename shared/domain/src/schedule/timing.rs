@@ -1,11 +1,12 @@
-//! When a schedule runs: a cron expression and its time zone.
+//! A schedule's timing: a cron expression and its time zone.
 //!
 //! Daylight saving time transitions are handled as follows:
 //!
-//! * An expression with specific hours means wall-clock times, each of which runs once on each matching day. A
-//!   skipped time runs right after the gap, and a repeated time runs at its first occurrence. A run is lost only if
-//!   the gap ends at midnight and the next day does not match.
-//! * An expression for every hour continues through the transition, with no gap and no repetition.
+//! * An expression with specific hours specifies wall-clock times, and runs once at each time on every matching
+//!   day. If the clocks skip a time, the run starts right after the transition. If the clocks repeat a time, the
+//!   run starts at the first occurrence. A run is lost only if the skipped period ends at midnight and the next day
+//!   does not match.
+//! * An expression that matches every hour continues through the transition without skipping or repeating a run.
 //!
 //! The time zone database is compiled in, so every process computes the same times.
 
@@ -32,7 +33,7 @@ const EDIT_DISTANCE_MAX: usize = 3;
 /// The bundled time zone database.
 static ZONES: LazyLock<TimeZoneDatabase> = LazyLock::new(TimeZoneDatabase::bundled);
 
-/// The times of a schedule.
+/// A parsed cron expression and the time zone in which it is evaluated.
 #[derive(Debug, Clone)]
 pub struct Timing {
     cron: Cron,
@@ -85,12 +86,15 @@ pub struct UnknownZone {
 
 impl fmt::Display for UnknownZone {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { given, nearest } = self;
+        let Self {
+            given: input,
+            nearest,
+        } = self;
         match nearest {
-            Some(nearest) => write!(f, "unknown time zone `{given}`: did you mean `{nearest}`?"),
+            Some(nearest) => write!(f, "unknown time zone `{input}`: did you mean `{nearest}`?"),
             None => write!(
                 f,
-                "unknown time zone `{given}`: use an IANA name such as `Europe/Berlin`, or `{UTC}`"
+                "unknown time zone `{input}`: use an IANA name such as `Europe/Berlin`, or `{UTC}`"
             ),
         }
     }
@@ -112,23 +116,23 @@ pub fn zone(name: &str) -> Result<TimeZone, UnknownZone> {
 }
 
 /// Returns the most likely intended time zone: one with the same city, or one within typo distance.
-fn nearest(given: &str) -> Option<String> {
-    let given = given.trim().replace(' ', "_").to_lowercase();
+fn nearest(input: &str) -> Option<String> {
+    let input = input.trim().replace(' ', "_").to_lowercase();
     let place = |name: &str| name.rsplit('/').next().map(str::to_owned);
-    let wanted = place(&given)?;
+    let wanted = place(&input)?;
     let distance = |name: &str| {
         let name = name.to_lowercase();
         if place(&name).is_some_and(|place| place == wanted) {
             0
         } else {
-            edit_distance(&given, &name)
+            edit_distance(&input, &name)
         }
     };
     let zones = ZONES.available().map(|name| name.to_string());
     let near = zones.map(|name| (distance(&name), name));
     let (distance, name) = near.min()?;
     // Scale the threshold, because a short string is close to every short name.
-    (distance <= EDIT_DISTANCE_MAX.min(given.len() / 3)).then_some(name)
+    (distance <= EDIT_DISTANCE_MAX.min(input.len() / 3)).then_some(name)
 }
 
 /// The reason why this release cannot compute the times of a stored schedule.
@@ -155,32 +159,33 @@ impl Timing {
         if fields != 5 && !(fields == 1 && expression.trim_start().starts_with('@')) {
             return Err(InvalidCron::FieldCount);
         }
-        let faulty = || InvalidCron::diagnose(expression);
-        let each_hour = parse_cron(expression, FixedTimeRule::SingleValue).ok_or_else(faulty)?;
+        let invalid = || InvalidCron::diagnose(expression);
+        let each_hour = parse_cron(expression, FixedTimeRule::SingleValue).ok_or_else(invalid)?;
         let cron = if each_hour.pattern.hours.values().len() == 24 {
             each_hour
         } else {
-            parse_cron(expression, FixedTimeRule::All).ok_or_else(faulty)?
+            parse_cron(expression, FixedTimeRule::All).ok_or_else(invalid)?
         };
         let timing = Self { cron, zone };
-        // The search covers thousands of years, so its starting date does not matter.
+        // Reject an expression that never matches. The search covers thousands of years, so its starting date does
+        // not matter.
         match timing.after(Timestamp::from_millis(0)) {
             Some(_) => Ok(timing),
             None => Err(InvalidCron::NeverMatches),
         }
     }
 
-    /// Returns the first scheduled time after `instant`.
-    pub fn after(&self, instant: Timestamp) -> Option<Timestamp> {
+    /// Returns the first scheduled time after `time`.
+    pub fn after(&self, time: Timestamp) -> Option<Timestamp> {
         // Scheduled times are whole minutes, so truncating to the second cannot skip one.
-        let second = instant.as_millis().div_euclid(1000);
+        let second = time.as_millis().div_euclid(1000);
         let from = jiff::Timestamp::from_second(second).ok()?;
         let from = from.to_zoned_datetime(self.zone.clone());
         let found = self.cron.find_next_occurrence(&from, false).ok()?;
         let found = Timestamp::from_millis(found.timestamp().as_millisecond());
-        // `Timestamp` is clamped to the last year that it can format, so its maximum could be mistaken for the
-        // next time.
-        (found > instant).then_some(found)
+        // `Timestamp` clamps values to the last year that it can format. Reject a result that is not later than
+        // the input, because it was clamped.
+        (found > time).then_some(found)
     }
 
     /// Returns the last scheduled time at or before `until`.
@@ -192,9 +197,9 @@ impl Timing {
     }
 
     /// Returns whether the schedule runs at exactly this time.
-    pub fn runs_at(&self, instant: Timestamp) -> bool {
-        let before = Timestamp::from_millis(instant.as_millis() - 1);
-        self.after(before) == Some(instant)
+    pub fn runs_at(&self, time: Timestamp) -> bool {
+        let before = Timestamp::from_millis(time.as_millis() - 1);
+        self.after(before) == Some(time)
     }
 
     /// Returns the scheduled times after `after`, in order.
@@ -213,10 +218,10 @@ impl Timing {
     }
 
     /// Formats a timestamp in the schedule's time zone, such as `Mon 2026-03-30 02:30 CEST`.
-    pub fn format_local(&self, instant: Timestamp) -> String {
-        let found = jiff::Timestamp::from_millisecond(instant.as_millis());
+    pub fn format_local(&self, time: Timestamp) -> String {
+        let found = jiff::Timestamp::from_millisecond(time.as_millis());
         found.map_or_else(
-            |_| instant.to_string(),
+            |_| time.to_string(),
             |found| {
                 let local = found.to_zoned_datetime(self.zone.clone());
                 local.strftime("%a %Y-%m-%d %H:%M %Z").to_string()
@@ -236,22 +241,22 @@ fn parse_cron(expression: &str, rule: FixedTimeRule) -> Option<Cron> {
 impl InvalidCron {
     /// Identifies the invalid field of an expression.
     fn diagnose(expression: &str) -> Self {
-        let given: Vec<&str> = expression.split_whitespace().collect();
-        if given.len() != FIELDS.len() {
+        let input: Vec<&str> = expression.split_whitespace().collect();
+        if input.len() != FIELDS.len() {
             return Self::UnknownAlias(sanitize_text(expression.trim()));
         }
         let is_wrong = |place: usize, field: &str| {
             let mut alone = ["*"; FIELDS.len()];
-            if let Some(its) = alone.get_mut(place) {
-                *its = field;
+            if let Some(slot) = alone.get_mut(place) {
+                *slot = field;
             }
             parse_cron(&alone.join(" "), FixedTimeRule::SingleValue).is_none()
         };
-        let mut fields = given.iter().zip(FIELDS).enumerate();
-        let wrong = fields.find(|(place, (given, _))| is_wrong(*place, given));
-        wrong.map_or(Self::FieldCount, |(_, (given, (field, values)))| {
+        let mut fields = input.iter().zip(FIELDS).enumerate();
+        let wrong = fields.find(|(place, (input, _))| is_wrong(*place, input));
+        wrong.map_or(Self::FieldCount, |(_, (input, (field, values)))| {
             Self::Field {
-                given: sanitize_text(given),
+                given: sanitize_text(input),
                 field,
                 values,
             }

@@ -20,7 +20,7 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
     let message = failure
         .and_then(|it| it.message.as_deref())
         .map(trim_period);
-    let why = message.map_or_else(String::new, |message| format!(": {message}"));
+    let reason_text = message.map_or_else(String::new, |message| format!(": {message}"));
     let code = failure.map_or("", |failure| failure.code.as_str());
     let ended = |kind, text| Explained {
         since: Some(at),
@@ -34,7 +34,7 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
         Status::Corrupt => with_next_action(
             ended(
                 Standing::Corrupt,
-                format!("The history has been corrupt since {at}{why}."),
+                format!("The history has been corrupt since {at}{reason_text}."),
             ),
             "Processing has stopped. See the execution's incident.",
             [OperationName::IncidentList],
@@ -42,7 +42,7 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
         Status::Rejected => with_next_action(
             ended(
                 Standing::Rejected,
-                format!("The plan was rejected at {at}{why}."),
+                format!("The plan was rejected at {at}{reason_text}."),
             ),
             "Fix the cause, then submit the intent again.",
             [OperationName::IntentSubmit],
@@ -52,7 +52,7 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
             ended(
                 Standing::Failed,
                 format!(
-                    "Failed with `{code}` at {at}{why}.{}{}",
+                    "Failed with `{code}` at {at}{reason_text}.{}{}",
                     describe_compensated(record),
                     describe_uncompensated(record)
                 ),
@@ -81,12 +81,12 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
 /// Lists the steps that a failed execution has compensated.
 fn describe_compensated(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
-    let undone = steps.filter(|step| step.status == StepStatus::Compensated);
-    let undone: Vec<String> = undone.map(|step| format!("`{}`", step.id)).collect();
-    if undone.is_empty() {
+    let compensated = steps.filter(|step| step.status == StepStatus::Compensated);
+    let compensated: Vec<String> = compensated.map(|step| format!("`{}`", step.id)).collect();
+    if compensated.is_empty() {
         return String::new();
     }
-    format!(" Compensated: {}.", undone.join(", "))
+    format!(" Compensated: {}.", compensated.join(", "))
 }
 
 /// Lists the completed writes of a failed execution that were not compensated.
@@ -109,8 +109,8 @@ fn describe_uncompensated(record: &ExecutionRecord) -> String {
     format!(" Completed and not compensated: {}.", done.join(", "))
 }
 
-/// Lists the effects that a completed execution had before `retry --from`. They remain because only a failed run is
-/// rolled back.
+/// Lists the steps of a completed execution that had already taken effect before `retry --from` reran them. Those
+/// earlier effects remain, because only a failed run is rolled back.
 fn describe_earlier_effects(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let left = steps.filter(|step| step.earlier_effects.is_some());
@@ -124,22 +124,25 @@ fn describe_earlier_effects(record: &ExecutionRecord) -> String {
     )
 }
 
-/// Summarizes the skipped steps of a completed execution. Gives one reason, preferably a condition. The other
-/// reasons are shown with their steps.
+/// Summarizes the skipped steps of a completed execution. Includes the reason for only one step, preferably a step
+/// with a `when` condition. The other reasons appear in the step summaries.
 fn describe_skipped(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let steps = steps.filter(|step| step.undoes.is_none() && step.earlier_effects.is_none());
     let skipped = steps.filter_map(|step| Some((step, step.skipped_because.as_deref()?)));
     let skipped: Vec<_> = skipped.collect();
     let first = skipped.iter().min_by_key(|(step, _)| step.when.is_none());
-    let Some((StepSummary { id, .. }, why)) = first else {
+    let Some((StepSummary { id, .. }, reason_text)) = first else {
         return String::new();
     };
     let others = match skipped.len() - 1 {
         0 => String::new(),
         others => format!(" and {}", count(others as u64, "other step")),
     };
-    format!(", skipping step `{id}`{others}: {}", trim_period(why))
+    format!(
+        ", skipping step `{id}`{others}: {}",
+        trim_period(reason_text)
+    )
 }
 
 /// Returns whether a retry would resume the plan of a failed execution.
@@ -225,38 +228,38 @@ pub(super) fn explain_unfinished_compensation(
     step: &StepSummary,
 ) -> Option<Explained> {
     let mut unfinished = record.unfinished_compensations.iter().flatten();
-    let reversed = step.undoes.as_ref();
-    let reversed = reversed.filter(|_| unfinished.any(|id| *id == step.id))?;
+    let compensated_id = step.undoes.as_ref();
+    let compensated_id = compensated_id.filter(|_| unfinished.any(|id| *id == step.id))?;
     if step.may_have_been_done.is_some() {
         return None;
     }
     let causes = [&step.skipped_because, &step.error_message, &step.error_code];
     let cause = causes.into_iter().find_map(Option::as_deref);
-    let what = match cause {
+    let description = match cause {
         Some(cause) => format!(
-            "did not reverse `{reversed}` during the rollback: {}",
+            "did not reverse `{compensated_id}` during the rollback: {}",
             trim_period(cause)
         ),
-        None => format!("has not reversed `{reversed}`"),
+        None => format!("has not reversed `{compensated_id}`"),
     };
     let target = record
         .steps
         .iter()
         .flatten()
-        .find(|it| it.id == *reversed)?;
+        .find(|it| it.id == *compensated_id)?;
     let retry = if target.may_have_been_done.is_some() {
         format!(
-            "First resolve `{reversed}` without resuming. If it took effect, retry from this step"
+            "First resolve `{compensated_id}` without resuming. If it took effect, retry from this step"
         )
     } else if target.status == StepStatus::Completed && target.resolved.is_some() {
         format!(
-            "Retry from this step to run it with the output supplied when `{reversed}` was resolved"
+            "Retry from this step to run it with the output supplied when `{compensated_id}` was resolved"
         )
     } else {
         "Retry from this step to run it again".to_owned()
     };
     Some(with_next_action(
-        explain_step(Standing::Failed, step, &what, None, None),
+        explain_step(Standing::Failed, step, &description, None, None),
         &format!("{retry}. If you reversed the effect manually, resolve it as done instead."),
         [
             OperationName::ExecutionRetry,
@@ -266,30 +269,32 @@ pub(super) fn explain_unfinished_compensation(
 }
 
 pub(super) fn explain_stopping(record: &ExecutionRecord) -> Explained {
-    let why = record.stopping.as_ref();
-    let message = why.and_then(|it| it.message.as_deref()).map(trim_period);
-    let why = message.map_or_else(String::new, |message| format!(": {message}"));
-    let is_undone =
+    let reason_text = record.stopping.as_ref();
+    let message = reason_text
+        .and_then(|it| it.message.as_deref())
+        .map(trim_period);
+    let reason_text = message.map_or_else(String::new, |message| format!(": {message}"));
+    let is_rollback_step =
         |step: &StepSummary| step.undoes.is_some() && step.status != StepStatus::Skipped;
-    let what = if record.steps.iter().flatten().any(is_undone) {
+    let description = if record.steps.iter().flatten().any(is_rollback_step) {
         "Rolling back"
     } else {
         "Stopping"
     };
-    build_explanation(Standing::Stopping, format!("{what}{why}."))
+    build_explanation(Standing::Stopping, format!("{description}{reason_text}."))
 }
 
 pub(super) fn explain_unknown_outcome(
     record: &ExecutionRecord,
     step: &StepSummary,
 ) -> Option<Explained> {
-    let doubt = step.may_have_been_done.as_ref()?;
+    let unknown = step.may_have_been_done.as_ref()?;
     let explained = Explained {
-        since: Some(doubt.since),
+        since: Some(unknown.since),
         ..explain_step(
             Standing::InDoubt,
             step,
-            trim_period(&doubt.message),
+            trim_period(&unknown.message),
             None,
             None,
         )
@@ -338,14 +343,19 @@ pub(super) fn explain_unknown_outcome(
 
 /// Explains an operator's resolution of a step. It is always shown, regardless of later events.
 pub(super) fn explain_resolution(step: &StepSummary) -> Option<Explained> {
-    let said = step.resolved.as_ref()?;
-    let what = match said.resolution {
+    let resolved = step.resolved.as_ref()?;
+    let description = match resolved.resolution {
         Resolution::Done => "was done",
         Resolution::NotDone => "was not done",
         Resolution::Retry => "should be repeated, although it may already have taken effect",
     };
-    let (id, by, at, reason) = (&step.id, &said.by, said.at, trim_period(&said.reason));
-    let text = format!("`{by}` reported at {at} that step `{id}` {what}: {reason}.");
+    let (id, by, at, reason) = (
+        &step.id,
+        &resolved.by,
+        resolved.at,
+        trim_period(&resolved.reason),
+    );
+    let text = format!("`{by}` reported at {at} that step `{id}` {description}: {reason}.");
     Some(Explained {
         step_id: Some(id.clone()),
         since: Some(at),
