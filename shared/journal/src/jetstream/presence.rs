@@ -53,18 +53,18 @@ struct ConsumerReport {
 
 impl JetStreamJournal {
     pub(super) async fn service_statuses(&self) -> BTreeMap<Service, Presence> {
-        let asked = Service::ALL.into_iter().map(async |service| {
-            let counted = timeout(COUNT_TIMEOUT, self.count_backlog(service));
-            let (connections, counted) = futures::join!(connections(&self.link, service), counted);
-            let work = counted.ok().and_then(Result::ok).flatten();
+        let queries = Service::ALL.into_iter().map(async |service| {
+            let counts = timeout(COUNT_TIMEOUT, self.count_backlog(service));
+            let (connections, counts) = futures::join!(connections(&self.link, service), counts);
+            let backlog = counts.ok().and_then(Result::ok).flatten();
             let presence = Presence {
                 connections,
-                pending: work.map(|(waiting, _)| waiting),
-                in_flight: work.map(|(_, under_way)| under_way),
+                pending: backlog.map(|(waiting, _)| waiting),
+                in_flight: backlog.map(|(_, under_way)| under_way),
             };
             (service, presence)
         });
-        join_all(asked).await.into_iter().collect()
+        join_all(queries).await.into_iter().collect()
     }
 
     /// Counts a service's pending and in-progress messages. Returns `None` if it has no consumers.
@@ -79,41 +79,42 @@ impl JetStreamJournal {
         if consumers.is_empty() {
             return Ok(None);
         }
-        let asked = consumers.into_iter().map(async |(stream, consumer)| {
+        let queries = consumers.into_iter().map(async |(stream, consumer)| {
             let info = self.link.consumer(&stream, &consumer, COUNT_TIMEOUT).await;
             info.map(|info: Option<ConsumerReport>| {
                 info.map_or((0, 0), |info| (info.num_pending, info.num_ack_pending))
             })
         });
-        let asked: Vec<_> = asked.collect();
-        let counts: Vec<(u64, u64)> = stream::iter(asked)
+        let queries: Vec<_> = queries.collect();
+        let counts: Vec<(u64, u64)> = stream::iter(queries)
             .buffer_unordered(CONCURRENT_QUERIES)
             .try_collect()
             .await?;
-        let (waiting, under_way): (Vec<u64>, Vec<u64>) = counts.into_iter().unzip();
-        Ok(Some((waiting.iter().sum(), under_way.iter().sum())))
+        let (pending, in_flight): (Vec<u64>, Vec<u64>) = counts.into_iter().unzip();
+        Ok(Some((pending.iter().sum(), in_flight.iter().sum())))
     }
 }
 
-/// Counts the connections on which a service receives responses. Returns `None` if the broker does not report them.
+/// Counts a service's broker connections, identified by their subscription to the service's reply inbox. Returns
+/// `None` if the broker does not report connections.
 async fn connections(link: &Link, service: Service) -> Option<u64> {
-    let answered_at = format!("{}.>", inbox_prefix(service.as_str()));
-    let question: Value = json!({ "filter_subject": answered_at, "limit": CONNECTIONS_MAX });
-    let mut answers = link.reserve_reply().await.ok()?;
-    let place = Some(answers.subject.clone());
-    let question = question.to_string().into();
-    let asked = link.send(CONNECTIONS_QUERY.to_owned(), place, question);
-    asked.await.ok()?;
-    let due = Instant::now() + RESPONSE_TIMEOUT;
-    let mut refused = pin!(link.publish_rejected(CONNECTIONS_QUERY));
+    let inbox_filter = format!("{}.>", inbox_prefix(service.as_str()));
+    let query: Value = json!({ "filter_subject": inbox_filter, "limit": CONNECTIONS_MAX });
+    let mut responses = link.reserve_reply().await.ok()?;
+    let reply_subject = Some(responses.subject.clone());
+    let query = query.to_string().into();
+    let queries = link.send(CONNECTIONS_QUERY.to_owned(), reply_subject, query);
+    queries.await.ok()?;
+    let deadline = Instant::now() + RESPONSE_TIMEOUT;
+    let mut rejection = pin!(link.publish_rejected(CONNECTIONS_QUERY));
     let mut connections = None;
     loop {
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answer = timeout_at(due, answers.next()) => answer,
-            _ = &mut refused => return None,
+            response = timeout_at(deadline, responses.next()) => response,
+            _ = &mut rejection => return None,
         };
-        let Ok(Some(message)) = answer else { break };
+        let Ok(Some(message)) = response else { break };
         let Ok(report) = serde_json::from_slice::<ConnectionReport>(&message.payload) else {
             continue;
         };

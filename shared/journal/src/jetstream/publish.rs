@@ -31,8 +31,8 @@ pub(super) async fn publish(
 ) -> Result<u64, CallError> {
     let headers = header_map(headers.iter().copied())
         .ok_or_else(|| CallError::Client("invalid message header".to_owned()))?;
-    let answer = link.call(subject, Some(headers), payload).await?;
-    let stored: PublishAck = parse_response(&answer.payload)?;
+    let response = link.call(subject, Some(headers), payload).await?;
+    let stored: PublishAck = parse_response(&response.payload)?;
     Ok(stored.seq)
 }
 
@@ -48,7 +48,7 @@ pub(super) async fn arm(
         Ok(_) => Ok(()),
         Err(error) => match error.api_code() {
             Some(WRONG_LAST_SEQUENCE) => Ok(()),
-            // It is unknown whether another timer is scheduled, so retry.
+            // A competing write is in flight and may still fail, so return a transient error to trigger a retry.
             Some(IN_PROCESS) => Err(CallError::Timeout),
             Some(_) | None => Err(error),
         },

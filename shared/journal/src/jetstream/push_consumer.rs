@@ -21,9 +21,9 @@ use crate::stored::{DATA_REF, StoredMessage};
 
 const HEARTBEAT: Duration = Duration::from_secs(4);
 
-/// The time after which the broker deletes a consumer that has no reader. It is short because a user without
-/// permissions on durable consumers cannot delete its own consumers either. A reader that reconnects creates a new
-/// one.
+/// The time after which the broker deletes a consumer that has no reader. It is short because expiry is the only
+/// cleanup: a user that may not delete durable consumers cannot delete its own ephemeral ones either. A reader that
+/// reconnects creates a new consumer.
 const INACTIVE_THRESHOLD: Duration = Duration::from_secs(2);
 
 pub(super) struct PushConsumer {
@@ -32,7 +32,7 @@ pub(super) struct PushConsumer {
     subscriber: Subscriber,
     /// The last consumer sequence received.
     received: u64,
-    /// The sequence at which reading starts. Never earlier than the first live sequence.
+    /// The sequence at which reading starts. It is later than requested if those messages were purged.
     pub start_sequence: u64,
     /// The number of pending messages, as last reported.
     pub pending: u64,
@@ -53,7 +53,7 @@ struct CreateResponse {
     num_pending: u64,
 }
 
-/// The sequence preceding the first one to be delivered. Delivery never starts before the live range.
+/// The sequence preceding the first one to be delivered. The broker skips purged sequences.
 #[derive(Deserialize)]
 struct SequenceInfo {
     stream_seq: u64,
@@ -92,14 +92,14 @@ impl PushConsumer {
     ) -> Result<Self, CallError> {
         let reconnections = link.reconnections();
         let (inbox, subscriber) = link.inbox("").await?;
-        let made = create(link, stream, after, filters, &inbox).await?;
+        let created = create(link, stream, after, filters, &inbox).await?;
         Ok(Self {
             link: link.clone(),
             reconnections,
             subscriber,
             received: 0,
-            start_sequence: made.delivered.stream_seq + 1,
-            pending: made.num_pending,
+            start_sequence: created.delivered.stream_seq + 1,
+            pending: created.num_pending,
         })
     }
 
@@ -107,7 +107,7 @@ impl PushConsumer {
     pub async fn next(&mut self) -> Result<PushItem, CallError> {
         let message = tokio::select! {
             biased;
-            // Messages received after a reconnection would follow a gap.
+            // Fail on a reconnection, because messages may have been lost while disconnected.
             () = self.reconnections.next() => return Err(CallError::Reconnected),
             message = timeout(HEARTBEAT * 3, self.subscriber.next()) => message,
         };
@@ -119,7 +119,7 @@ impl PushConsumer {
 
     /// Returns the next message if it has already arrived.
     pub fn try_next(&mut self) -> Option<Result<PushItem, CallError>> {
-        // The end of the subscription is reported by `next`.
+        // If the subscription has ended, return `None` and leave it to `next` to report the error.
         let message = self.subscriber.next().now_or_never()??;
         Some(self.process_message(message))
     }
@@ -128,18 +128,18 @@ impl PushConsumer {
     /// timeout is needed because a consumer can exist yet send nothing.
     pub async fn read_through(&mut self, last: u64) -> Result<Vec<StoredMessage>, CallError> {
         let mut all = Vec::new();
-        let mut due = Instant::now() + READ_TIMEOUT;
+        let mut deadline = Instant::now() + READ_TIMEOUT;
         loop {
-            let came = timeout_at(due, self.next()).await;
-            match came.map_err(|_| CallError::Timeout)?? {
+            let item = timeout_at(deadline, self.next()).await;
+            match item.map_err(|_| CallError::Timeout)?? {
                 PushItem::Control(control) => {
                     self.respond(control).await?;
                 }
-                PushItem::Message(arrived) => {
-                    let is_last = arrived.metadata.sequence >= last;
+                PushItem::Message(pushed) => {
+                    let is_last = pushed.metadata.sequence >= last;
                     // Convert immediately, because the client's message format uses several times as much memory.
-                    all.push(StoredMessage::from(arrived));
-                    due = Instant::now() + READ_TIMEOUT;
+                    all.push(StoredMessage::from(pushed));
+                    deadline = Instant::now() + READ_TIMEOUT;
                     if is_last {
                         return Ok(all);
                     }
@@ -152,19 +152,19 @@ impl PushConsumer {
         if status(&message).is_some() {
             return Ok(PushItem::Control(Control(message)));
         }
-        let arrived = PushedMessage::parse(message).ok_or_else(|| {
+        let pushed = PushedMessage::parse(message).ok_or_else(|| {
             CallError::UnexpectedResponse("a message has no delivery metadata".to_owned())
         })?;
         let DeliveryMetadata {
             consumer_sequence: consumed,
             pending,
             ..
-        } = arrived.metadata;
+        } = pushed.metadata;
         if consumed != self.received + 1 {
             return Err(lost_in_transit());
         }
         (self.received, self.pending) = (consumed, pending);
-        Ok(PushItem::Message(arrived))
+        Ok(PushItem::Message(pushed))
     }
 
     /// Responds to a control message so that the broker keeps sending. Call this after consuming all earlier
@@ -174,12 +174,12 @@ impl PushConsumer {
             let text = message.description.clone().unwrap_or_default();
             return Err(CallError::ConsumerTerminated(text));
         }
-        let answer_to = match &message.reply {
+        let reply_to = match &message.reply {
             Some(reply) => Some(reply.to_string()),
             None => header(&message, "Nats-Consumer-Stalled").map(str::to_owned),
         };
-        let is_idle = answer_to.is_none();
-        if let Some(subject) = answer_to {
+        let is_idle = reply_to.is_none();
+        if let Some(subject) = reply_to {
             self.link.send(subject, None, bytes::Bytes::new()).await?;
         }
         let last = header(&message, "Nats-Last-Consumer").and_then(|text| text.parse().ok());
@@ -216,7 +216,7 @@ async fn create(
     }
     let (stream, consumer) = (stream.name(), consumer_name(inbox));
     let request = json!({ "stream_name": stream, "config": config });
-    // The subject contains no filter, because the broker accepts only one there.
+    // Pass the filters in the request body, because the API subject can hold only one.
     let operation = format!("CONSUMER.CREATE.{stream}.{consumer}");
     link.api(&operation, &request).await
 }

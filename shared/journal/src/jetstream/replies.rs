@@ -1,6 +1,6 @@
-//! Replies that the client's request method cannot receive, because they span several messages or use other
-//! subjects. They all share one subscription. A subscription per response would cost the broker as much as a
-//! message, and would make it recompute its routing for every client.
+//! Receives replies that the NATS client's `request` method cannot, because they span several messages or use other
+//! subjects. All such replies share one subscription. A subscription per response would cost the broker as much as
+//! a message, and would make it recompute its routing for every client.
 
 use std::{
     collections::HashMap,
@@ -24,7 +24,7 @@ pub(super) const FINAL_REPLY_SUFFIX: &str = ".*.*.*.2.$FI";
 /// A shared reply subscription, opened on the first request.
 #[derive(Clone)]
 pub(super) struct Replies {
-    /// The pattern that follows the reserved reply subject in incoming subjects.
+    /// The wildcard pattern that the subscription appends to each reserved reply subject.
     suffix: &'static str,
     inbox: Arc<OnceCell<Inbox>>,
 }
@@ -64,10 +64,10 @@ impl Replies {
         } = inbox.await?;
         let (sender, messages) = mpsc::unbounded_channel();
         let token = {
-            let mut waiting = receivers.lock();
-            waiting.last += 1;
-            let token = waiting.last;
-            waiting.senders.insert(token, sender);
+            let mut registry = receivers.lock();
+            registry.last += 1;
+            let token = registry.last;
+            registry.senders.insert(token, sender);
             token
         };
         Ok(PendingReply {
@@ -82,18 +82,18 @@ impl Replies {
 impl Inbox {
     async fn open(client: &Client, tail: &str) -> Result<Self, CallError> {
         let inbox = client.new_inbox();
-        let answers = client.subscribe(format!("{inbox}.*{tail}")).await;
-        let mut answers = answers.map_err(|error| CallError::Client(error.to_string()))?;
-        let drawn = inbox.rsplit_once('.').map_or(&*inbox, |(_, drawn)| drawn);
-        let prefix = format!("{inbox}.{drawn}-");
+        let subscriber = client.subscribe(format!("{inbox}.*{tail}")).await;
+        let mut subscriber = subscriber.map_err(|error| CallError::Client(error.to_string()))?;
+        let random = inbox.rsplit_once('.').map_or(&*inbox, |(_, random)| random);
+        let prefix = format!("{inbox}.{random}-");
         let receivers = Receivers::default();
-        let (waiting, number_at) = (receivers.clone(), prefix.len());
+        let (registry, token_offset) = (receivers.clone(), prefix.len());
         let reading = tokio::spawn(async move {
-            while let Some(message) = answers.next().await {
-                waiting.deliver(message, number_at);
+            while let Some(message) = subscriber.next().await {
+                registry.deliver(message, token_offset);
             }
             // The client has shut down, so no more responses will arrive.
-            waiting.lock().senders.clear();
+            registry.lock().senders.clear();
         });
         Ok(Self {
             prefix,
@@ -110,11 +110,11 @@ impl Drop for Inbox {
 }
 
 impl Receivers {
-    fn deliver(&self, message: Message, number_at: usize) {
-        let rest = message.subject.get(number_at..).unwrap_or_default();
+    fn deliver(&self, message: Message, token_offset: usize) {
+        let rest = message.subject.get(token_offset..).unwrap_or_default();
         let token = rest.split('.').next().and_then(|it| it.parse::<u64>().ok());
-        let waiting = self.lock();
-        if let Some(sender) = token.and_then(|token| waiting.senders.get(&token)) {
+        let registry = self.lock();
+        if let Some(sender) = token.and_then(|token| registry.senders.get(&token)) {
             // The receiver may have been dropped after finishing or giving up.
             let _ = sender.send(message);
         }

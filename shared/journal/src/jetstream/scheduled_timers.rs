@@ -55,8 +55,8 @@ impl JetStreamJournal {
         let mut timers = Vec::new();
         loop {
             let page = json!({ "subjects_filter": filter, "offset": timers.len() });
-            let asked = self.link.api_with_retries(&operation, &page, READ_TIMEOUT);
-            let Info { total, state } = asked.await?;
+            let request = self.link.api_with_retries(&operation, &page, READ_TIMEOUT);
+            let Info { total, state } = request.await?;
             let subjects = state.subjects.unwrap_or_default();
             let is_last = subjects.is_empty() || timers.len() + subjects.len() >= total;
             timers.extend(subjects.into_keys());

@@ -20,8 +20,8 @@ use crate::{
 /// few seconds later.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long to wait for the client to report that it has shut down. It drops its pending requests slightly before
-/// reporting.
+/// How long to wait for the NATS client to report that it has shut down. The client fails its pending requests
+/// slightly before it reports the shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends a request without retrying, because a request that got no response may still have been executed.
@@ -37,8 +37,8 @@ pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, Requ
         |error: String| Unavailable::new(format!("send a request to `{subject}`"), error);
     let headers =
         encode_headers(&headers).ok_or_else(|| unavailable("invalid message header".into()))?;
-    // While disconnected, the client would buffer the request and send it long after other processes have moved
-    // on.
+    // Do not send while disconnected. The NATS client would buffer the request and might send it long after
+    // another process has taken over the work.
     if !link
         .is_connected_within(timeout.min(RECONNECT_TIMEOUT))
         .await
@@ -49,13 +49,13 @@ pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, Requ
         .headers(headers)
         .payload(payload)
         .timeout(Some(timeout));
-    let answer = link.client.send_request(subject.clone(), sent);
-    let answer = tokio::select! {
+    let response = link.client.send_request(subject.clone(), sent);
+    let response = tokio::select! {
         biased;
-        answer = tokio::time::timeout(timeout, answer) => answer,
+        response = tokio::time::timeout(timeout, response) => response,
         () = link.closed() => return Err(RequestError::ConnectionClosed { subject }),
     };
-    match answer {
+    match response {
         Ok(Ok(message)) => Ok(Reply {
             headers: header_pairs(message.headers.as_ref()),
             payload: message.payload,

@@ -102,18 +102,18 @@ pub(super) async fn query_servers(
     link: &Link,
 ) -> Result<BTreeMap<String, ServerDetails>, Unavailable> {
     let failed = |error: CallError| Unavailable::new("query the broker's servers", error);
-    let (inbox, mut answers) = link.inbox("").await.map_err(failed)?;
+    let (inbox, mut responses) = link.inbox("").await.map_err(failed)?;
     let subject = SERVERS_QUERY.to_owned();
     let sent = link.publish(subject, Some(inbox), HeaderMap::new(), Bytes::new());
     sent.await.map_err(failed)?;
     let mut servers = BTreeMap::new();
     let mut missing = Vec::new();
-    let gathering = async {
-        while let Some(message) = answers.next().await {
+    let collect_reports = async {
+        while let Some(message) = responses.next().await {
             let Ok(ServerReport { server, data }) = serde_json::from_slice(&message.payload) else {
                 continue;
             };
-            let known = ServerDetails {
+            let details = ServerDetails {
                 server: Server {
                     can_store: !data.disabled,
                     bytes: data.storage,
@@ -122,19 +122,20 @@ pub(super) async fn query_servers(
                 version: server.ver,
                 fsyncs: data.config.sync_always,
             };
-            servers.insert(server.name, known);
+            servers.insert(server.name, details);
             let cluster = data.meta_cluster;
             let size = cluster.as_ref().map_or(1, |cluster| cluster.cluster_size);
             let peers = cluster.and_then(|cluster| cluster.replicas);
-            let away = peers.into_iter().flatten().filter(|peer| peer.offline);
-            missing.extend(away.map(|peer| peer.name));
+            let offline_peers = peers.into_iter().flatten().filter(|peer| peer.offline);
+            missing.extend(offline_peers.map(|peer| peer.name));
             if servers.len() >= size {
                 return;
             }
         }
     };
-    // Servers that have not responded by then are in the leader's list of offline servers.
-    let _ = timeout(RESPONSE_TIMEOUT, gathering).await;
+    // A timeout is not an error. The cluster leader lists unresponsive servers as offline, and they are added
+    // below.
+    let _ = timeout(RESPONSE_TIMEOUT, collect_reports).await;
     for name in missing {
         servers.entry(name).or_default();
     }

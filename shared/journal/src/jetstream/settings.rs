@@ -97,26 +97,26 @@ pub async fn install(
     }
     let inboxes = install.inboxes.iter();
     let inboxes = inboxes.map(|workspace| inbox_stream(install.streams, workspace));
-    for mut wanted in all_streams(install.streams).into_iter().chain(inboxes) {
-        if wanted.name == ARCHIVE {
+    for mut definition in all_streams(install.streams).into_iter().chain(inboxes) {
+        if definition.name == ARCHIVE {
             let window = install.archive_window.get().to_string();
-            wanted.set_metadata(ARCHIVE_WINDOW, json!(window));
+            definition.set_metadata(ARCHIVE_WINDOW, json!(window));
         }
-        let found = find(&link, &wanted.name).await?;
-        let as_found = found
+        let found = find(&link, &definition.name).await?;
+        let current_replicas = found
             .as_ref()
             .and_then(|it| it.get("num_replicas")?.as_u64());
-        let replicas = *replicas.get_or_insert(as_found.unwrap_or(1));
-        wanted.set("num_replicas", json!(replicas));
+        let replicas = *replicas.get_or_insert(current_replicas.unwrap_or(1));
+        definition.set("num_replicas", json!(replicas));
         installed.replicas = replicas;
         let mut settings = match &found {
             Some(found) => {
-                differences.extend(wanted.differences(found, install.streams)?);
-                wanted.upgraded_settings(found)
+                differences.extend(definition.differences(found, install.streams)?);
+                definition.upgraded_settings(found)
             }
-            None => wanted.settings,
+            None => definition.settings,
         };
-        if wanted.has_events {
+        if definition.has_events {
             if let Some(on) = install.republish
                 && on != is_republished(&settings)
             {
@@ -128,10 +128,10 @@ pub async fn install(
         }
         match found {
             None => {
-                send(&link, "CREATE", &wanted.name, settings).await?;
-                installed.created.push(wanted.name);
+                send(&link, "CREATE", &definition.name, settings).await?;
+                installed.created.push(definition.name);
             }
-            Some(found) if found != settings => to_change.push((wanted.name, settings)),
+            Some(found) if found != settings => to_change.push((definition.name, settings)),
             Some(_) => {}
         }
     }
@@ -206,8 +206,8 @@ const VERSION: &str = "_nats.ver";
 pub(super) async fn verify(link: &Link, count: StreamCount) -> Result<LogProperties, ConnectError> {
     let found = verify_streams(link, count, all_streams(count)).await?;
     let pipelines = |id: StreamId| found.get(&id.name())?.get(PIPELINES)?.as_bool();
-    let mut of_log = count.streams().into_iter();
-    let pipelines = of_log.all(|id| pipelines(id) == Some(true));
+    let mut log_streams = count.streams().into_iter();
+    let pipelines = log_streams.all(|id| pipelines(id) == Some(true));
     let is_older = |it: &StreamDefinition| {
         found
             .get(&it.name)
@@ -217,19 +217,19 @@ pub(super) async fn verify(link: &Link, count: StreamCount) -> Result<LogPropert
     let archive = found.get(ARCHIVE).and_then(|found| found.get("metadata"));
     let window = archive.and_then(|metadata| metadata.get(ARCHIVE_WINDOW));
     let window = window.and_then(Value::as_str);
-    let known = window.and_then(|text| WindowSize::try_new(text.parse().ok()?));
+    let properties = window.and_then(|text| WindowSize::try_new(text.parse().ok()?));
     let leaders = found.values().filter_map(|found| {
         let version = found.get("metadata")?.get(VERSION)?;
         version.as_str().map(str::to_owned)
     });
     let mut versions = leaders.chain([link.client.server_info().version]);
-    let known = known.map(|window| LogProperties {
+    let properties = properties.map(|window| LogProperties {
         window,
         pipelines,
         stores_budgets,
         non_durable_version: versions.find(|version| !is_durable_version(version)),
     });
-    known.ok_or_else(|| {
+    properties.ok_or_else(|| {
         ConnectError::Settings(vec![SettingMismatch {
             stream: ARCHIVE.to_owned(),
             setting: ARCHIVE_WINDOW.to_owned(),
@@ -254,14 +254,14 @@ async fn verify_streams(
     streams: Vec<StreamDefinition>,
 ) -> Result<BTreeMap<String, Map<String, Value>>, ConnectError> {
     let (mut all, mut differences) = (BTreeMap::new(), Vec::new());
-    for wanted in streams {
-        let Some(found) = find(link, &wanted.name).await? else {
+    for definition in streams {
+        let Some(found) = find(link, &definition.name).await? else {
             return Err(ConnectError::Missing {
-                stream: wanted.name,
+                stream: definition.name,
             });
         };
-        differences.extend(wanted.differences(&found, count)?);
-        all.insert(wanted.name, found);
+        differences.extend(definition.differences(&found, count)?);
+        all.insert(definition.name, found);
     }
     if differences.is_empty() {
         Ok(all)

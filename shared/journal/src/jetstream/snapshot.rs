@@ -1,7 +1,7 @@
 //! Stream snapshots: the broker exports streams to files and restores them, preserving message sequences.
 //!
-//! The end of a snapshot is fixed when it is requested. Any message that is deleted during the export may be
-//! missing from it. [`Stage`] explains why the streams of a log are still mutually consistent.
+//! The last sequence of a snapshot is fixed when the snapshot is requested. Any message that is deleted during the
+//! export may be missing from it. [`Stage`] explains why the streams of a log are still mutually consistent.
 //!
 //! * `restore`: creates streams from snapshots
 
@@ -29,8 +29,8 @@ use super::{
 };
 use crate::layout::{ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, TIMERS};
 
-/// The oldest broker version whose snapshots have a fixed end. Older versions copy their files while the files are
-/// changing.
+/// The oldest broker version that fixes a snapshot's last sequence at the start of the export. Older versions copy
+/// their files while the files are changing.
 const OLDEST_WITH_SNAPSHOTS: (u32, u32) = (2, 15);
 
 /// The timeout for each response and each chunk of a snapshot. The broker itself gives up after 5 s without a
@@ -101,7 +101,7 @@ pub struct Snapshot {
     pub stream: String,
     config: Value,
     state: Value,
-    /// The first live sequence after the export finished. Earlier messages may have gaps.
+    /// The first unpurged sequence after the export finished. Messages before it may be missing from the snapshot.
     live_from: u64,
     consumers: Vec<Consumer>,
 }
@@ -139,8 +139,9 @@ impl Snapshot {
 
     /// Returns `true` if the stream name is valid for a control plane stream.
     pub fn has_valid_name(&self) -> bool {
-        let is_usual = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
-        self.stream.starts_with(STREAM_PREFIX) && self.stream.chars().all(is_usual)
+        let is_allowed =
+            |character: char| character.is_ascii_alphanumeric() || matches!(character, '_' | '-');
+        self.stream.starts_with(STREAM_PREFIX) && self.stream.chars().all(is_allowed)
     }
 }
 
@@ -212,15 +213,15 @@ impl SnapshotClient {
         let (mut consumers, mut seen) = (Vec::new(), 0);
         loop {
             let request = json!({ "offset": seen });
-            let asked = with_retries(READ_TIMEOUT, async || {
+            let attempt = with_retries(READ_TIMEOUT, async || {
                 let page: Page = self.link.api(&operation, &request).await?;
                 match page.missing.as_deref() {
                     None | Some([]) => Ok(page),
-                    // The consumer currently has no leader.
+                    // Retry, because a consumer currently has no leader and is missing from the list.
                     Some(_) => Err(CallError::NoResponders),
                 }
             });
-            let page = asked.await;
+            let page = attempt.await;
             let page =
                 page.map_err(|error| broker_error(&format!("handle `{operation}`"), error))?;
             let found = page.consumers.unwrap_or_default();
@@ -254,7 +255,7 @@ impl SnapshotClient {
         }
         let failed = |error: CallError| broker_error(&format!("back up `{stream}`"), error);
         let mut reconnections = self.link.reconnections();
-        let (inbox, mut pieces) = self.link.inbox("").await.map_err(failed)?;
+        let (inbox, mut chunks) = self.link.inbox("").await.map_err(failed)?;
         let request = json!({
             "deliver_subject": inbox,
             "no_consumers": true,
@@ -263,24 +264,24 @@ impl SnapshotClient {
         let subject = format!("$JS.API.STREAM.SNAPSHOT.{stream}");
         let request = request.to_string().into();
         // Do not retry, because a second request would send a second snapshot to the same subject.
-        let begun = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
-        let begun = parse_response(&begun.await.map_err(failed)?.payload);
-        let Begun { config, state } = begun.map_err(failed)?;
+        let response = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
+        let response = parse_response(&response.await.map_err(failed)?.payload);
+        let Begun { config, state } = response.map_err(failed)?;
         loop {
-            let piece = tokio::select! {
-                piece = timeout(RESPONSE_TIMEOUT, pieces.next()) => piece.ok().flatten(),
+            let chunk = tokio::select! {
+                chunk = timeout(RESPONSE_TIMEOUT, chunks.next()) => chunk.ok().flatten(),
                 () = reconnections.next() => return Err(failed(CallError::Reconnected)),
             };
-            let piece = piece.ok_or_else(|| failed(CallError::Timeout))?;
-            if piece.payload.is_empty() {
-                if piece.status.is_none_or(|status| status.is_success()) {
+            let chunk = chunk.ok_or_else(|| failed(CallError::Timeout))?;
+            if chunk.payload.is_empty() {
+                if chunk.status.is_none_or(|status| status.is_success()) {
                     break;
                 }
-                let why = piece.description.unwrap_or_default();
-                return Err(failed(CallError::UnexpectedResponse(why)));
+                let reason = chunk.description.unwrap_or_default();
+                return Err(failed(CallError::UnexpectedResponse(reason)));
             }
-            into.write_all(&piece.payload).await?;
-            if let Some(reply) = piece.reply {
+            into.write_all(&chunk.payload).await?;
+            if let Some(reply) = chunk.reply {
                 let sent = self.link.send(reply.to_string(), None, Bytes::new());
                 sent.await.map_err(failed)?;
             }
@@ -316,9 +317,9 @@ impl SnapshotClient {
         operation: &str,
         request: &Value,
     ) -> Result<T, SnapshotError> {
-        let answer = self.link.api_with_retries(operation, request, READ_TIMEOUT);
-        let answer = answer.await;
-        answer.map_err(|error| broker_error(&format!("handle `{operation}`"), error))
+        let response = self.link.api_with_retries(operation, request, READ_TIMEOUT);
+        let response = response.await;
+        response.map_err(|error| broker_error(&format!("handle `{operation}`"), error))
     }
 }
 

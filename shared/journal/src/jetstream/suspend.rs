@@ -1,8 +1,9 @@
 //! Detects that this process was suspended.
 //!
-//! While a process is suspended, its messages are eventually redelivered to another process. They also remain in
-//! its socket buffer, and after resuming it must not treat them as fresh. A running process continuously receives
-//! data from the broker, at least heartbeats, so a long gap means that the process itself was suspended.
+//! While a process is suspended, the broker eventually redelivers its messages to another process. The original
+//! deliveries remain in the socket buffer, and the resumed process must not treat them as fresh. A running process
+//! continuously receives data from the broker, at least heartbeats, so a long silence means that the process itself
+//! was suspended.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -15,7 +16,7 @@ pub(super) struct SuspendDetector(Arc<Mutex<Activity>>);
 struct Activity {
     /// When data last arrived. `None` until messages are first requested.
     last: Option<Instant>,
-    /// The start and end of the most recent excessive gap.
+    /// The start and end of the most recent period without data that was long enough to count as a suspension.
     silence: Option<(Instant, Instant)>,
 }
 
@@ -25,19 +26,20 @@ impl SuspendDetector {
         self.lock().last.get_or_insert_with(Instant::now);
     }
 
-    /// Records that data arrived. A preceding gap longer than `silent_max` counts as a pause.
+    /// Records that data arrived. If no data arrived for longer than `silent_max` before this, the process is
+    /// assumed to have been suspended.
     pub fn record_activity(&self, silent_max: Duration) {
         self.lock().record(silent_max);
     }
 
-    /// Returns the earliest time at which a message found just now can have arrived, given that none was waiting at
-    /// `empty_at`.
+    /// Returns the earliest time at which a message that was just read can have arrived. `empty_at` is the last
+    /// time at which no message was waiting.
     pub fn earliest_arrival(&self, empty_at: Instant, silent_max: Duration) -> Instant {
-        let mut beats = self.lock();
-        let now = beats.record(silent_max);
-        match beats.silence {
-            // Messages that arrived before the pause were read before it. Those that arrived during the pause are
-            // read when it ends.
+        let mut activity = self.lock();
+        let now = activity.record(silent_max);
+        match activity.silence {
+            // The process has just resumed, so the message may have been waiting since the suspension began. Any
+            // earlier message was read before the suspension.
             Some((began, ended)) if ended >= empty_at && now - ended <= silent_max => {
                 began.max(empty_at)
             }
@@ -71,69 +73,81 @@ mod tests {
     const SILENT_MAX: Duration = Duration::from_secs(5);
 
     fn begun() -> SuspendDetector {
-        let pulse = SuspendDetector::default();
-        pulse.start();
-        pulse
+        let detector = SuspendDetector::default();
+        detector.start();
+        detector
     }
 
     #[tokio::test(start_paused = true)]
     async fn who_runs_takes_what_comes_for_new_however_long_it_waited() {
-        let (pulse, empty_at) = (begun(), Instant::now());
+        let (detector, empty_at) = (begun(), Instant::now());
         for _ in 0..10 {
             advance(Duration::from_secs(4)).await;
-            pulse.record_activity(SILENT_MAX);
+            detector.record_activity(SILENT_MAX);
         }
-        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), Instant::now());
+        assert_eq!(
+            detector.earliest_arrival(empty_at, SILENT_MAX),
+            Instant::now()
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn who_stood_still_takes_it_for_as_old_as_the_pause() {
-        let (pulse, empty_at) = (begun(), Instant::now());
+        let (detector, empty_at) = (begun(), Instant::now());
         advance(Duration::from_secs(4)).await;
-        pulse.record_activity(SILENT_MAX);
+        detector.record_activity(SILENT_MAX);
         let paused_at = Instant::now();
         advance(Duration::from_secs(6)).await;
-        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), paused_at);
+        assert_eq!(detector.earliest_arrival(empty_at, SILENT_MAX), paused_at);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_pause_that_another_task_noticed_first_counts_too() {
-        let (pulse, empty_at) = (begun(), Instant::now());
+        let (detector, empty_at) = (begun(), Instant::now());
         advance(Duration::from_secs(20)).await;
-        pulse.record_activity(SILENT_MAX);
-        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), empty_at);
+        detector.record_activity(SILENT_MAX);
+        assert_eq!(detector.earliest_arrival(empty_at, SILENT_MAX), empty_at);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_pause_before_it_was_empty_does_not() {
-        let pulse = begun();
+        let detector = begun();
         advance(Duration::from_secs(20)).await;
-        pulse.record_activity(SILENT_MAX);
+        detector.record_activity(SILENT_MAX);
         advance(Duration::from_secs(1)).await;
         let empty_at = Instant::now();
         advance(Duration::from_secs(1)).await;
-        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), Instant::now());
+        assert_eq!(
+            detector.earliest_arrival(empty_at, SILENT_MAX),
+            Instant::now()
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn long_after_a_pause_what_comes_is_new_for_who_waited_through_it() {
-        let (pulse, empty_at) = (begun(), Instant::now());
+        let (detector, empty_at) = (begun(), Instant::now());
         advance(Duration::from_secs(20)).await;
-        pulse.record_activity(SILENT_MAX);
+        detector.record_activity(SILENT_MAX);
         for _ in 0..2 {
             advance(Duration::from_secs(3)).await;
-            pulse.record_activity(SILENT_MAX);
+            detector.record_activity(SILENT_MAX);
         }
-        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), Instant::now());
+        assert_eq!(
+            detector.earliest_arrival(empty_at, SILENT_MAX),
+            Instant::now()
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn nothing_is_heard_before_messages_are_asked_for() {
-        let pulse = SuspendDetector::default();
+        let detector = SuspendDetector::default();
         advance(Duration::from_secs(20)).await;
-        pulse.start();
+        detector.start();
         let empty_at = Instant::now();
         advance(Duration::from_secs(1)).await;
-        assert_eq!(pulse.earliest_arrival(empty_at, SILENT_MAX), Instant::now());
+        assert_eq!(
+            detector.earliest_arrival(empty_at, SILENT_MAX),
+            Instant::now()
+        );
     }
 }

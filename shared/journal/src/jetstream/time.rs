@@ -38,13 +38,13 @@ struct ClockReading {
 impl ClockReading {
     /// Extrapolates the current time from this reading. Returns `None` if the reading is no longer reliable.
     fn now(self) -> Option<Timestamp> {
-        let (steady, clock) = self.requested_at;
-        let passed = steady.elapsed();
+        let (monotonic, clock) = self.requested_at;
+        let elapsed = monotonic.elapsed();
         // This fails if the system clock was set back.
-        let by_clock = clock.elapsed().ok()?;
-        let is_believed = passed < CACHE_TTL && by_clock.abs_diff(passed) < DRIFT_MAX;
-        let passed = u64::try_from(passed.as_millis()).unwrap_or(u64::MAX);
-        is_believed.then(|| self.time.plus_ms(passed))
+        let system_elapsed = clock.elapsed().ok()?;
+        let is_reliable = elapsed < CACHE_TTL && system_elapsed.abs_diff(elapsed) < DRIFT_MAX;
+        let elapsed = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
+        is_reliable.then(|| self.time.plus_ms(elapsed))
     }
 }
 
@@ -55,8 +55,8 @@ impl BrokerTime {
         struct Info {
             ts: Timestamp,
         }
-        let said = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(now) = said.and_then(ClockReading::now) {
+        let cached = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(now) = cached.and_then(ClockReading::now) {
             return Ok(now);
         }
         #[expect(

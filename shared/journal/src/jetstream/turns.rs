@@ -1,4 +1,5 @@
-//! Turn announcements, sent as plain messages that no stream stores.
+//! Sends and receives [`Turn`] announcements, with which one writer requests that another pause its appends. They
+//! are plain NATS messages that no stream stores.
 
 use async_nats::Subscriber;
 use async_trait::async_trait;
@@ -14,8 +15,8 @@ use crate::{
 };
 
 pub(super) async fn announce(link: &Link, turn: &Turn) -> Result<(), Unavailable> {
-    let told = link.send(turn.subject(), None, turn.payload()).await;
-    told.map_err(|error| Unavailable::new("announce a turn", error))
+    let sent = link.send(turn.subject(), None, turn.payload()).await;
+    sent.map_err(|error| Unavailable::new("announce a turn", error))
 }
 
 pub(super) async fn listen(link: &Link) -> Result<Box<dyn Turns>, Unavailable> {
@@ -23,7 +24,8 @@ pub(super) async fn listen(link: &Link) -> Result<Box<dyn Turns>, Unavailable> {
     let subscriber = link.client.subscribe(subject).await;
     let subscriber =
         subscriber.map_err(|error| Unavailable::new("subscribe to turn announcements", error))?;
-    // The subscription is only queued at this point, and would miss a turn announced right after this call.
+    // Flush to make sure that the broker has registered the subscription. Otherwise an announcement sent right
+    // after this call could be missed.
     let flushed = with_retries(READ_TIMEOUT, || link.flush()).await;
     flushed.map_err(|error| Unavailable::new("subscribe to turn announcements", error))?;
     Ok(Box::new(TurnListener(subscriber)))
@@ -39,7 +41,7 @@ impl Turns for TurnListener {
                 return turn;
             }
         }
-        // The client has shut down, so no more turns will arrive.
+        // The client has shut down, so no more announcements will arrive.
         std::future::pending().await
     }
 }

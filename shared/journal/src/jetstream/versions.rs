@@ -16,7 +16,7 @@ const OLDEST_WITH_BATCH_CHECKS: [Version; 2] = [(2, 12, 14), (2, 14, 4)];
 /// The API level that [`OLDEST_DURABLE`] reports. No older version has it.
 const API_LEVEL: &str = "5";
 
-/// The batches that a broker can safely receive.
+/// Which atomic batches can safely be sent to a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BatchSupport {
     /// No batches, because a version could be written twice.
@@ -93,7 +93,8 @@ mod tests {
         for version in ["2.14.0", "2.15.1"] {
             let batches = on(version, true, true);
             assert_eq!(batches, BatchSupport::FromLevel(API_LEVEL), "{version}");
-            // An older server could lead the stream and would ignore the level.
+            // Without the pipeline setting, the stream leader could be an older server that ignores the required
+            // API level.
             assert_eq!(on(version, true, false), BatchSupport::None, "{version}");
         }
     }

@@ -5,8 +5,8 @@
 //! it with one query on behalf of all waiting callers.
 //!
 //! A worker that shuts down gracefully first unsubscribes and responds to its pending requests, so its disconnect
-//! does not count as a loss. A server that is down cannot report the connections that it lost. Their clients
-//! reconnect to other servers, so while a server is missing, and only then, new connections also indicate a loss.
+//! does not count as a loss. A server that is down cannot report its lost connections, but its workers reconnect to
+//! other servers. While a server is down, and only then, a new worker connection therefore also indicates a loss.
 
 use std::{collections::BTreeMap, pin::pin};
 
@@ -28,8 +28,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// How long to wait for the servers of a cluster to respond. Each reports its own connections.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The backoff after the broker does not respond, and after it rejects the query. A broker with an older
-/// configuration rejects it.
+/// The polling delay after the broker does not respond, and (below) after it rejects the query. A broker with an
+/// older configuration rejects the query.
 const NO_RESPONSE_BACKOFF: Duration = Duration::from_mins(1);
 const REJECTION_BACKOFF: Duration = Duration::from_hours(1);
 
@@ -49,7 +49,8 @@ pub(super) struct WorkerConnections(Mutex<KnownConnections>);
 struct KnownConnections {
     /// When the broker may next be polled. `None` before the first poll.
     next_poll: Option<Instant>,
-    /// All known servers, each with the time since which it has not responded.
+    /// All known servers by ID. The value is when the server stopped responding, or `None` if it responded to the
+    /// last poll.
     servers: BTreeMap<String, Option<Instant>>,
     connections: Vec<ConnectionChange>,
 }
@@ -104,13 +105,17 @@ impl WorkerConnections {
 
     async fn has_lost(&self, link: &Link, subject: &str, since: Instant) -> bool {
         let mut known = self.0.lock().await;
-        if known.next_poll.is_none_or(|again| again <= Instant::now()) && link.is_connected() {
+        if known
+            .next_poll
+            .is_none_or(|next_poll_at| next_poll_at <= Instant::now())
+            && link.is_connected()
+        {
             // If this future is dropped during the request, the state is unchanged and the next waiting caller
             // polls again.
-            let (pause, heard) = poll_servers(link).await;
-            known.next_poll = Some(Instant::now() + pause);
-            if !heard.is_empty() {
-                known.update(heard);
+            let (delay, reports) = poll_servers(link).await;
+            known.next_poll = Some(Instant::now() + delay);
+            if !reports.is_empty() {
+                known.update(reports);
             }
         }
         known.has_lost(subject, since)
@@ -127,21 +132,21 @@ impl KnownConnections {
         })
     }
 
-    fn update(&mut self, heard: Vec<(ConnectionReport, Instant)>) {
+    fn update(&mut self, reports: Vec<(ConnectionReport, Instant)>) {
         let now = Instant::now();
         for silent in self.servers.values_mut() {
             silent.get_or_insert(now);
         }
         self.connections.clear();
-        for (ConnectionReport { server, data }, came) in heard {
+        for (ConnectionReport { server, data }, received_at) in reports {
             self.servers.insert(server.id, None);
             self.connections
                 .extend(data.connections.into_iter().map(|it| {
                     // Compute the age of the change on the broker's clock, then convert it to a local instant.
                     let ago = data.now.since_ms(it.stop.unwrap_or(it.start));
-                    let at = came.checked_sub(Duration::from_millis(ago));
+                    let at = received_at.checked_sub(Duration::from_millis(ago));
                     ConnectionChange {
-                        at: at.unwrap_or(came),
+                        at: at.unwrap_or(received_at),
                         is_closed: it.stop.is_some(),
                         subjects: it.subjects,
                     }
@@ -155,40 +160,40 @@ impl KnownConnections {
 
 /// Polls the servers. Returns the delay before the next poll, and each response with its arrival time.
 async fn poll_servers(link: &Link) -> (Duration, Vec<(ConnectionReport, Instant)>) {
-    let mut heard = Vec::new();
-    let Ok(mut answers) = link.reserve_reply().await else {
-        return (POLL_INTERVAL, heard);
+    let mut reports = Vec::new();
+    let Ok(mut responses) = link.reserve_reply().await else {
+        return (POLL_INTERVAL, reports);
     };
     let served = format!("{SKILL_ROOT}.>");
-    let questions = [
+    let queries = [
         json!({ "filter_subject": served, "subscriptions": true, "limit": OPEN_MAX }),
         // The second query lists closed connections.
         json!({ "state": 1, "sort": "stop", "subscriptions": true, "limit": CLOSED_MAX }),
     ];
-    for question in questions.iter().map(Value::to_string) {
-        let place = Some(answers.subject.clone());
-        let asked = link.send(CONNECTIONS_QUERY.to_owned(), place, question.into());
-        if asked.await.is_err() {
-            return (POLL_INTERVAL, heard);
+    for query in queries.iter().map(Value::to_string) {
+        let reply_subject = Some(responses.subject.clone());
+        let sent = link.send(CONNECTIONS_QUERY.to_owned(), reply_subject, query.into());
+        if sent.await.is_err() {
+            return (POLL_INTERVAL, reports);
         }
     }
-    let due = Instant::now() + RESPONSE_TIMEOUT;
-    let mut refused = pin!(link.publish_rejected(CONNECTIONS_QUERY));
+    let deadline = Instant::now() + RESPONSE_TIMEOUT;
+    let mut rejection = pin!(link.publish_rejected(CONNECTIONS_QUERY));
     loop {
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answer = timeout_at(due, answers.next()) => answer,
-            _ = &mut refused => return (REJECTION_BACKOFF, heard),
+            response = timeout_at(deadline, responses.next()) => response,
+            _ = &mut rejection => return (REJECTION_BACKOFF, reports),
         };
-        let Ok(Some(message)) = answer else { break };
-        if let Ok(answer) = serde_json::from_slice::<ConnectionReport>(&message.payload) {
-            heard.push((answer, Instant::now()));
+        let Ok(Some(message)) = response else { break };
+        if let Ok(response) = serde_json::from_slice::<ConnectionReport>(&message.payload) {
+            reports.push((response, Instant::now()));
         }
     }
-    let pause = if heard.is_empty() {
+    let delay = if reports.is_empty() {
         NO_RESPONSE_BACKOFF
     } else {
         POLL_INTERVAL / 2
     };
-    (pause, heard)
+    (delay, reports)
 }

@@ -31,7 +31,7 @@ const REPUBLISHED: &str = "control-plane.republish";
 pub(super) struct StreamDefinition {
     pub name: String,
     pub settings: Map<String, Value>,
-    /// Legacy values that an older log may have for some settings. Services accept them, and [`super::install`]
+    /// Values that an older log may have for some settings. Services accept these values, and [`super::install`]
     /// updates them.
     legacy_settings: Map<String, Value>,
     /// The subjects of a log created before budgets were stored in it. Readers accept them, and [`super::install`]
@@ -42,7 +42,8 @@ pub(super) struct StreamDefinition {
 }
 
 pub(super) fn all_streams(count: StreamCount) -> Vec<StreamDefinition> {
-    // The catalog comes first, because every log has it and its metadata specifies the number of other streams.
+    // Put the catalog first, so that a wrong stream count is reported before a missing stream. Every log has a
+    // catalog, and its metadata specifies the number of other streams.
     let mut ids = count.streams();
     ids.rotate_right(1);
     ids.into_iter()
@@ -82,7 +83,8 @@ impl StreamDefinition {
             "allow_msg_counter": false,
             "allow_msg_schedules": false,
             "deny_delete": false,
-            // This setting cannot be disabled once enabled, and archiving needs to purge.
+            // Leave purging allowed, because archiving needs it and `deny_purge` cannot be turned off once it is
+            // set.
             "deny_purge": false,
             "compression": "none",
             "metadata": { STREAM_COUNT: count.get().to_string() },
@@ -134,8 +136,8 @@ impl StreamDefinition {
     }
 
     pub fn lacks_budgets(&self, found: &Map<String, Value>) -> bool {
-        let older = self.legacy_subjects.as_ref();
-        older.is_some_and(|older| is_same_setting(older, found.get(SUBJECTS)))
+        let legacy = self.legacy_subjects.as_ref();
+        legacy.is_some_and(|legacy| is_same_setting(legacy, found.get(SUBJECTS)))
     }
 
     pub fn differences(
@@ -143,14 +145,14 @@ impl StreamDefinition {
         found: &Map<String, Value>,
         count: StreamCount,
     ) -> Result<Vec<SettingMismatch>, ConnectError> {
-        let of_log = found
+        let stored_count = found
             .get("metadata")
             .and_then(|metadata| metadata.get(STREAM_COUNT));
-        if let Some(of_log) = of_log.and_then(Value::as_str)
+        if let Some(stored_count) = stored_count.and_then(Value::as_str)
             && of_log != count.get().to_string()
         {
             return Err(ConnectError::StreamCount {
-                log: of_log.to_owned(),
+                log: stored_count.to_owned(),
                 given: count.get(),
             });
         }
@@ -159,8 +161,10 @@ impl StreamDefinition {
         let settings = settings
             .filter(|(name, _)| *name != "metadata" && !(lacks_budgets && *name == SUBJECTS));
         // Accept the legacy values only as a complete set, because mixing old and new values may lose events.
-        let is_as = |(name, older): (&String, &Value)| is_same_setting(older, found.get(name));
-        let is_older = !self.legacy_settings.is_empty() && self.legacy_settings.iter().all(is_as);
+        let has_legacy_value =
+            |(name, legacy): (&String, &Value)| is_same_setting(legacy, found.get(name));
+        let is_legacy =
+            !self.legacy_settings.is_empty() && self.legacy_settings.iter().all(has_legacy_value);
         // Republishing is chosen at install time and recorded in the metadata.
         let republish = republish_setting(self.has_events && is_republished(found));
         Ok(settings
@@ -171,9 +175,9 @@ impl StreamDefinition {
                     wanted
                 };
                 let found = found.get(name);
-                let is_known = is_same_setting(wanted, found)
-                    || is_older && self.legacy_settings.contains_key(name);
-                (!is_known).then(|| SettingMismatch {
+                let is_accepted = is_same_setting(wanted, found)
+                    || is_legacy && self.legacy_settings.contains_key(name);
+                (!is_accepted).then(|| SettingMismatch {
                     stream: self.name.clone(),
                     setting: name.clone(),
                     expected: wanted.to_string(),
@@ -236,14 +240,14 @@ fn log_stream(count: StreamCount, id: StreamId) -> StreamDefinition {
     stream.has_events = true;
     match id {
         StreamId::Catalogue => stream.set(DISCARD_NEW_PER_SUBJECT, json!(true)),
-        // A limit of one message per subject would slow down every purge. For each filtered consumer, the broker
-        // would scan all live subjects to count pending messages, which takes eight times as long and blocks
-        // appends. Optimistic concurrency checks do not need this limit. If the broker cannot read its data, the
-        // checks miss duplicate versions, but the limit would catch only some of those.
+        // Log streams have no per-subject message limit, because a limit of one would slow down every purge. For
+        // each filtered consumer, the broker would scan all stored subjects to count pending messages, which takes
+        // eight times as long and blocks appends. Optimistic concurrency checks do not need the limit. They miss
+        // duplicate versions if the broker cannot read its data, but the limit would catch only some of those.
         StreamId::Log(_) => {
-            let mut older = count.subjects(id);
-            older.retain(|it| it.split('.').nth(2) != Some(AggregateKind::Budget.as_str()));
-            stream.legacy_subjects = Some(json!(older));
+            let mut legacy = count.subjects(id);
+            legacy.retain(|it| it.split('.').nth(2) != Some(AggregateKind::Budget.as_str()));
+            stream.legacy_subjects = Some(json!(legacy));
             stream.set(MAX_PER_SUBJECT, json!(-1));
             stream.set_legacy(MAX_PER_SUBJECT, json!(1));
             stream.set_legacy(DISCARD_NEW_PER_SUBJECT, json!(true));
@@ -254,12 +258,12 @@ fn log_stream(count: StreamCount, id: StreamId) -> StreamDefinition {
     stream
 }
 
-/// Defines the archive stream. Each part and seal is written once and never deleted.
+/// Defines the archive stream. Each subject is written once, and messages are never deleted.
 fn archive_stream(count: StreamCount) -> StreamDefinition {
     let subjects = [PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>"));
     let mut stream = StreamDefinition::named(ARCHIVE.to_owned(), count, &subjects);
-    // After `kill -9` the broker rereads the whole stream. With compression this takes nine times as long: a
-    // minute for ten million events.
+    // Older logs compressed this stream, but new ones do not. After `kill -9` the broker rereads the whole stream,
+    // which takes nine times as long with compression: a minute for ten million events.
     stream.set_legacy("compression", json!("s2"));
     stream.set(DISCARD_NEW_PER_SUBJECT, json!(true));
     stream.set("deny_delete", json!(true));
@@ -305,6 +309,8 @@ const LEGACY_INBOX_BYTES_MAX: u64 = 256 * 1024 * 1024;
 const REJECTED_MESSAGES_MAX: u32 = 100_000;
 const REJECTED_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
+/// Defines the inbox stream of a workspace.
+///
 /// INVARIANT: every publisher to this stream has its own account. The broker sends its acknowledgment to any reply
 /// subject that the publisher specifies, with privileges that the publisher lacks. Within the services' account,
 /// that subject could be under `controlPlane.`, and the acknowledgment would be stored as an event.
@@ -318,8 +324,9 @@ pub(super) fn inbox_stream(count: StreamCount, workspace: &WorkspaceId) -> Strea
     stream.set_legacy("max_bytes", json!(LEGACY_INBOX_BYTES_MAX));
     stream.set("max_msg_size", json!(INBOX_MESSAGE_BYTES_MAX));
     stream.set("allow_direct", json!(false));
-    // The shortest window that the broker allows. Broker deduplication would drop a message whose ID was already
-    // used by another principal. Duplicates are detected by the event's own `source` and `id` instead.
+    // Minimize broker deduplication by using the shortest window allowed (100 ms). It would drop a message whose
+    // ID was already used by another principal. Duplicates are detected by the event's own `source` and `id`
+    // instead.
     stream.set("duplicate_window", json!(100_000_000));
     stream
 }

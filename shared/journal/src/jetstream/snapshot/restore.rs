@@ -55,37 +55,37 @@ impl SnapshotClient {
         let subject = format!("$JS.API.STREAM.RESTORE.{stream}");
         let request = json!({ "config": config, "state": state });
         let request = request.to_string().into();
-        let begun = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
-        let begun = parse_response(&begun.await.map_err(failed)?.payload);
-        let Begun { deliver_subject } = begun.map_err(failed)?;
-        let mut piece = vec![0; CHUNK_BYTES];
+        let started = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
+        let started = parse_response(&started.await.map_err(failed)?.payload);
+        let Begun { deliver_subject } = started.map_err(failed)?;
+        let mut chunk = vec![0; CHUNK_BYTES];
         loop {
-            let length = from.read(&mut piece).await?;
-            let bytes = piece.get(..length).unwrap_or_default();
-            let patience = if length == 0 {
+            let length = from.read(&mut chunk).await?;
+            let bytes = chunk.get(..length).unwrap_or_default();
+            let time_limit = if length == 0 {
                 STREAM_READY_TIMEOUT
             } else {
                 RESPONSE_TIMEOUT
             };
             let bytes = Bytes::copy_from_slice(bytes);
-            let answer = self.link.call_within(patience, &deliver_subject, bytes);
-            let answer = answer.await.map_err(failed)?.payload;
+            let response = self.link.call_within(time_limit, &deliver_subject, bytes);
+            let response = response.await.map_err(failed)?.payload;
             if length == 0 {
-                let Made { state: made } = parse_response(&answer).map_err(failed)?;
+                let Made { state: restored } = parse_response(&response).map_err(failed)?;
                 let last = state.get("last_seq").and_then(Value::as_u64);
                 return match last {
-                    Some(last) if last == made.last_seq => Ok(()),
+                    Some(last) if last == restored.last_seq => Ok(()),
                     Some(_) | None => {
-                        let why = format!(
+                        let reason = format!(
                             "the restored stream ends at sequence {}, expected {last:?}",
-                            made.last_seq
+                            restored.last_seq
                         );
-                        Err(failed(CallError::UnexpectedResponse(why)))
+                        Err(failed(CallError::UnexpectedResponse(reason)))
                     }
                 };
             }
-            if !answer.is_empty() {
-                parse_response::<IgnoredAny>(&answer).map_err(failed)?;
+            if !response.is_empty() {
+                parse_response::<IgnoredAny>(&response).map_err(failed)?;
             }
         }
     }
@@ -118,13 +118,13 @@ impl SnapshotClient {
                 (create, json!({ "stream_name": stream, "config": config })),
                 (reset, json!({ "seq": acknowledged + 1 })),
             ] {
-                let asked = self.link.api_with_retries::<IgnoredAny>(
+                let response = self.link.api_with_retries::<IgnoredAny>(
                     &operation,
                     &request,
                     CONSUMER_READY_TIMEOUT,
                 );
-                let asked = asked.await;
-                asked.map_err(|error| broker_error(&format!("handle `{operation}`"), error))?;
+                let response = response.await;
+                response.map_err(|error| broker_error(&format!("handle `{operation}`"), error))?;
             }
         }
         Ok(())
