@@ -41,16 +41,17 @@ impl Readiness {
         }
     }
 
-    /// Returns the reasons why the process is not ready, by topic. An empty map means that it is ready.
+    /// Returns the reasons why the process is not ready, keyed by component, such as `log`. An empty map means that
+    /// the process is ready.
     pub async fn reasons(&self) -> BTreeMap<&'static str, UnreadyReason> {
-        let fault = if self.journal.is_connected() {
+        let log_error = if self.journal.is_connected() {
             self.log.get_or_fetch(self.journal.health_error()).await
         } else {
             Some(HealthError::Unreachable)
         };
         let mut reasons = self.health.current_reasons();
-        if let Some(fault) = fault {
-            reasons.insert("log", fault.into());
+        if let Some(log_error) = log_error {
+            reasons.insert("log", log_error.into());
         }
         reasons
     }
@@ -74,7 +75,7 @@ async fn ready(State(readiness): State<Readiness>) -> (StatusCode, Json<Value>) 
     } else {
         let reasons: BTreeMap<_, _> = reasons
             .into_iter()
-            .map(|(topic, why)| (topic, why.to_string()))
+            .map(|(topic, reason)| (topic, reason.to_string()))
             .collect();
         let body = json!({ "status": "not_ready", "reasons": reasons });
         (StatusCode::SERVICE_UNAVAILABLE, Json(body))
@@ -90,8 +91,8 @@ pub fn metrics(metrics: Arc<Metrics>, readiness: Readiness) -> Router {
 }
 
 async fn render_metrics(State((metrics, readiness)): State<(Arc<Metrics>, Readiness)>) -> Response {
-    // Trigger a refresh of the broker's storage metrics. The new values appear in the next scrape, so this one
-    // does not have to wait.
+    // Trigger a refresh of the broker's storage metrics without waiting for it. The new values appear in the next
+    // scrape.
     metrics.archiving.store_refresh.notify_one();
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static(OPEN_METRICS)),

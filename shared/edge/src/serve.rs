@@ -27,8 +27,8 @@ use crate::{
     probes::{self, Readiness},
 };
 
-/// The grace period for in-flight requests after load balancers have drained. Longer than the 10 s after which a
-/// command is reported as pending.
+/// The time that in-flight requests get to finish after load balancers have drained. It exceeds the 10 s after
+/// which the API responds that a command is still pending.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Runs a service until shutdown and returns its exit code. This is the `main` of every service.
@@ -40,8 +40,8 @@ where
     W: FnOnce(Arc<Host>, Config) -> F,
     F: Future<Output = anyhow::Result<Work>>,
 {
-    if let Some(answered) = usage::handle_arguments(service, std::env::args().skip(1)) {
-        return answered;
+    if let Some(outcome) = usage::handle_arguments(service, std::env::args().skip(1)) {
+        return outcome;
     }
     match try_run(service, work).await {
         Ok(()) => ExitCode::SUCCESS,
@@ -65,12 +65,12 @@ where
     W: FnOnce(Arc<Host>, Config) -> F,
     F: Future<Output = anyhow::Result<Work>>,
 {
-    // Configuration errors must be logged before the configured logger can start.
-    let unset = |_: &ConfigError| logging::start("info", LogFormat::Text);
-    let config = Config::from_env().inspect_err(unset)?;
-    let origins = Origins::from_env().inspect_err(unset)?;
+    // If the configuration is invalid, start a default logger so that the error can be logged.
+    let start_default_logger = |_: &ConfigError| logging::start("info", LogFormat::Text);
+    let config = Config::from_env().inspect_err(start_default_logger)?;
+    let origins = Origins::from_env().inspect_err(start_default_logger)?;
     logging::start(&config.log, config.log_format);
-    // HTTPS clients need a default provider. This call fails only if one is already installed.
+    // HTTPS clients need a default `rustls` crypto provider. This call fails only if one is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let tls = load_tls(service, &config)?;
     let shutdown = CancellationToken::new();
@@ -90,18 +90,20 @@ where
     );
     host.fold_age_max = freshness::fold_age_max(config.archive.live);
     let metrics = Arc::clone(&host.metrics);
-    connected.observe_group_commits(move |events, fate| metrics.log.record_group(events, fate));
+    connected.observe_group_commits(move |events, commit_outcome| {
+        metrics.log.record_group(events, commit_outcome)
+    });
     host.tracer = logging::tracer(&host.process(), &config.traces, &host.metrics);
     let host = Arc::new(host);
-    let ending = Arc::new(ShutdownState::new(Arc::clone(&host)));
-    let takes_callers = matches!(service, Service::Intake | Service::Projector);
-    let grace = if takes_callers {
+    let shutdown_state = Arc::new(ShutdownState::new(Arc::clone(&host)));
+    let serves_api = matches!(service, Service::Intake | Service::Projector);
+    let grace = if serves_api {
         config.shutdown_delay
     } else {
         Duration::ZERO
     };
-    let heeding = Arc::clone(&ending);
-    tokio::spawn(async move { heeding.shut_down_on_signal(signals, grace).await });
+    let signal_state = Arc::clone(&shutdown_state);
+    tokio::spawn(async move { signal_state.shut_down_on_signal(signals, grace).await });
     let listen = config.listen;
     let address_file = config.address_file.clone();
     let Work { routes, mut task } = work(Arc::clone(&host), config).await?;
@@ -110,10 +112,10 @@ where
         .merge(probes::routes(readiness.clone()))
         .merge(probes::metrics(Arc::clone(&host.metrics), readiness))
         .layer(middleware::from_fn_with_state(
-            Arc::clone(&ending),
+            Arc::clone(&shutdown_state),
             shutdown::shutdown_middleware,
         ));
-    let routes = match origins.layer().filter(|_| takes_callers) {
+    let routes = match origins.layer().filter(|_| serves_api) {
         Some(layer) => routes.layer(layer),
         None => routes,
     };
@@ -127,16 +129,16 @@ where
         write_address_file(&path, address)
             .with_context(|| format!("cannot write `{}`", path.display()))?;
     }
-    let mut bounds = ConnectionLimits::default();
+    let mut limits = ConnectionLimits::default();
     if !grace.is_zero() {
-        bounds.drain_timeout = DRAIN_TIMEOUT;
+        limits.drain_timeout = DRAIN_TIMEOUT;
     }
     let closed = CancellationToken::new();
-    let callers = server::serve(listener, tls, routes, closed.clone(), bounds);
-    let callers = tokio::spawn(callers);
+    let http_server = server::serve(listener, tls, routes, closed.clone(), limits);
+    let http_server = tokio::spawn(http_server);
 
-    let ended = tokio::select! {
-        ended = &mut task => ended?,
+    let task_result = tokio::select! {
+        task_result = &mut task => task_result?,
         () = shutdown.cancelled() => {
             if host.failure.get().is_none() {
                 closed.cancel();
@@ -145,18 +147,18 @@ where
         }
     };
     shutdown.cancel();
-    ending.wait_for_final_scrape().await;
+    shutdown_state.wait_for_final_scrape().await;
     closed.cancel();
     // Wait for in-flight requests to finish, up to the grace period.
-    let answered = callers.await;
+    let outcome = http_server.await;
     journal.close().await;
     if let Some(tracer) = &host.tracer {
         tracer.finish().await;
     }
-    answered?;
+    outcome?;
     match host.failure.get() {
         Some(reason) => anyhow::bail!("{reason}"),
-        None => ended,
+        None => task_result,
     }
 }
 

@@ -61,11 +61,11 @@ impl Encryption {
     /// Returns `true` if the request was encrypted. A proxy may report the protocol in `X-Forwarded-Proto`. A
     /// browser that forges this header affects only its own cookie.
     fn is_encrypted(self, headers: &HeaderMap) -> bool {
-        let named =
+        let forwarded =
             single_header(headers, "x-forwarded-proto").and_then(|value| value.to_str().ok());
-        let named = named.and_then(|text| text.split(',').next());
+        let forwarded = forwarded.and_then(|text| text.split(',').next());
         self.terminates_tls
-            || named.map_or(self.behind_tls_proxy, |protocol| {
+            || forwarded.map_or(self.behind_tls_proxy, |protocol| {
                 protocol.trim().eq_ignore_ascii_case("https")
             })
     }
@@ -83,7 +83,7 @@ struct Sessions {
 }
 
 /// Returns the sign-in and sign-out routes.
-pub fn routes(door: Arc<Authenticator>, encryption: Encryption) -> Router {
+pub fn routes(shared_authenticator: Arc<Authenticator>, encryption: Encryption) -> Router {
     let methods = async |State(sessions): State<Arc<Sessions>>, headers: HeaderMap| {
         let providers = oidc::sign_in_providers(sessions.authenticator.principals());
         let body = match cookie::SIGN_IN_FAILURE.value(&headers) {
@@ -96,13 +96,13 @@ pub fn routes(door: Arc<Authenticator>, encryption: Encryption) -> Router {
         ([(CACHE_CONTROL, "no-store")], Json(body))
     };
     let others = async || HttpRejection::method_not_allowed("GET, POST, DELETE");
-    let served = get(methods).post(sign_in).delete(sign_out).fallback(others);
+    let handlers = get(methods).post(sign_in).delete(sign_out).fallback(others);
     Router::new()
-        .route(SESSION, served)
+        .route(SESSION, handlers)
         .route(SIGN_IN, get(oidc::start).fallback(only_get))
         .route(SIGN_IN_CALLBACK, get(oidc::finish).fallback(only_get))
         .with_state(Arc::new(Sessions {
-            authenticator: door,
+            authenticator: shared_authenticator,
             encryption,
         }))
 }

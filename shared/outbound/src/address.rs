@@ -21,7 +21,8 @@ pub fn is_public(address: IpAddr) -> bool {
 
 fn is_public_v4(address: Ipv4Addr) -> bool {
     let [a, b, c, _] = address.octets();
-    // "This network" and reserved ranges, carrier-grade NAT, IETF protocol assignments, and benchmarking.
+    // Special-purpose ranges: `0.0.0.0/8`, reserved addresses, carrier-grade NAT, IETF protocol assignments, and
+    // benchmarking.
     let is_special = matches!(
         (a, b, c),
         (0 | 240.., _, _) | (100, 64..=127, _) | (192, 0, 0) | (198, 18..=19, _)
@@ -35,7 +36,8 @@ fn is_public_v4(address: Ipv4Addr) -> bool {
 }
 
 fn is_public_v6(address: Ipv6Addr) -> bool {
-    // Addresses that embed an IPv4 address: IPv4-mapped, NAT64 (64:ff9b::/96) and 6to4.
+    // If the address embeds an IPv4 address (IPv4-mapped, NAT64 in `64:ff9b::/96`, or 6to4), check the embedded
+    // address.
     let [first, second, third, .., seventh, eighth] = address.segments();
     let of = |high: u16, low: u16| Ipv4Addr::from((u32::from(high) << 16) | u32::from(low));
     if let Some(mapped) = address.to_ipv4_mapped() {
@@ -46,7 +48,7 @@ fn is_public_v6(address: Ipv6Addr) -> bool {
         (0x2002, _) => is_public_v4(of(second, third)),
         // Tunneling, identifier and documentation ranges.
         (0x2001, 0..=0x01ff | 0x0db8) => false,
-        // Only this eighth of the address space is allocated for global unicast.
+        // Only `2000::/3` is allocated for global unicast.
         (0x2000..=0x3fff, _) => true,
         _ => false,
     }
@@ -66,7 +68,8 @@ pub async fn lookup(host: &str, port: u16, private: bool) -> io::Result<Vec<Sock
     ))
 }
 
-/// Returns true if the host is a literal private IP address. Such a host is never passed to a resolver.
+/// Returns true if the host is a literal private IP address. Literals need this separate check, because they are
+/// never passed to the DNS resolver.
 pub fn is_private_literal(host: &str) -> bool {
     parse_ip_literal(host).is_some_and(|address| !is_public(address))
 }
@@ -79,13 +82,13 @@ fn strip_brackets(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
-/// The error for an address that the guard rejected.
+/// The error for a connection to a private address that the configuration does not allow.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the address is in a private network: set `private` to allow it")]
 pub struct PrivateAddressError;
 
 impl PrivateAddressError {
-    /// Returns true if the guard caused the error.
+    /// Returns true if `error` or one of its sources is a [`PrivateAddressError`].
     pub fn is_cause_of(error: &(dyn Error + 'static)) -> bool {
         successors(Some(error), |&error| error.source()).any(|error| {
             let inner = error.downcast_ref().and_then(io::Error::get_ref);

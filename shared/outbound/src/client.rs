@@ -69,9 +69,9 @@ impl Options {
     }
 
     /// Returns a client builder for the server at `url`. The client does not follow redirects and has no request
-    /// timeout. Unless `private` is set, use it only for the origin of `url`.
+    /// timeout. Unless `allow_private` is set, use it only for the origin of `url`.
     pub fn builder(&self, url: &Url) -> Result<ClientBuilder, SetupError> {
-        // This fails if a provider is already installed, which is harmless.
+        // Install the `rustls` crypto provider. This fails if one is already installed, which is harmless.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let host = url.host_str().unwrap_or_default();
         if !self.allow_private && is_private_literal(host) {
@@ -81,7 +81,8 @@ impl Options {
         let proxies = self.proxies.clone();
         let guarded_origin = (!self.allow_private).then(|| url.origin());
         let route = move |url: &Url| {
-            // The guard checks only this origin before it connects to the proxy.
+            // Do not proxy other origins: the private-address check before a proxy connection covers only the
+            // original one.
             let is_checked = guarded_origin.as_ref().is_none_or(|it| *it == url.origin());
             proxies.for_url(url).ok().flatten().filter(|_| is_checked)
         };

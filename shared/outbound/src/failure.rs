@@ -55,7 +55,8 @@ pub fn cause(error: &(dyn Error + 'static)) -> String {
                 part = part.replace(&format!(" for url ({url})"), "");
             }
         }
-        // Some errors repeat their source, and hyper's outermost one only names its own stage.
+        // Skip text that is already included, because some errors repeat their source. Also skip hyper's outermost
+        // error, which only names the stage that failed.
         if text.contains(&part) || part.starts_with("client error (") && error.source().is_some() {
             continue;
         }
@@ -72,7 +73,7 @@ pub fn cause(error: &(dyn Error + 'static)) -> String {
 pub fn root_cause(error: &(dyn Error + 'static)) -> String {
     let chain: Vec<_> = successors(Some(error), |&error| error.source()).collect();
     let root = chain.last().map(ToString::to_string).unwrap_or_default();
-    // Certificate name errors quote the host names.
+    // Cut the message at the first quote, because certificate name errors quote host names.
     let root = root.split(" \"").next().unwrap_or_default();
     let is_proxied = chain.iter().any(|error| error.is::<ProxyError>());
     let prefix = if is_proxied { "via a proxy: " } else { "" };

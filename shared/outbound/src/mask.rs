@@ -18,8 +18,8 @@ use crate::secret::{SecretError, Setting};
 
 const MASK: &str = "[REDACTED]";
 
-/// Shorter values are not masked. They occur in ordinary data by chance, so masking them would corrupt
-/// results and reveal the value.
+/// The minimum length of a secret that is masked, in bytes. Shorter values occur in ordinary data by chance, so
+/// masking them would corrupt results and reveal the value.
 const SECRET_BYTES_MIN: usize = 6;
 
 /// The maximum number of secrets tracked. The least recently used is evicted first, which is typically a token that
@@ -30,7 +30,7 @@ const SECRETS_MAX: usize = 64;
 /// and JavaScript's `encodeURIComponent`.
 const URL_UNESCAPED: [&str; 5] = ["", "-._~", "-._~/", "-._*", "-._~!*'()"];
 
-/// The secrets that were sent to a server. Clones share them.
+/// The secrets that were sent to a server. Clones share the same set.
 #[derive(Clone, Default)]
 pub struct Secrets(Arc<Mutex<Registry>>);
 
@@ -38,7 +38,7 @@ pub struct Secrets(Arc<Mutex<Registry>>);
 struct Registry {
     /// The most recently used secret is last.
     secrets: VecDeque<String>,
-    /// Built on first use after a change.
+    /// The compiled search patterns. Rebuilt on first use after `secrets` changes.
     searcher: Option<Searcher>,
 }
 
@@ -48,7 +48,8 @@ struct Registry {
 struct Searcher(Option<AhoCorasick>);
 
 impl Secrets {
-    /// Reads a setting. A value from a file or a variable is registered as a secret, without its prefix.
+    /// Returns the value of a setting. A value from a file or an environment variable is also registered as a
+    /// secret, without the setting's prefix.
     pub fn resolve(&self, setting: &Setting) -> Result<String, SecretError> {
         let (prefix, value) = setting.parts()?;
         if !matches!(setting, Setting::Text(_)) {
@@ -80,7 +81,8 @@ impl Secrets {
         registry.secrets.push_back(secret.to_owned());
     }
 
-    /// Masks each secret, including its URL, JSON and base64 encodings. Call it before truncating a string.
+    /// Masks each secret, including its URL, JSON and base64 encodings. Mask a string before truncating it, because
+    /// a partial secret is not recognized.
     pub fn mask(&self, text: &str) -> String {
         String::from_utf8_lossy(&self.mask_bytes(text.as_bytes())).into_owned()
     }
@@ -115,7 +117,7 @@ impl Secrets {
 }
 
 impl Searcher {
-    /// Returns `None` if the input contains no secret.
+    /// Returns the input with all secrets masked, or `None` if it contains no secret.
     fn mask(&self, bytes: &[u8]) -> Option<Vec<u8>> {
         let Some(automaton) = &self.0 else {
             return Some(MASK.into());

@@ -70,14 +70,15 @@ pub struct TokenProvider {
 #[derive(Default)]
 struct Cache {
     token: Option<CachedToken>,
-    /// The number of finished token requests, and the result of the last one.
+    /// The number of finished token requests. `last` is the result of the most recent one.
     requests: u64,
     last: Option<Result<String, TokenError>>,
 }
 
 struct CachedToken {
     value: String,
-    /// Both are `None` if the server reported no lifetime. The token is then used until it is rejected.
+    /// When to renew the token. This and `expires_at` are `None` if the server reported no lifetime, in which case
+    /// the token is used until it is rejected.
     renew_at: Option<Instant>,
     expires_at: Option<Instant>,
 }
@@ -122,14 +123,15 @@ impl TokenProvider {
         };
         let mut endpoint = Arc::clone(&self.endpoint).lock_owned().await;
         {
-            // Callers that waited for a request share its result, even a failure.
+            // If another caller's request finished while this one waited for the lock, return its result, even a
+            // failure.
             let cache = self.cache();
             if let Some(result) = cache.last.as_ref().filter(|_| cache.requests != requests) {
                 return result.clone();
             }
         }
-        // The request outlives a cancelled caller, because the response may contain the only copy of a rotated
-        // refresh token.
+        // Run the request in its own task, so that it finishes even if the caller is cancelled. The response may
+        // contain the only copy of a rotated refresh token.
         let (this, client) = (self.clone(), client.clone());
         let request = tokio::spawn(async move {
             let started = Instant::now();

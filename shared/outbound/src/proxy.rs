@@ -69,7 +69,8 @@ impl Proxies {
     fn excludes(&self, url: &Url) -> bool {
         let port = format!(":{}", url.port_or_known_default().unwrap_or_default());
         let list = self.no_proxy.as_deref().unwrap_or_default();
-        // The matcher supports neither `*.example.com` nor ports, and applies `*` only to names.
+        // Normalize the entries, because `Matcher` supports neither `*.example.com` nor ports, and does not apply
+        // `*` to IP addresses.
         let entries: Vec<&str> = list
             .split([',', ' '])
             .map(|entry| entry.strip_suffix(&port).unwrap_or(entry))
@@ -90,8 +91,8 @@ fn is_loopback(url: &Url) -> bool {
         || address::parse_ip_literal(host).is_some_and(is_local)
 }
 
-/// A connector layer for a server behind a proxy. The client's resolver sees only the proxy's name, so this
-/// layer applies the private-address guard to the server before each connection. It also adds the proxy to
+/// A connector layer for a server behind a proxy. The client's resolver sees only the proxy's name, so this layer
+/// checks before each connection that the server's addresses are public. It also adds the proxy's address to
 /// connection errors.
 #[derive(Clone)]
 pub(crate) struct ViaProxy {
@@ -161,7 +162,8 @@ where
     }
 
     fn call(&mut self, request: R) -> Self::Future {
-        // The instance that reported readiness must handle the request.
+        // Tower requires calling the same service instance that `poll_ready` succeeded on, so take it and leave a
+        // clone.
         let clone = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, clone);
         let ViaProxy {

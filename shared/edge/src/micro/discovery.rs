@@ -29,13 +29,13 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    pub fn of(operation: OperationName, below: &str, queue: &str) -> Self {
+    pub fn of(operation: OperationName, prefix: &str, queue: &str) -> Self {
         let entry = operation.entry();
         let name = operation.short_name();
         Self {
             // Microservice endpoint names cannot contain dots.
             name: name.replace('.', "-"),
-            subject: format!("{below}.*.*.{name}"),
+            subject: format!("{prefix}.*.*.{name}"),
             queue_group: queue.to_owned(),
             metadata: BTreeMap::from([
                 ("grant", entry.grant.to_string()),
@@ -128,27 +128,28 @@ impl Statistics {
         &self.endpoints
     }
 
-    pub fn record(&self, endpoint: usize, took: Duration, error: Option<String>) {
+    pub fn record(&self, endpoint: usize, elapsed: Duration, error: Option<String>) {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(count) = counts.get_mut(endpoint) else {
             return;
         };
         count.requests += 1;
-        count.processing_time += took;
+        count.processing_time += elapsed;
         if let Some(error) = error {
             count.errors += 1;
             count.last_error = error;
         }
     }
 
-    /// Builds the response to a request on `subject`. Returns `None` if it addresses another instance.
+    /// Builds the response to a discovery request on `subject`. Returns `None` if the request addresses another
+    /// service or instance.
     fn build_response(&self, subject: &str) -> Option<Vec<u8>> {
         let mut tokens = subject.split('.').skip(1);
         let verb = tokens.next()?;
-        let is_asked = tokens.next().is_none_or(|name| name == self.identity.name)
+        let is_addressed = tokens.next().is_none_or(|name| name == self.identity.name)
             && tokens.next().is_none_or(|id| id == self.identity.id)
             && tokens.next().is_none();
-        if !is_asked {
+        if !is_addressed {
             return None;
         }
         let counts;
@@ -197,7 +198,7 @@ impl Statistics {
 fn endpoint_stats<'a>(
     (endpoint, count): (&'a Endpoint, &'a EndpointCounters),
 ) -> EndpointStats<'a> {
-    let took = u64::try_from(count.processing_time.as_nanos()).unwrap_or(u64::MAX);
+    let elapsed = u64::try_from(count.processing_time.as_nanos()).unwrap_or(u64::MAX);
     EndpointStats {
         name: &endpoint.name,
         subject: &endpoint.subject,
@@ -205,8 +206,8 @@ fn endpoint_stats<'a>(
         num_requests: count.requests,
         num_errors: count.errors,
         last_error: &count.last_error,
-        processing_time: took,
-        average_processing_time: took.checked_div(count.requests).unwrap_or(0),
+        processing_time: elapsed,
+        average_processing_time: elapsed.checked_div(count.requests).unwrap_or(0),
     }
 }
 
@@ -218,24 +219,24 @@ pub async fn serve_discovery(
 ) -> Result<impl Future<Output = ()> + use<>, Unavailable> {
     // Each instance uses its own queue group so that it receives every request.
     let queue = format!("{}-{}", host.service, host.incarnation);
-    let mut questions = journal.serve(SUBJECTS, &queue).await?;
+    let mut requests = journal.serve(SUBJECTS, &queue).await?;
     let statistics = Arc::clone(statistics);
     Ok(async move {
-        while let Some(question) = questions.next().await {
-            handle_request(&statistics, question).await;
+        while let Some(request) = requests.next().await {
+            handle_request(&statistics, request).await;
         }
     })
 }
 
-async fn handle_request(statistics: &Statistics, question: Incoming) {
-    let Some(payload) = statistics.build_response(&question.subject) else {
+async fn handle_request(statistics: &Statistics, request: Incoming) {
+    let Some(payload) = statistics.build_response(&request.subject) else {
         return;
     };
-    let answer = Reply {
+    let reply = Reply {
         headers: Vec::new(),
         payload: payload.into(),
     };
-    if let Err(error) = question.respond(answer).await {
+    if let Err(error) = request.respond(reply).await {
         tracing::debug!(
             reason = format_error_chain(&error),
             "cannot send the response"

@@ -14,16 +14,16 @@ pub(super) struct CachedQuery<T>(Mutex<Option<(Instant, T)>>);
 impl<T: Copy> CachedQuery<T> {
     /// Returns the cached result if it is fresh, and otherwise runs the query. Concurrent callers wait for the same
     /// result.
-    pub async fn get_or_fetch(&self, question: impl Future<Output = T>) -> T {
+    pub async fn get_or_fetch(&self, query: impl Future<Output = T>) -> T {
         let mut last = self.0.lock().await;
-        if let Some((at, answer)) = *last
+        if let Some((at, result)) = *last
             && at.elapsed() < CACHE_TTL
         {
-            return answer;
+            return result;
         }
-        let answer = question.await;
-        *last = Some((Instant::now(), answer));
-        answer
+        let result = query.await;
+        *last = Some((Instant::now(), result));
+        result
     }
 }
 
@@ -38,15 +38,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn however_many_ask_it_is_one_question_a_second() {
-        let (asked, questions) = (CachedQuery::default(), AtomicUsize::new(0));
-        let question = async || {
-            let number = questions.fetch_add(1, Ordering::Relaxed);
+        let (cache, query_count) = (CachedQuery::default(), AtomicUsize::new(0));
+        let query = async || {
+            let number = query_count.fetch_add(1, Ordering::Relaxed);
             tokio::task::yield_now().await;
             number
         };
         for number in 0..3 {
-            let answers = join_all((0..100).map(|_| asked.get_or_fetch(question()))).await;
-            assert_eq!(answers, [number; 100]);
+            let results = join_all((0..100).map(|_| cache.get_or_fetch(query()))).await;
+            assert_eq!(results, [number; 100]);
             advance(CACHE_TTL).await;
         }
     }
@@ -54,9 +54,9 @@ mod tests {
     /// Cancelling one caller does not prevent others from getting a result.
     #[tokio::test(start_paused = true)]
     async fn a_question_that_was_given_up_is_asked_again() {
-        let asked = CachedQuery::default();
-        let given_up = tokio::time::timeout(CACHE_TTL, asked.get_or_fetch(std::future::pending()));
-        assert!(given_up.await.is_err());
-        assert_eq!(asked.get_or_fetch(async { 1 }).await, 1);
+        let cache = CachedQuery::default();
+        let cancelled = tokio::time::timeout(CACHE_TTL, cache.get_or_fetch(std::future::pending()));
+        assert!(cancelled.await.is_err());
+        assert_eq!(cache.get_or_fetch(async { 1 }).await, 1);
     }
 }

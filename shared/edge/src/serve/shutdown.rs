@@ -1,8 +1,8 @@
 //! Graceful service shutdown.
 //!
 //! After a stop signal, a service keeps serving briefly while reporting not ready, so that load balancers have time
-//! to stop routing to it. After a fatal error, it serves only health and metrics requests until its metrics have
-//! been scraped once more, because they show the cause and are lost when the process exits.
+//! to stop routing to it. After a fatal error, it serves only health and metrics requests until one more metrics
+//! scrape, because the metrics show the cause and are lost when the process exits.
 
 use std::{sync::Arc, time::Duration};
 
@@ -55,7 +55,7 @@ impl Signals {
 /// The shutdown state of a service.
 pub struct ShutdownState {
     host: Arc<Host>,
-    /// Cancelled once connections should be closed after their next response.
+    /// Cancelled when the service starts draining. From then on, each connection is closed after its next response.
     draining: CancellationToken,
     /// When the metrics were last scraped.
     scraped_at: watch::Sender<Option<Instant>>,
@@ -74,8 +74,8 @@ impl ShutdownState {
     /// signal starts the shutdown immediately.
     pub async fn shut_down_on_signal(&self, mut signals: Signals, grace: Duration) {
         if signals.next().await == SignalKind::terminate() && !grace.is_zero() {
-            let why = UnreadyReason::new("the process is shutting down");
-            self.host.health.unready(TOPIC, why);
+            let reason = UnreadyReason::new("the process is shutting down");
+            self.host.health.unready(TOPIC, reason);
             self.draining.cancel();
             tracing::info!(
                 grace_ms = grace.as_millis(),
@@ -95,29 +95,29 @@ impl ShutdownState {
         if self.host.failure.get().is_none() {
             return;
         }
-        let why = UnreadyReason::new("the process failed and must be restarted: see its log");
-        self.host.health.unready(TOPIC, why);
-        let mut read_at = self.scraped_at.subscribe();
-        let is_read = read_at
+        let reason = UnreadyReason::new("the process failed and must be restarted: see its log");
+        self.host.health.unready(TOPIC, reason);
+        let mut scrapes = self.scraped_at.subscribe();
+        let is_scraped = scrapes
             .borrow_and_update()
             .is_some_and(|at| at.elapsed() < SCRAPE_INTERVAL_MAX);
-        if is_read {
-            let _ = timeout(SCRAPE_INTERVAL_MAX, read_at.changed()).await;
+        if is_scraped {
+            let _ = timeout(SCRAPE_INTERVAL_MAX, scrapes.changed()).await;
         }
     }
 }
 
 /// Middleware that rejects requests after a fatal error and records metrics scrapes.
 pub async fn shutdown_middleware(
-    State(ending): State<Arc<ShutdownState>>,
+    State(state): State<Arc<ShutdownState>>,
     request: Request,
     next: Next,
 ) -> Response {
     let path = request.uri().path();
-    let reads_numbers = path == METRICS;
-    let is_about_the_process = reads_numbers || matches!(path, "/healthz" | "/readyz");
-    let has_failed = ending.host.failure.get().is_some();
-    let mut response = if has_failed && !is_about_the_process {
+    let is_scrape = path == METRICS;
+    let is_probe = is_scrape || matches!(path, "/healthz" | "/readyz");
+    let has_failed = state.host.failure.get().is_some();
+    let mut response = if has_failed && !is_probe {
         let problem = Problem::new(
             Code::ServiceUnavailable,
             format!(
@@ -130,12 +130,12 @@ pub async fn shutdown_middleware(
     } else {
         next.run(request).await
     };
-    if ending.draining.is_cancelled() || has_failed {
+    if state.draining.is_cancelled() || has_failed {
         let close = HeaderValue::from_static("close");
         response.headers_mut().insert(CONNECTION, close);
     }
-    if reads_numbers {
-        ending.scraped_at.send_replace(Some(Instant::now()));
+    if is_scrape {
+        state.scraped_at.send_replace(Some(Instant::now()));
     }
     response
 }

@@ -1,5 +1,5 @@
 //! Single-use sign-in codes. A code substitutes for a token for a few minutes and can be passed to a browser in a
-//! link. Only the process that created a code can redeem it, because codes are not shared.
+//! link. Codes are stored in memory, so only the process that created a code can redeem it.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -58,7 +58,7 @@ impl Codes {
     ) -> Result<(Request, Option<UnredeemedCode>), HttpRejection> {
         let (mut parts, body) = request.into_parts();
         let mut input = body::read_unauthenticated(&parts.headers, body).await?;
-        let mut taken = None;
+        let mut redeemed = None;
         if let (Some(Value::String(code)), 1) = (input.get("code"), input.len()) {
             let code = self.take(code).ok_or_else(|| {
                 let minutes = CODE_TTL.as_secs() / 60;
@@ -70,12 +70,12 @@ impl Codes {
             })?;
             input.clear();
             input.insert("token".to_owned(), code.token.reveal().into());
-            taken = Some(code);
+            redeemed = Some(code);
         }
         let body = Value::Object(input).to_string();
         let length = HeaderValue::from(body.len());
         parts.headers.insert(CONTENT_LENGTH, length);
-        Ok((Request::from_parts(parts, Body::from(body)), taken))
+        Ok((Request::from_parts(parts, Body::from(body)), redeemed))
     }
 
     /// Removes and returns the matching code. Compares against every code even after a match, to avoid a timing
@@ -83,16 +83,16 @@ impl Codes {
     fn take(&self, code: &str) -> Option<UnredeemedCode> {
         let hash = Digest::of(code.as_bytes());
         let now = Instant::now();
-        let mut held = self.lock();
-        held.retain(|code| now < code.expires_at);
-        let is_it = |code: &UnredeemedCode| bool::from(code.hash.bytes().ct_eq(hash.bytes()));
-        let found = held.iter().map(is_it).collect::<Vec<_>>();
-        let at = found.into_iter().position(|is_it| is_it)?;
-        Some(held.swap_remove(at))
+        let mut codes = self.lock();
+        codes.retain(|code| now < code.expires_at);
+        let is_match = |code: &UnredeemedCode| bool::from(code.hash.bytes().ct_eq(hash.bytes()));
+        let found = codes.iter().map(is_match).collect::<Vec<_>>();
+        let at = found.into_iter().position(|is_match| is_match)?;
+        Some(codes.swap_remove(at))
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<UnredeemedCode>> {
-        // A panic cannot leave the list partially updated.
+        // Ignore lock poisoning, because a panic cannot leave the list partially updated.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

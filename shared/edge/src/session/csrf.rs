@@ -35,12 +35,13 @@ pub fn check(method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
 
 /// Rejects a request whose headers show that it is cross-origin.
 pub fn reject_cross_origin(headers: &HeaderMap) -> Result<(), Problem> {
-    // Prefer the browser's own comparison, which is more reliable than that of a service behind a proxy.
-    let is_own = match headers.get(FETCH_SITE_HEADER) {
+    // Prefer `Sec-Fetch-Site`, which the browser computes. Comparing `Origin` with `Host` is less reliable,
+    // because a proxy may rewrite `Host`.
+    let is_same_origin = match headers.get(FETCH_SITE_HEADER) {
         Some(site) => site == "same-origin",
         None => !headers.contains_key(ORIGIN) || origin_matches_host(headers).unwrap_or(false),
     };
-    if is_own {
+    if is_same_origin {
         return Ok(());
     }
     Err(csrf_problem(
@@ -61,14 +62,17 @@ fn origin_matches_host(headers: &HeaderMap) -> Option<bool> {
         .ok()?
         .parse()
         .ok()?;
-    let usual = if origin.scheme_str()? == "https" {
+    let default_port = if origin.scheme_str()? == "https" {
         443
     } else {
         80
     };
-    let port = |authority: &Authority| authority.port_u16().unwrap_or(usual);
-    let named = origin.authority()?;
-    Some(named.host().eq_ignore_ascii_case(host.host()) && port(named) == port(&host))
+    let port = |authority: &Authority| authority.port_u16().unwrap_or(default_port);
+    let origin_authority = origin.authority()?;
+    Some(
+        origin_authority.host().eq_ignore_ascii_case(host.host())
+            && port(origin_authority) == port(&host),
+    )
 }
 
 fn csrf_problem(detail: &str) -> Problem {

@@ -1,8 +1,9 @@
 //! Sign-in through an identity provider. The browser is redirected to the provider and returns with an
 //! authorization code. See [`crate::identity::sign_in`] for the code exchange.
 //!
-//! Between the two steps, an encrypted cookie stores the secrets that bind the sign-in to this browser. Any
-//! projector can therefore complete a sign-in that another one started, and other sites cannot sign a user in.
+//! Between the redirect and the callback, an encrypted cookie stores the secrets that bind the sign-in to this
+//! browser. Any projector can therefore complete a sign-in that another one started, and other sites cannot sign a
+//! user in.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -51,7 +52,7 @@ enum FailureReason {
     Stale,
     /// The user or the provider declined the request.
     Declined,
-    /// The provider is unreachable or rejected the console's client.
+    /// The provider is unreachable or rejected the console's OAuth client.
     Unavailable,
     /// The provider authenticated the user, but the configured rules deny access.
     AccessDenied,
@@ -86,9 +87,9 @@ struct Failure {
 }
 
 impl From<FailureReason> for Failure {
-    fn from(trouble: FailureReason) -> Self {
+    fn from(failure_reason: FailureReason) -> Self {
         Self {
-            reason: trouble,
+            reason: failure_reason,
             details: None,
         }
     }
@@ -126,12 +127,12 @@ fn providers_and_seal(principals: &Principals) -> Option<(&Providers, &Seal)> {
 pub async fn start(
     State(sessions): State<Arc<Sessions>>,
     headers: HeaderMap,
-    asked: QueryParameters,
+    query: QueryParameters,
 ) -> Result<Response, HttpRejection> {
-    let asked = asked.map(|Query(asked)| asked).unwrap_or_default();
+    let query = query.map(|Query(query)| query).unwrap_or_default();
     let principals = sessions.authenticator.principals();
     let names = sign_in_providers(principals);
-    let name = match asked.get("provider") {
+    let name = match query.get("provider") {
         Some(name) => names.iter().find(|known| *known == name),
         None => names.first(),
     };
@@ -141,16 +142,16 @@ pub async fn start(
     };
     let is_encrypted = sessions.encryption.is_encrypted(&headers);
     let random = || Digest::from_bytes(sessions.authenticator.random_bytes()).to_string();
-    let begun = PendingSignIn {
+    let pending = PendingSignIn {
         provider: name.clone(),
         state: random(),
         nonce: random(),
         verifier: random(),
         redirect_uri: build_redirect_uri(&headers, is_encrypted)?,
-        next: safe_return_path(asked.get("next").map_or("/", String::as_str)),
+        next: safe_return_path(query.get("next").map_or("/", String::as_str)),
         until: sessions.authenticator.unix_seconds() + SIGN_IN_TIMEOUT.as_secs(),
     };
-    let to = match providers.authorization_url(&begun).await {
+    let to = match providers.authorization_url(&pending).await {
         Ok(url) => url.to_string(),
         Err(error) => {
             tracing::error!(
@@ -159,14 +160,14 @@ pub async fn start(
                 format_error_chain(&error)
             );
             return Ok(redirect(
-                &sign_in_page(FailureReason::of(&error), &begun.next),
+                &sign_in_page(FailureReason::of(&error), &pending.next),
                 [],
             ));
         }
     };
     let sealed = seal.seal(
         Purpose::SignIn,
-        &begun,
+        &pending,
         sessions.authenticator.random_bytes(),
     );
     let cookie = sealed.and_then(|text| cookie::SIGN_IN.header(&text, is_encrypted).ok());
@@ -182,38 +183,42 @@ pub async fn start(
 pub async fn finish(
     State(sessions): State<Arc<Sessions>>,
     headers: HeaderMap,
-    asked: QueryParameters,
+    query: QueryParameters,
 ) -> Response {
-    let asked = asked.map(|Query(asked)| asked).unwrap_or_default();
+    let query = query.map(|Query(query)| query).unwrap_or_default();
     let is_encrypted = sessions.encryption.is_encrypted(&headers);
     let removals = cookie::SIGN_IN.removal_headers(is_encrypted);
     let principals = sessions.authenticator.principals();
-    let begun = providers_and_seal(principals).and_then(|(_, seal)| {
-        let begun: PendingSignIn = seal.open(Purpose::SignIn, &cookie::SIGN_IN.value(&headers)?)?;
-        let state = asked.get("state")?;
-        let is_own = bool::from(state.as_bytes().ct_eq(begun.state.as_bytes()));
-        (is_own && sessions.authenticator.unix_seconds() < begun.until).then_some(begun)
+    let pending = providers_and_seal(principals).and_then(|(_, seal)| {
+        let pending: PendingSignIn =
+            seal.open(Purpose::SignIn, &cookie::SIGN_IN.value(&headers)?)?;
+        let state = query.get("state")?;
+        let is_valid = bool::from(state.as_bytes().ct_eq(pending.state.as_bytes()));
+        (is_valid && sessions.authenticator.unix_seconds() < pending.until).then_some(pending)
     });
-    let Some(begun) = begun else {
+    let Some(pending) = pending else {
         return redirect(&sign_in_page(FailureReason::Stale, "/"), []);
     };
-    let session = match create_session(&sessions, &begun, &asked).await {
+    let session = match create_session(&sessions, &pending, &query).await {
         Ok(session) => session,
         Err(Failure {
-            reason: trouble,
+            reason: failure_reason,
             details,
         }) => {
             let details =
                 details.and_then(|it| cookie::SIGN_IN_FAILURE.header(&it, is_encrypted).ok());
-            return redirect(&sign_in_page(trouble, &begun.next), removals.chain(details));
+            return redirect(
+                &sign_in_page(failure_reason, &pending.next),
+                removals.chain(details),
+            );
         }
     };
     match cookie::SESSION.header(&session, is_encrypted) {
-        Ok(cookie) => redirect(&begun.next, [cookie].into_iter().chain(removals)),
+        Ok(cookie) => redirect(&pending.next, [cookie].into_iter().chain(removals)),
         Err(error) => {
             tracing::error!("sign-in is unavailable: {error}");
             redirect(
-                &sign_in_page(FailureReason::AccessDenied, &begun.next),
+                &sign_in_page(FailureReason::AccessDenied, &pending.next),
                 removals,
             )
         }
@@ -222,12 +227,12 @@ pub async fn finish(
 
 async fn create_session(
     sessions: &Sessions,
-    begun: &PendingSignIn,
-    asked: &BTreeMap<String, String>,
+    pending: &PendingSignIn,
+    query: &BTreeMap<String, String>,
 ) -> Result<String, Failure> {
-    let provider = &begun.provider;
-    let Some(code) = asked.get("code") else {
-        let parameter = |name| asked.get(name).map(String::as_str);
+    let provider = &pending.provider;
+    let Some(code) = query.get("code") else {
+        let parameter = |name| query.get(name).map(String::as_str);
         let reason = provider_error(parameter("error"), parameter("error_description"));
         tracing::warn!(provider, reason, "the identity provider rejected a sign-in");
         return Err(Failure {
@@ -237,10 +242,10 @@ async fn create_session(
     };
     let principals = sessions.authenticator.principals();
     let (providers, seal) = providers_and_seal(principals).ok_or(FailureReason::Stale)?;
-    let answered = providers
-        .complete_sign_in(begun, code, sessions.authenticator.now())
+    let exchanged = providers
+        .complete_sign_in(pending, code, sessions.authenticator.now())
         .await;
-    let session = answered.map_err(|error| {
+    let session = exchanged.map_err(|error| {
         tracing::warn!(provider, "sign-in failed: {}", format_error_chain(&error));
         Failure::from(error)
     })?;
@@ -267,17 +272,17 @@ fn build_redirect_uri(headers: &HeaderMap, is_encrypted: bool) -> Result<String,
 
 /// Returns `next` if it is a page of this console, and otherwise the home page.
 fn safe_return_path(next: &str) -> String {
-    let is_own = next.len() <= NEXT_BYTES_MAX
+    let is_valid = next.len() <= NEXT_BYTES_MAX
         && next.starts_with('/')
         && next
             .parse::<PathAndQuery>()
             .is_ok_and(|it| it.as_str() == next && is_page(it.path()));
-    if is_own { next } else { "/" }.to_owned()
+    if is_valid { next } else { "/" }.to_owned()
 }
 
-fn sign_in_page(trouble: FailureReason, next: &str) -> String {
+fn sign_in_page(failure_reason: FailureReason, next: &str) -> String {
     let next: String = form_urlencoded::byte_serialize(next.as_bytes()).collect();
-    format!("/sign-in?trouble={}&next={next}", trouble.as_str())
+    format!("/sign-in?trouble={}&next={next}", failure_reason.as_str())
 }
 
 fn redirect(to: &str, cookies: impl IntoIterator<Item = HeaderValue>) -> Response {

@@ -24,7 +24,7 @@ pub struct Endpoint {
     url: Url,
     secrets: Secrets,
     refresh_token: Option<RefreshToken>,
-    /// The method that last succeeded.
+    /// The client authentication method that last succeeded. It is tried first.
     method: ClientAuthentication,
 }
 
@@ -129,7 +129,8 @@ impl Endpoint {
             let secret = secret.read_value()?;
             self.secrets.register(&secret);
             if method == ClientAuthentication::Basic {
-                // RFC 6749, section 2.3.1, requires this encoding.
+                // RFC 6749, section 2.3.1, requires form-encoding the ID and secret before using them in HTTP
+                // Basic.
                 let [id, secret]: [String; 2] =
                     [id, secret].map(|it| form_urlencoded::byte_serialize(it.as_bytes()).collect());
                 self.secrets.register(&secret);
@@ -211,7 +212,7 @@ impl Response {
 
 impl From<SecretError> for Failure {
     fn from(error: SecretError) -> Self {
-        // A file can be missing briefly while it is rotated.
+        // Treat this as transient, because a secret file can be missing briefly while it is rotated.
         Self {
             reason: error.to_string(),
             is_transient: true,
