@@ -8,8 +8,8 @@ use crate::{
     time::Timestamp,
 };
 
-/// The maximum number of enabled schedules per workspace. Each run triggers work in intake, and the list must
-/// remain small enough to review.
+/// The maximum number of enabled schedules per workspace. The limit bounds the load on the intake service and keeps
+/// the list small enough to review.
 pub const SCHEDULES_MAX: usize = 100;
 
 /// The maximum length of a cron expression, in characters. It is enough to list every minute.
@@ -22,7 +22,7 @@ pub const TIME_ZONE_CHARS_MAX: usize = 64;
 /// from the log. Use a playbook for a larger plan.
 pub const DEFINITION_BYTES_MAX: usize = 64 * 1024;
 
-/// The minimum and maximum catch-up window: one minute, because any run may be a few seconds late, and one week.
+/// The minimum catch-up window is one minute, because any run may be a few seconds late. The maximum is one week.
 pub const CATCH_UP_MS_MIN: u64 = 60_000;
 pub const CATCH_UP_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
 

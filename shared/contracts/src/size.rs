@@ -13,8 +13,8 @@ pub const RESULT_BYTES_MAX: usize = 2 * INPUT_BYTES_MAX;
 /// for all other fields.
 pub const REQUEST_BYTES_MAX: usize = INPUT_BYTES_MAX + MIB;
 
-/// The maximum number of JSON values in such a request. The planner and verifier visit each value several times,
-/// and process no other execution in the meantime.
+/// The maximum number of JSON values in a request that carries inputs or an output. The planner and verifier visit
+/// each value several times, and process no other execution in the meantime.
 pub const INPUT_VALUES_MAX: usize = 250_000;
 
 /// The maximum number of JSON values in a result. It bounds memory use, because a small value takes up to fifty

@@ -182,8 +182,8 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Policy, "active".to_owned())
     }
 
-    /// Returns the aggregate for a workspace's notification rules. It is stored alongside the policy, under
-    /// subjects that exist in every log.
+    /// Returns the aggregate for a workspace's notification rules. It uses the kind `Policy`, because the streams
+    /// of every existing log already accept those subjects.
     pub fn notices(workspace: WorkspaceId) -> Self {
         Self::new(workspace, AggregateKind::Policy, NOTICES.to_owned())
     }
@@ -238,14 +238,14 @@ impl AggregateId {
 
     /// Parses the aggregate whose [`Self::prefix`] is `text`.
     pub fn from_prefix(text: &str) -> Result<Self, InvalidSubject> {
-        let shape = || InvalidSubject::Shape(text.to_owned());
+        let malformed = || InvalidSubject::Shape(text.to_owned());
         let mut tokens = text.split('.');
         let aggregate = Self::from_tokens(text, &mut tokens)?;
-        // Each aggregate has exactly one representation.
+        // Reject non-canonical encodings, so that each aggregate has exactly one prefix.
         if tokens.next().is_none() && aggregate.prefix() == text {
             Ok(aggregate)
         } else {
-            Err(shape())
+            Err(malformed())
         }
     }
 
@@ -255,16 +255,16 @@ impl AggregateId {
         text: &str,
         tokens: &mut impl Iterator<Item = &'t str>,
     ) -> Result<Self, InvalidSubject> {
-        let shape = || InvalidSubject::Shape(text.to_owned());
-        let mut next = || tokens.next().ok_or_else(shape);
+        let malformed = || InvalidSubject::Shape(text.to_owned());
+        let mut next = || tokens.next().ok_or_else(malformed);
         if next()? != ROOT {
-            return Err(shape());
+            return Err(malformed());
         }
-        let workspace: WorkspaceId = next()?.parse().map_err(|_: InvalidId| shape())?;
+        let workspace: WorkspaceId = next()?.parse().map_err(|_: InvalidId| malformed())?;
         let kind = AggregateKind::parse(next()?)
             .ok_or_else(|| InvalidSubject::Aggregate(text.to_owned()))?;
         let shard = next()?;
-        let id = decode_token(next()?).ok_or_else(shape)?;
+        let id = decode_token(next()?).ok_or_else(malformed)?;
         let aggregate = Self::new(workspace, kind, id);
         if shard.chars().eq(aggregate.shard().digits()) {
             Ok(aggregate)
@@ -352,7 +352,8 @@ pub enum InvalidSubject {
     Aggregate(String),
     #[error("the shard in `{0}` does not match the aggregate ID")]
     Shard(String),
-    /// An event that a newer binary may recognize. This is not a poison message.
+    /// The event name is unknown, but a newer binary may recognize it. The message must not be treated as a poison
+    /// message.
     #[error("unknown event in `{0}`")]
     UnknownEvent(String),
 }
@@ -375,11 +376,11 @@ impl FromStr for Subject {
     type Err = InvalidSubject;
 
     fn from_str(text: &str) -> Result<Self, InvalidSubject> {
-        let shape = || InvalidSubject::Shape(text.to_owned());
+        let malformed = || InvalidSubject::Shape(text.to_owned());
         let mut tokens = text.splitn(7, '.');
         let aggregate = AggregateId::from_tokens(text, &mut tokens)?;
-        let mut next = || tokens.next().ok_or_else(shape);
-        let version: u64 = next()?.parse().map_err(|_| shape())?;
+        let mut next = || tokens.next().ok_or_else(malformed);
+        let version: u64 = next()?.parse().map_err(|_| malformed())?;
         let event = next()?;
         let kind = aggregate.kind();
         let event =
@@ -393,7 +394,7 @@ impl FromStr for Subject {
         if version > 0 && event.aggregate() == kind && subject.text() == text {
             Ok(subject)
         } else {
-            Err(shape())
+            Err(malformed())
         }
     }
 }

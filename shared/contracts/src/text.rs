@@ -11,7 +11,7 @@ use serde::{
     de::{self, Visitor},
 };
 
-/// The buffer size, chosen for the longest frequently written string: a pin.
+/// The size of the stack buffer. It fits a skill `Pin`, the longest string that is written frequently.
 const BUFFER_BYTES: usize = 192;
 
 struct StackBuffer {
@@ -22,8 +22,8 @@ struct StackBuffer {
 impl Write for StackBuffer {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         let end = self.len + text.len();
-        let place = self.bytes.get_mut(self.len..end).ok_or(fmt::Error)?;
-        place.copy_from_slice(text.as_bytes());
+        let target = self.bytes.get_mut(self.len..end).ok_or(fmt::Error)?;
+        target.copy_from_slice(text.as_bytes());
         self.len = end;
         Ok(())
     }
@@ -31,12 +31,12 @@ impl Write for StackBuffer {
 
 /// Serializes a value as a string, allocating only if it is long.
 pub(crate) fn serialize<T: Display, S: Serializer>(value: &T, to: S) -> Result<S::Ok, S::Error> {
-    let mut short = StackBuffer {
+    let mut buffer = StackBuffer {
         bytes: [0; BUFFER_BYTES],
         len: 0,
     };
-    let written = write!(short, "{value}").ok();
-    let bytes = written.and_then(|()| short.bytes.get(..short.len));
+    let written = write!(buffer, "{value}").ok();
+    let bytes = written.and_then(|()| buffer.bytes.get(..buffer.len));
     match bytes.map(str::from_utf8) {
         Some(Ok(text)) => to.serialize_str(text),
         Some(Err(_)) | None => to.collect_str(value),

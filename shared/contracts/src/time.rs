@@ -1,5 +1,5 @@
 //! Timestamps as stored in the log: milliseconds since the Unix epoch in UTC, formatted as RFC 3339 with three
-//! decimal places. The host reads the clock; this crate never does.
+//! decimal places. This crate never reads the clock; callers pass in the current time.
 
 use std::{fmt, str::FromStr};
 
@@ -20,13 +20,13 @@ pub struct InvalidTimestamp(String);
 impl Timestamp {
     /// The earliest timestamp with a four-digit year: 0000-01-01T00:00:00Z.
     const MIN_MS: i64 = -62_167_219_200_000;
-    /// 9999-12-31T23:59:59.999Z.
+    /// The latest timestamp with a four-digit year: 9999-12-31T23:59:59.999Z.
     const MAX_MS: i64 = 253_402_300_799_999;
 
     /// Parses the format that this type produces. Returns `None` for any other format.
     fn parse_canonical(text: &str) -> Option<Self> {
         let text: &[u8; 24] = text.as_bytes().try_into().ok()?;
-        let marks = [
+        let separators = [
             (4, b'-'),
             (7, b'-'),
             (10, b'T'),
@@ -34,17 +34,18 @@ impl Timestamp {
             (16, b':'),
             (19, b'.'),
         ];
-        let is_marked = |(place, mark): &(usize, u8)| text.get(*place) == Some(mark);
-        if !marks.iter().all(is_marked) || text.last() != Some(&b'Z') {
+        let has_separator =
+            |(position, separator): &(usize, u8)| text.get(*position) == Some(separator);
+        if !separators.iter().all(has_separator) || text.last() != Some(&b'Z') {
             return None;
         }
-        let number = |place: std::ops::Range<usize>| {
-            text.get(place)?.iter().try_fold(0_u16, |number, byte| {
+        let number = |position: std::ops::Range<usize>| {
+            text.get(position)?.iter().try_fold(0_u16, |number, byte| {
                 let digit = byte.is_ascii_digit().then(|| byte - b'0')?;
                 Some(number * 10 + u16::from(digit))
             })
         };
-        let small = |place| u8::try_from(number(place)?).ok();
+        let small = |position| u8::try_from(number(position)?).ok();
         let month = time::Month::try_from(small(5..7)?).ok()?;
         let date =
             time::Date::from_calendar_date(number(0..4)?.into(), month, small(8..10)?).ok()?;
@@ -91,8 +92,8 @@ impl fmt::Display for Timestamp {
             (17..19, i64::from(at.second())),
             (20..23, ms),
         ];
-        for (place, mut number) in parts {
-            for digit in text.get_mut(place).into_iter().flatten().rev() {
+        for (position, mut number) in parts {
+            for digit in text.get_mut(position).into_iter().flatten().rev() {
                 *digit = b'0' + u8::try_from(number % 10).unwrap_or(0);
                 number /= 10;
             }
@@ -114,14 +115,14 @@ impl FromStr for Timestamp {
         if let Some(own) = Self::parse_canonical(text) {
             return Ok(own);
         }
-        let refused = || InvalidTimestamp(text.chars().take(40).collect());
-        let at = OffsetDateTime::parse(text, &Rfc3339).map_err(|_| refused())?;
+        let invalid = || InvalidTimestamp(text.chars().take(40).collect());
+        let at = OffsetDateTime::parse(text, &Rfc3339).map_err(|_| invalid())?;
         let ms = i64::try_from(at.unix_timestamp_nanos().div_euclid(1_000_000))
-            .map_err(|_| refused())?;
+            .map_err(|_| invalid())?;
         if (Self::MIN_MS..=Self::MAX_MS).contains(&ms) {
             Ok(Self(ms))
         } else {
-            Err(refused())
+            Err(invalid())
         }
     }
 }

@@ -6,14 +6,14 @@ pub use strsim::levenshtein as edit_distance;
 use crate::facts::Amount;
 
 /// Formats a number with a singular or plural noun: `1 execution`, `2 policies`.
-pub fn count(number: u64, one: &str) -> String {
+pub fn count(number: u64, singular: &str) -> String {
     if number == 1 {
-        return format!("1 {one}");
+        return format!("1 {singular}");
     }
-    let before_y = one.strip_suffix('y');
+    let before_y = singular.strip_suffix('y');
     match before_y.filter(|stem| !stem.ends_with(['a', 'e', 'i', 'o', 'u'])) {
         Some(stem) => format!("{number} {stem}ies"),
-        None => format!("{number} {one}s"),
+        None => format!("{number} {singular}s"),
     }
 }
 
@@ -41,15 +41,15 @@ pub fn format_money(Amount { minor, currency }: &Amount) -> String {
 /// Makes untrusted text safe to display. Invisible and cursor-control characters are escaped, because approvers
 /// must see exactly what they approve.
 pub fn sanitize_text(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+    let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         if is_hidden(c) {
-            shown.extend(c.escape_unicode());
+            escaped.extend(c.escape_unicode());
         } else {
-            shown.push(c);
+            escaped.push(c);
         }
     }
-    shown
+    escaped
 }
 
 /// Quotes a request value for use in a reason, so that [`redact_quoted`] can find where it ends.
@@ -57,24 +57,25 @@ pub fn quote_value(value: &str) -> String {
     format!("“{}”", value.replace(['“', '”'], "\""))
 }
 
-/// Redacts the request values quoted in a reason, because they may be personal data. Such a quotation follows a
-/// colon, `spell`, or `for` and the name of an input. A worker's error message is kept.
+/// Redacts the request values quoted in a reason, because they may be personal data. Quoted text counts as a
+/// request value if it follows a colon, the word `spell`, or `for <input name>`. A worker's error message, which
+/// follows `was:`, is kept.
 pub fn redact_quoted(reason: &str) -> String {
-    let (mut kept, mut rest) = (String::new(), reason);
+    let (mut redacted, mut rest) = (String::new(), reason);
     while let Some((before, after)) = rest.split_once('“') {
         let mut words = before.split_whitespace().rev();
         let (last, previous) = (words.next().unwrap_or_default(), words.next());
         let is_value =
             previous == Some("for") || last == "spell" || (last.ends_with(':') && last != "was:");
-        kept.push_str(before);
-        kept.push('“');
+        redacted.push_str(before);
+        redacted.push('“');
         rest = after;
         if is_value {
-            kept.push_str("…”");
+            redacted.push_str("…”");
             rest = after.split_once('”').map_or("", |(_, rest)| rest);
         }
     }
-    kept + rest
+    redacted + rest
 }
 
 fn is_hidden(c: char) -> bool {

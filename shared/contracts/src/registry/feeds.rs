@@ -16,7 +16,8 @@ pub struct Feed {
     /// The `operationId` in the API description.
     pub key: &'static str,
     pub description: &'static str,
-    /// The grant required to open the feed. Individual messages may require more; see `what`.
+    /// The grant required to open the feed. Individual messages may require additional grants, which `description`
+    /// lists.
     pub grant: Grant,
     pub parameters: &'static [Parameter],
     /// Whether the feed is finite. A client that resumes after the end receives status 204.

@@ -79,8 +79,9 @@ impl Kind {
 pub enum GrantVariation {
     /// This grant is sufficient if the field is present.
     SufficientIfPresent { member: &'static str, grant: Grant },
-    /// If the field is true, this grant is also required for other principals' executions. The requester is known
-    /// only after the execution is loaded, so the service that handles the request performs the check.
+    /// If the field is true, this grant is also required, unless the caller is the execution's requester. The
+    /// requester is known only after the execution is loaded, so the service that handles the request performs the
+    /// check.
     RequiredForOthers { member: &'static str, grant: Grant },
 }
 
@@ -172,17 +173,24 @@ impl Operation {
 
     /// Checks that `actor` may call this operation with `input`. On failure, returns the missing grant.
     pub fn authorize(&self, actor: &Actor, input: &Map<String, Value>) -> Result<(), Grant> {
-        let given = |member: &str| input.get(member).is_some_and(|value| !value.is_null());
-        let mut enough = self.grant.is_held_by(actor);
+        let is_present = |field: &str| input.get(field).is_some_and(|value| !value.is_null());
+        let mut is_authorized = self.grant.is_held_by(actor);
         for variation in self.grant_variations {
             match *variation {
-                GrantVariation::SufficientIfPresent { member, grant } => {
-                    enough |= given(member) && grant.is_held_by(actor);
+                GrantVariation::SufficientIfPresent {
+                    member: field,
+                    grant,
+                } => {
+                    is_authorized |= is_present(field) && grant.is_held_by(actor);
                 }
                 GrantVariation::RequiredForOthers { .. } => {}
             }
         }
-        if enough { Ok(()) } else { Err(self.grant) }
+        if is_authorized {
+            Ok(())
+        } else {
+            Err(self.grant)
+        }
     }
 }
 

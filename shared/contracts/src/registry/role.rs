@@ -80,9 +80,9 @@ impl Role {
     /// Returns the grants that the role gives to a principal of this type. An agent can create schedules only if
     /// its credential lists that grant explicitly, because scheduled runs may be unsupervised.
     pub fn grants_for(self, kind: ActorType) -> impl Iterator<Item = Grant> {
-        let is_given =
+        let is_granted =
             move |grant: &Grant| kind != ActorType::Agent || *grant != Grant::ScheduleCreate;
-        self.grants().iter().copied().filter(is_given)
+        self.grants().iter().copied().filter(is_granted)
     }
 }
 

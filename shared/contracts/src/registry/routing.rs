@@ -26,7 +26,7 @@ pub const PAGES: [&str; 11] = [
     "/sign-in",
 ];
 
-/// The scripts, styles and images of these pages.
+/// The path of the web console's scripts, styles and images.
 pub const ASSETS: &str = "/assets/{file}";
 
 /// The path for browser sign-in and sign-out, also served by the projector.

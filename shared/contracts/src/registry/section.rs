@@ -1,9 +1,9 @@
-//! The contract that a registry entry belongs to.
+//! The origin of a registry entry: the reference contract, or this project's extensions.
 
 /// The version of every contract in this build.
 pub const VERSION: &str = "1.0.0";
 
-/// The contract that a registry entry belongs to.
+/// Whether a registry entry belongs to the reference contract or is an extension by this project.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Section {
     /// The reference contract. Fields may be added, but existing fields never change.
