@@ -1,4 +1,4 @@
-//! A cache of the folds of executions in progress, which avoids rereading an execution's history for each new
+//! A cache of the folded states of running executions, which avoids rereading an execution's history for each new
 //! event.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,8 +44,8 @@ pub struct Fold {
     pub progress: Progress,
 }
 
-/// Returns how many bytes of an event's payload a fold retains. The inputs of a proposal do not count, because the
-/// fold drops them once the proposal has a verdict.
+/// Returns how many bytes of an event's payload a fold retains. A `StepProposed` event counts as zero, because the
+/// fold drops its inputs once the step has a verdict.
 pub fn retained_size(event: &Event, bytes: usize) -> usize {
     if matches!(event, Event::StepProposed(_)) {
         0
@@ -123,7 +123,7 @@ impl Folds {
         }
     }
 
-    /// Drops all folds. After a failed transaction they are ahead of the stored rows.
+    /// Drops all folds. Needed after a failed transaction, because they include events that were not stored.
     pub fn clear(&mut self) {
         *self = Self::default();
     }

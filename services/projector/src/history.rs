@@ -10,7 +10,7 @@ use journal::{
     stored::{Raw, Unreadable},
 };
 
-/// The location and cause of a break in a history.
+/// The location and cause of the first integrity error in a history.
 #[derive(Debug, Clone)]
 pub struct HistoryBreak {
     pub version: u64,
@@ -70,20 +70,20 @@ pub fn check_follows(head: Option<&Head>, recorded: &RecordedEvent) -> Result<()
     }
 }
 
-/// Returns the intact prefix of a history, and the break that ends it, if any.
+/// Returns the intact prefix of a history, and the integrity error that ends it, if any.
 pub fn intact_prefix(stored: &[Raw]) -> (Vec<RecordedEvent>, Option<HistoryBreak>) {
     let mut events: Vec<RecordedEvent> = Vec::with_capacity(stored.len());
     for raw in stored {
         let head = events.last().map(RecordedEvent::head);
         let next = head.map_or(1, |head| head.version + 1);
-        let followed = match raw.decode() {
+        let checked = match raw.decode() {
             Err(error) => Err(HistoryBreak::unreadable(next, &error)),
             Ok(recorded) => match check_follows(head.as_ref(), &recorded) {
                 Ok(()) => Ok(recorded),
                 Err(fault) => Err(HistoryBreak::fault(&recorded, &fault)),
             },
         };
-        match followed {
+        match checked {
             Ok(recorded) => events.push(recorded),
             Err(broken) => return (events, Some(broken)),
         }

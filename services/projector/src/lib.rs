@@ -80,12 +80,12 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     })?;
     let Database { writer, readers } = Database::open(&url).await?;
     let feeds = Arc::new(Feeds::default());
-    let waits = Arc::new(Waiters::default());
+    let waiters = Arc::new(Waiters::default());
     let (projection, positions) = Projection::start(
         Arc::clone(&host),
         writer,
         Arc::clone(&feeds),
-        Arc::clone(&waits),
+        Arc::clone(&waiters),
     )
     .await?;
     let archiving = archiver::run(Arc::clone(&host), archiver_options, positions.clone());
@@ -99,7 +99,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         authenticator: Arc::clone(&door),
         host: Arc::clone(&host),
         reader: Reader::new(readers, streams.clone()),
-        read_position: ReadPosition::new(positions, streams, waits),
+        read_position: ReadPosition::new(positions, streams, waiters),
         feeds,
         engines: Engines::default(),
         workers: Workers::default(),
@@ -107,12 +107,12 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         limiter: QueryLimiter::new(api::QUERY_LIMITS),
     };
     let routes = api::routes(Arc::new(api));
-    let for_browsers =
+    let browser_routes =
         console::routes::<::console::Files>().merge(session::routes(Arc::clone(&door), encryption));
-    let for_browsers = instrument_routes(for_browsers, &host);
+    let browser_routes = instrument_routes(browser_routes, &host);
     let over_nats = micro::run(api_options, host, door, routes.clone(), Kind::Query);
     Ok(Work {
-        routes: routes.merge(for_browsers),
+        routes: routes.merge(browser_routes),
         task: tokio::spawn(async move {
             let archiving = async {
                 tokio::join!(archiving, progress);

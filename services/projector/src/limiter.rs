@@ -53,12 +53,12 @@ impl QueryPermit {
         self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
-        let working = spawn_blocking(move || {
-            let done = work();
+        let task = spawn_blocking(move || {
+            let result = work();
             drop(self);
-            done
+            result
         });
-        working.await.map_err(|error| {
+        task.await.map_err(|error| {
             tracing::error!(%error, "query task failed");
             Problem::of(Code::Internal)
         })
@@ -76,20 +76,20 @@ impl QueryLimiter {
 
     pub async fn acquire(&self, principal: &Principal) -> Result<QueryPermit, Problem> {
         let Limits {
-            total: of_all,
+            total: total_limit,
             per_principal: of_one,
             description: what,
         } = self.limits;
-        let full = |limit: usize, whose: &str| {
+        let limit_error = |limit: usize, scope: &str| {
             let detail = format!(
-                "the concurrency limit of {limit} {what} {whose} has been reached: retry later"
+                "the concurrency limit of {limit} {what} {scope} has been reached: retry later"
             );
             Problem::new(Code::RateLimited, detail)
         };
         let own = permit(&self.principal_semaphore(principal)).await;
-        let own = own.ok_or_else(|| full(of_one, "per principal"))?;
+        let own = own.ok_or_else(|| limit_error(of_one, "per principal"))?;
         let shared = permit(&self.total).await;
-        let shared = shared.ok_or_else(|| full(of_all, "across all callers"))?;
+        let shared = shared.ok_or_else(|| limit_error(total_limit, "across all callers"))?;
         Ok(QueryPermit {
             _principal: own,
             _total: shared,
@@ -98,17 +98,17 @@ impl QueryLimiter {
 
     fn principal_semaphore(&self, principal: &Principal) -> Arc<Semaphore> {
         // A panic cannot leave the counters partially updated.
-        let mut of_one = self
+        let mut per_principal = self
             .per_principal
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        of_one.retain(|_, turns| turns.strong_count() > 0);
+        per_principal.retain(|_, semaphore| semaphore.strong_count() > 0);
         let key = (principal.workspace.clone(), principal.actor.id.clone());
-        let known = of_one.get(&key).and_then(Weak::upgrade);
-        known.unwrap_or_else(|| {
-            let turns = Arc::new(Semaphore::new(self.limits.per_principal));
-            of_one.insert(key, Arc::downgrade(&turns));
-            turns
+        let existing = per_principal.get(&key).and_then(Weak::upgrade);
+        existing.unwrap_or_else(|| {
+            let semaphore = Arc::new(Semaphore::new(self.limits.per_principal));
+            per_principal.insert(key, Arc::downgrade(&semaphore));
+            semaphore
         })
     }
 }

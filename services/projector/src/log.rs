@@ -34,7 +34,8 @@ pub async fn execution(
     at_least: Option<&Positions>,
 ) -> Result<History, Problem> {
     let mut position = required_position(api, at_least).await?;
-    // The leader has every position that a caller could have seen.
+    // If the caller requires a position, read from the leader, which has every position that the caller could have
+    // seen.
     let read = match at_least {
         None => ReadConsistency::Nearest,
         Some(_) => ReadConsistency::Confirmed,
@@ -57,19 +58,19 @@ pub async fn required_position(
     api: &Api,
     at_least: Option<&Positions>,
 ) -> Result<Positions, Problem> {
-    let Some(wanted) = at_least else {
+    let Some(required) = at_least else {
         return Ok(Positions::start());
     };
-    api.read_position.check(wanted)?;
-    ensure_reached(&api.host, wanted).await?;
-    Ok(wanted.clone())
+    api.read_position.check(required)?;
+    ensure_reached(&api.host, required).await?;
+    Ok(required.clone())
 }
 
 /// Checks that the log itself has reached a position. This fails if the log has since been restored from a backup,
 /// or if the position is fabricated.
-pub async fn ensure_reached(host: &Host, wanted: &Positions) -> Result<(), Problem> {
-    let end = end_positions(host, wanted.iter().map(|it| it.stream)).await?;
-    if end.covers(wanted) {
+pub async fn ensure_reached(host: &Host, required: &Positions) -> Result<(), Problem> {
+    let end = end_positions(host, required.iter().map(|it| it.stream)).await?;
+    if end.covers(required) {
         Ok(())
     } else {
         Err(Problem::of(Code::PositionNotReached).with_position(end))
@@ -93,7 +94,8 @@ pub async fn end_positions(
     Ok(end)
 }
 
-/// Loads a history, which is never empty. An ID is reported as unknown only after the leader confirms it.
+/// Loads a history, which is never empty. Reports an execution as not found only after the leader confirms that it
+/// does not exist.
 pub async fn history(
     host: &Host,
     aggregate: &AggregateId,
@@ -114,10 +116,10 @@ pub async fn history(
     if events.is_empty() {
         return Err(Problem::of(Code::ExecutionNotFound));
     }
-    let understood = events
+    let supported = events
         .iter()
         .try_for_each(|(_, recorded)| check_rules_version(recorded));
-    understood.map_err(load_error)?;
+    supported.map_err(load_error)?;
     Ok(events)
 }
 

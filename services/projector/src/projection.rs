@@ -38,7 +38,8 @@ use crate::{
     read_position::Waiters,
 };
 
-/// The maximum number of events per transaction while any feed is open. Each client's queue holds twice as many.
+/// The maximum number of events per transaction while any feed is open. It is half the capacity of a client's
+/// queue, so that one batch cannot overflow the queue.
 const BATCH_WATCHED: usize = 512;
 
 /// The minimum interval between the starts of transactions while events trickle in. A transaction costs as much as
@@ -46,20 +47,23 @@ const BATCH_WATCHED: usize = 512;
 /// delayed.
 const TRANSACTION_EVERY: Duration = Duration::from_millis(20);
 
-/// The number of events per transaction that counts as load. It is more than one execution produces in that
-/// interval. With fewer events, delaying the next transaction gains little.
+/// The number of events per transaction at which the projection is considered under load and starts to space out
+/// transactions. It is more than one execution produces within `TRANSACTION_EVERY`. With fewer events, delaying the
+/// next transaction gains little.
 const LOAD_THRESHOLD: usize = 16;
 
 /// The maximum interval between transactions under load, if no request is waiting for them. Lists can lag by this
 /// much.
 const TRANSACTION_EVERY_MAX: Duration = Duration::from_millis(100);
 
-/// The number of events per transaction that counts as heavy load, and the maximum interval between transactions in
-/// that case. Each transaction rebuilds the rows of its executions, including all their steps.
+/// The number of events per transaction that counts as heavy load. Transactions may then be up to
+/// `TRANSACTION_EVERY_HEAVY` apart, because each one rebuilds the rows of its executions, including all their
+/// steps.
 const HEAVY_LOAD_THRESHOLD: usize = 256;
 const TRANSACTION_EVERY_HEAVY: Duration = Duration::from_millis(500);
 
-/// Under load, transactions may take up to 1/N of the time, within the limits above.
+/// Under load, the interval between transactions is this multiple of the last transaction's duration, within the
+/// limits above.
 const DUTY_CYCLE_DIVISOR: u32 = 20;
 
 /// The delay before a failed transaction is retried. The disk may be full, or a backup may have locked the file.
@@ -68,7 +72,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The interval between counts of waiting executions, while events are arriving.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
 
-/// The readiness topic for a read model that is being built.
+/// The name of the readiness check that fails until the read model has caught up with the log.
 const CATCHING_UP: &str = "catching up";
 
 /// The reason the projection cannot start or continue.
@@ -113,7 +117,8 @@ struct Model {
     ordinal: i64,
     /// The end of the log at startup. Cleared once the read model has reached it.
     catching_up: Option<Positions>,
-    /// The epoch of the connection on which the log was last confirmed to match the read model.
+    /// The broker connection's epoch, which changes on each reconnection, when the log was last confirmed to match
+    /// the read model.
     epoch: u64,
     position_sender: watch::Sender<Positions>,
     feeds: Arc<Feeds>,
@@ -151,9 +156,9 @@ impl Projection {
         store_builtin_skills(&mut writer.connection).await?;
         let catching_up = unread_stream_ends(&host, &reached).await?;
         if let Some(end) = &catching_up {
-            let why = UnreadyReason::new("the read model is behind the log");
-            let why = why.between(reached.clone(), end.clone());
-            host.health.unready(CATCHING_UP, why);
+            let unready_reason = UnreadyReason::new("the read model is behind the log");
+            let unready_reason = unready_reason.between(reached.clone(), end.clone());
+            host.health.unready(CATCHING_UP, unready_reason);
         }
         tracing::info!(position = %reached, "resuming the projection");
         host.metrics.read_model.set_positions(&reached);
@@ -181,7 +186,7 @@ impl Projection {
 
     /// Runs until shutdown.
     pub async fn run(mut self) -> anyhow::Result<()> {
-        let ended = self.follow().await;
+        let result = self.follow().await;
         if let Err(error) = write::close(self.model.writer.connection).await {
             // Nothing is lost: the next start recovers the write-ahead log next to the file.
             tracing::debug!(
@@ -189,7 +194,7 @@ impl Projection {
                 "failed to close the database"
             );
         }
-        ended
+        result
     }
 
     async fn follow(&mut self) -> anyhow::Result<()> {
@@ -200,14 +205,14 @@ impl Projection {
         } = self;
         let (shutdown, feeds) = (model.host.shutdown.clone(), Arc::clone(&model.feeds));
         let now = Instant::now();
-        let mut pace = TransactionSchedule {
+        let mut schedule = TransactionSchedule {
             due: now,
             due_if_awaited: now,
         };
         loop {
             let is_watched = || feeds.watches.is_watched();
             tokio::select! {
-                () = ahead.until_due(pace, waits, is_watched) => {}
+                () = ahead.until_due(schedule, waits, is_watched) => {}
                 () = model.host.journal.reconnected(model.epoch) => {}
                 () = sleep_until(model.counted_at + COUNT_EVERY), if model.count_is_stale => {}
                 () = shutdown.cancelled() => return Ok(()),
@@ -223,9 +228,9 @@ impl Projection {
             };
             let mut entries = ahead.take(max);
             let newer = entries.iter().position(is_newer);
-            let beyond = newer.map(|index| entries.split_off(index));
+            let unsupported = newer.map(|index| entries.split_off(index));
             if !entries.is_empty() {
-                let (begun, count) = (Instant::now(), entries.len());
+                let (started, count) = (Instant::now(), entries.len());
                 let stored = tokio::select! {
                     stored = model.store(entries) => stored?,
                     end = ahead.fill() => match end {},
@@ -233,29 +238,30 @@ impl Projection {
                 if let StoreOutcome::Stopped = stored {
                     return Ok(());
                 }
-                let longest = match count {
+                let interval_max = match count {
                     0..LOAD_THRESHOLD => TRANSACTION_EVERY,
                     LOAD_THRESHOLD..HEAVY_LOAD_THRESHOLD => TRANSACTION_EVERY_MAX,
                     _ => TRANSACTION_EVERY_HEAVY,
                 };
-                let every =
-                    (begun.elapsed() * DUTY_CYCLE_DIVISOR).clamp(TRANSACTION_EVERY, longest);
-                pace = TransactionSchedule {
-                    due: begun + every,
-                    due_if_awaited: begun + TRANSACTION_EVERY,
+                let interval =
+                    (started.elapsed() * DUTY_CYCLE_DIVISOR).clamp(TRANSACTION_EVERY, interval_max);
+                schedule = TransactionSchedule {
+                    due: started + interval,
+                    due_if_awaited: started + TRANSACTION_EVERY,
                 };
             }
-            if let Some(entry) = beyond.and_then(|beyond| beyond.into_iter().next()) {
+            if let Some(entry) = unsupported.and_then(|unsupported| unsupported.into_iter().next())
+            {
                 let subject = entry.raw.subject;
                 tracing::error!(
                     subject,
                     "an event was written by a newer version: the read model is paused until the projector is upgraded"
                 );
-                let why = UnreadyReason::new(
+                let unready_reason = UnreadyReason::new(
                     "an event was written by a newer version: upgrade this service",
                 )
                 .at(entry.position);
-                model.host.health.unready("upgrade", why);
+                model.host.health.unready("upgrade", unready_reason);
                 // Only a newer binary can continue. Everything read so far is still served.
                 shutdown.cancelled().await;
                 return Ok(());
@@ -312,9 +318,9 @@ impl Model {
     /// Stores a batch, retrying for as long as necessary, and notifies all waiters.
     async fn store(&mut self, entries: Vec<Entry>) -> anyhow::Result<StoreOutcome> {
         let before = self.reached.clone();
-        let standings = loop {
+        let states = loop {
             let error = match self.store_once(&entries).await {
-                Ok(Some(standings)) => break standings,
+                Ok(Some(states)) => break states,
                 Ok(None) => return Ok(StoreOutcome::Stopped),
                 Err(error) => error,
             };
@@ -327,8 +333,9 @@ impl Model {
             }
             let reason = format_error_chain(&error);
             tracing::warn!(reason, "failed to store a batch, will retry");
-            let why = UnreadyReason::new("database writes are failing: see the process logs");
-            self.host.health.unready("projection", why);
+            let unready_reason =
+                UnreadyReason::new("database writes are failing: see the process logs");
+            self.host.health.unready("projection", unready_reason);
             tokio::select! {
                 () = tokio::time::sleep(RETRY_AFTER) => {}
                 () = self.host.shutdown.cancelled() => return Ok(StoreOutcome::Stopped),
@@ -349,7 +356,7 @@ impl Model {
         tracing::debug!(events = entries.len(), position = %self.reached, "stored");
         self.record_metrics(&entries);
         self.position_sender.send_replace(self.reached.clone());
-        self.feeds.publish(entries, standings, before).await;
+        self.feeds.publish(entries, states, before).await;
         Ok(StoreOutcome::Stored)
     }
 }
@@ -360,8 +367,8 @@ impl Model {
         let now = self.host.now();
         let stored = entries.iter().filter_map(|entry| entry.stored_at);
         let oldest_ms = stored.min().map(|at| now.since_ms(at));
-        let reading = &self.host.metrics.read_model;
-        reading.record_batch(entries.len(), &self.reached, oldest_ms);
+        let metrics = &self.host.metrics.read_model;
+        metrics.record_batch(entries.len(), &self.reached, oldest_ms);
         self.count_is_stale = true;
         if !tracing::enabled!(tracing::Level::DEBUG) {
             return;
@@ -439,7 +446,7 @@ async fn check_same_log(
         .journal
         .read(stream, sequence.saturating_sub(1), 1)
         .await?;
-    // An event that has left the live window cannot be compared.
+    // Skip the check if the event has been archived and purged from the stream.
     let Some(entry) = read.into_iter().find(|entry| entry.position == position) else {
         return Ok(());
     };

@@ -44,25 +44,25 @@ impl FeedParameters {
     pub fn of(feed: &Feed, uri: &Uri) -> Result<Self, Problem> {
         let Query(pairs) = Query::<Vec<(String, String)>>::try_from_uri(uri)
             .map_err(|_| Problem::new(Code::InvalidInput, "invalid query string"))?;
-        let mut asked = Self {
+        let mut parsed = Self {
             values: BTreeMap::new(),
             findings: Vec::new(),
         };
         for (name, text) in pairs {
-            let known = feed
+            let is_known = feed
                 .parameters
                 .iter()
                 .any(|it| it.location == ParameterLocation::Query && it.name == name);
-            if !known {
-                asked.add_finding(&name, UNKNOWN_MEMBER, "unknown parameter");
+            if !is_known {
+                parsed.add_finding(&name, UNKNOWN_MEMBER, "unknown parameter");
             } else if text.len() > CHARS_MAX {
                 let message = format!("use at most {CHARS_MAX} characters");
-                asked.add_finding(&name, INVALID_VALUE, &message);
+                parsed.add_finding(&name, INVALID_VALUE, &message);
             } else {
-                asked.values.entry(name).or_default().push(text);
+                parsed.values.entry(name).or_default().push(text);
             }
         }
-        Ok(asked)
+        Ok(parsed)
     }
 
     fn add_finding(&mut self, name: &str, code: &str, message: &str) {
@@ -72,8 +72,8 @@ impl FeedParameters {
 
     /// Returns all values of a parameter that may be repeated or contain comma-separated values.
     fn take_all(&mut self, name: &str) -> Vec<String> {
-        let given = self.values.remove(name).unwrap_or_default();
-        given
+        let values = self.values.remove(name).unwrap_or_default();
+        values
             .iter()
             .flat_map(|text| text.split(','))
             .map(|value| value.trim().to_owned())
@@ -81,20 +81,20 @@ impl FeedParameters {
     }
 
     fn take_one(&mut self, name: &str) -> Option<String> {
-        let mut given = self.values.remove(name)?;
-        if given.len() > 1 {
+        let mut values = self.values.remove(name)?;
+        if values.len() > 1 {
             self.add_finding(
                 name,
                 DUPLICATE_MEMBER,
                 "duplicate parameter; specify it only once",
             );
         }
-        given.pop()
+        values.pop()
     }
 
     /// Returns the position from which the client resumes, if any.
     pub fn resume_position(&mut self, headers: &HeaderMap) -> Option<Positions> {
-        let asked = self.take_one("after");
+        let parsed = self.take_one("after");
         let header = LAST_EVENT_ID.to_ascii_lowercase();
         if headers.contains_key(&header) {
             let id = single_header(headers, &header).and_then(|value| value.to_str().ok());
@@ -108,7 +108,7 @@ impl FeedParameters {
                 }
             }
         }
-        self.position("after", asked.as_deref()?)
+        self.position("after", parsed.as_deref()?)
     }
 
     fn position(&mut self, name: &str, text: &str) -> Option<Positions> {
@@ -138,9 +138,9 @@ impl FeedParameters {
 
     /// Builds the filter for the workspace feed.
     pub fn filter(&mut self, principal: &Principal) -> Filter {
-        let named = self.take_all("type");
+        let type_names = self.take_all("type");
         let mut events = BTreeSet::new();
-        for name in &named {
+        for name in &type_names {
             let found = matching_events(name);
             if found.is_empty() {
                 let shown: String = name.chars().take(100).collect();
@@ -149,17 +149,18 @@ impl FeedParameters {
             }
             events.extend(found);
         }
-        if named.is_empty() {
+        if type_names.is_empty() {
             events.extend(EventName::ALL);
         }
         events.retain(|event| may_read(principal, *event));
-        let words = self.take_all("status");
+        let status_names = self.take_all("status");
         let mut statuses = BTreeSet::new();
-        for word in &words {
-            if let Ok(status) = serde_json::from_value::<Status>(Value::String(word.clone())) {
+        for status_name in &status_names {
+            if let Ok(status) = serde_json::from_value::<Status>(Value::String(status_name.clone()))
+            {
                 statuses.insert(status);
             } else {
-                let shown: String = word.chars().take(100).collect();
+                let shown: String = status_name.chars().take(100).collect();
                 let message = format!("unknown execution status `{shown}`");
                 self.add_finding("status", INVALID_VALUE, &message);
             }
@@ -176,7 +177,7 @@ impl FeedParameters {
                 workspace: principal.workspace.clone(),
                 events,
                 aggregate: execution.map(|id| id.to_string()),
-                statuses: (!words.is_empty()).then_some(statuses),
+                statuses: (!status_names.is_empty()).then_some(statuses),
             },
             voter: None,
         }
@@ -233,8 +234,8 @@ pub const APPROVAL_EVENTS: [EventName; 6] = [
 
 /// Builds the filter for events that change what `principal` may vote on.
 pub fn approval_filter(principal: &Principal) -> Filter {
-    let votes = Grant::ExecutionApprove.is_held_by(&principal.actor);
-    let events = if votes {
+    let may_vote = Grant::ExecutionApprove.is_held_by(&principal.actor);
+    let events = if may_vote {
         APPROVAL_EVENTS.into()
     } else {
         BTreeSet::new()
@@ -255,9 +256,9 @@ pub fn approval_filter(principal: &Principal) -> Filter {
 pub(super) fn affects_voter(
     voter: &Actor,
     recorded: &RecordedEvent,
-    standing: Option<&StateAfterEvent>,
+    state: Option<&StateAfterEvent>,
 ) -> bool {
-    let Some(requester) = standing.and_then(|it| it.requester.as_ref()) else {
+    let Some(requester) = state.and_then(|it| it.requester.as_ref()) else {
         return false;
     };
     if let Event::StepBlocked(blocked) = &recorded.event {

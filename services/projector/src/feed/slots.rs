@@ -1,5 +1,5 @@
 //! Concurrency limits for feeds. Each feed holds a connection for as long as an execution runs. Feeds that are
-//! reading stored events have lower limits, because that costs more than receiving new events.
+//! catching up on stored events have lower limits, because that costs more than receiving new events.
 
 use std::{
     collections::BTreeMap,
@@ -28,22 +28,22 @@ const FEEDS_PER_PRINCIPAL_MAX: usize = 64;
 /// The maximum number of pages of stored events being read or sent at once, across all feeds. Each page waits for
 /// one of the few read model connections or queries the broker, and is then held until the client has consumed it.
 ///
-/// A turn is a permit for one page, not a whole history, so a client with a large backlog queues between pages like
-/// everyone else. The turn is held until the page has been sent, because otherwise every feed could hold a page in
-/// memory. A stalled client keeps its turn for at most the time limit in [`super::page`]. Live events do not need a
-/// turn.
+/// A [`PagePermit`] covers one page, not a whole history, so a client with a large backlog queues between pages
+/// like everyone else. The permit is held until the page has been sent, because otherwise every feed could hold a
+/// page in memory. A stalled client keeps its permit for at most the time limit in [`super::page`]. Live events do
+/// not need a permit.
 const CATCHING_UP_MAX: usize = 64;
 
-/// The maximum number of pages per workspace. However slowly its principals read, more than half of the capacity
-/// remains for other workspaces.
+/// The maximum number of concurrent [`PagePermit`]s per workspace. However slowly its principals read, more than
+/// half of the capacity remains for other workspaces.
 const CATCHING_UP_PER_WORKSPACE_MAX: usize = 24;
 
-/// The maximum number of pages per principal. A principal can read several feeds at once, but cannot starve the
-/// rest of its workspace.
+/// The maximum number of concurrent [`PagePermit`]s per principal. A principal can read several feeds at once, but
+/// cannot starve the rest of its workspace.
 const CATCHING_UP_PER_PRINCIPAL_MAX: usize = 16;
 
-/// The time a new client waits for a turn. After a restart, all clients reconnect at once, and most have little to
-/// catch up on.
+/// How long a new client waits for a [`PagePermit`]. A short wait absorbs the burst after a restart, when all
+/// clients reconnect at once and most have little to catch up on.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Key = (WorkspaceId, PrincipalId);
@@ -56,7 +56,7 @@ pub struct FeedSlots {
 #[derive(Default)]
 struct SlotUsage {
     by_principal: BTreeMap<Key, PrincipalUsage>,
-    /// The turn semaphore of each workspace that has open feeds.
+    /// The semaphore that limits [`PagePermit`]s, for each workspace that has open feeds.
     by_workspace: BTreeMap<WorkspaceId, Weak<Semaphore>>,
 }
 
@@ -106,14 +106,14 @@ impl FeedSlots {
         metrics: &Metrics,
     ) -> Result<FeedSlot, Problem> {
         let key = (principal.workspace.clone(), principal.actor.id.clone());
-        let mut taken = self.usage();
-        let taken = &mut *taken;
-        let readers = taken.by_principal.values().map(|own| own.open_feeds);
-        let readers = readers.sum::<usize>();
-        if readers >= FEEDS_MAX {
+        let mut usage = self.usage();
+        let usage = &mut *usage;
+        let open_feeds = usage.by_principal.values().map(|own| own.open_feeds);
+        let open_feeds = open_feeds.sum::<usize>();
+        if open_feeds >= FEEDS_MAX {
             return Err(too_many_feeds(FEEDS_MAX, "across all callers"));
         }
-        let own = taken.by_principal.entry(key.clone()).or_default();
+        let own = usage.by_principal.entry(key.clone()).or_default();
         if own.open_feeds >= FEEDS_PER_PRINCIPAL_MAX {
             return Err(too_many_feeds(FEEDS_PER_PRINCIPAL_MAX, "per principal"));
         }
@@ -122,7 +122,7 @@ impl FeedSlots {
         Ok(FeedSlot {
             slots: Arc::clone(self),
             per_principal: of_one,
-            per_workspace: taken.workspace_semaphore(&principal.workspace),
+            per_workspace: usage.workspace_semaphore(&principal.workspace),
             key,
             _in_flight: metrics.read_model.track_feed(),
         })
@@ -137,43 +137,43 @@ impl FeedSlots {
 impl SlotUsage {
     fn workspace_semaphore(&mut self, workspace: &WorkspaceId) -> Arc<Semaphore> {
         self.by_workspace
-            .retain(|_, turns| turns.strong_count() > 0);
-        let known = self.by_workspace.get(workspace);
-        known.and_then(Weak::upgrade).unwrap_or_else(|| {
-            let turns = Arc::new(Semaphore::new(CATCHING_UP_PER_WORKSPACE_MAX));
-            let kept = Arc::downgrade(&turns);
-            self.by_workspace.insert(workspace.clone(), kept);
-            turns
+            .retain(|_, semaphore| semaphore.strong_count() > 0);
+        let existing = self.by_workspace.get(workspace);
+        existing.and_then(Weak::upgrade).unwrap_or_else(|| {
+            let semaphore = Arc::new(Semaphore::new(CATCHING_UP_PER_WORKSPACE_MAX));
+            let weak = Arc::downgrade(&semaphore);
+            self.by_workspace.insert(workspace.clone(), weak);
+            semaphore
         })
     }
 }
 
 impl FeedSlot {
-    /// Acquires the turn for the first page. Fails if none becomes available after a short wait.
+    /// Acquires the permit for the first page. Fails if none becomes available within [`ACQUIRE_TIMEOUT`].
     pub async fn acquire_first_permit(&self) -> Result<PagePermit, Problem> {
-        let of_one = permit(&self.per_principal).await;
-        let of_one = of_one
+        let per_principal = permit(&self.per_principal).await;
+        let per_principal = per_principal
             .ok_or_else(|| too_many_catching_up(CATCHING_UP_PER_PRINCIPAL_MAX, "per principal"))?;
-        let of_workspace = permit(&self.per_workspace).await;
-        let of_workspace = of_workspace
+        let per_workspace = permit(&self.per_workspace).await;
+        let per_workspace = per_workspace
             .ok_or_else(|| too_many_catching_up(CATCHING_UP_PER_WORKSPACE_MAX, "per workspace"))?;
-        let of_all = permit(&self.slots.catching_up).await;
-        let of_all =
-            of_all.ok_or_else(|| too_many_catching_up(CATCHING_UP_MAX, "across all callers"))?;
+        let total = permit(&self.slots.catching_up).await;
+        let total =
+            total.ok_or_else(|| too_many_catching_up(CATCHING_UP_MAX, "across all callers"))?;
         Ok(PagePermit {
-            _principal: of_one,
-            _workspace: of_workspace,
-            _all: of_all,
+            _principal: per_principal,
+            _workspace: per_workspace,
+            _all: total,
         })
     }
 
-    /// Acquires the turn for a later page, waiting indefinitely. Returns `None` if the semaphores are closed.
+    /// Acquires the permit for a later page, waiting indefinitely. Returns `None` if the semaphores are closed.
     pub async fn acquire_next_permit(&self) -> Option<PagePermit> {
-        let turn = async |of: &Arc<Semaphore>| Arc::clone(of).acquire_owned().await.ok();
+        let acquire = async |of: &Arc<Semaphore>| Arc::clone(of).acquire_owned().await.ok();
         Some(PagePermit {
-            _principal: turn(&self.per_principal).await?,
-            _workspace: turn(&self.per_workspace).await?,
-            _all: turn(&self.slots.catching_up).await?,
+            _principal: acquire(&self.per_principal).await?,
+            _workspace: acquire(&self.per_workspace).await?,
+            _all: acquire(&self.slots.catching_up).await?,
         })
     }
 }
@@ -185,25 +185,25 @@ async fn permit(of: &Arc<Semaphore>) -> Option<OwnedSemaphorePermit> {
 
 impl Drop for FeedSlot {
     fn drop(&mut self) {
-        let mut taken = self.slots.usage();
-        if let Some(own) = taken.by_principal.get_mut(&self.key) {
+        let mut usage = self.slots.usage();
+        if let Some(own) = usage.by_principal.get_mut(&self.key) {
             own.open_feeds = own.open_feeds.saturating_sub(1);
             if own.open_feeds == 0 {
-                taken.by_principal.remove(&self.key);
+                usage.by_principal.remove(&self.key);
             }
         }
     }
 }
 
-fn too_many_feeds(limit: usize, whose: &str) -> Problem {
+fn too_many_feeds(limit: usize, scope: &str) -> Problem {
     let detail =
-        format!("too many open feeds (the limit is {limit} {whose}): close one or try again later");
+        format!("too many open feeds (the limit is {limit} {scope}): close one or try again later");
     Problem::new(Code::RateLimited, detail)
 }
 
-fn too_many_catching_up(limit: usize, whose: &str) -> Problem {
+fn too_many_catching_up(limit: usize, scope: &str) -> Problem {
     let detail = format!(
-        "too many feeds are reading past events (the limit is {limit} {whose}): let them catch up, or retry \
+        "too many feeds are reading past events (the limit is {limit} {scope}): let them catch up, or retry \
          after the delay in `Retry-After`"
     );
     Problem::new(Code::RateLimited, detail)

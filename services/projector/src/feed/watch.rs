@@ -39,7 +39,7 @@ pub struct NewEvent {
     pub position: Position,
     pub recorded: RecordedEvent,
     pub standing: Option<StateAfterEvent>,
-    /// The positions that were stored before the event's batch.
+    /// The read model's log positions before the batch that contains this event.
     pub before: Arc<Positions>,
     pub reservation: SizeReservation,
 }
@@ -130,7 +130,8 @@ impl Watches {
             return;
         }
         while self.queued_bytes.load(Ordering::Relaxed) > TOTAL_QUEUED_BYTES_MAX {
-            // The remaining bytes belong to events that clients have already dequeued.
+            // Stop if all queues are empty. The remaining bytes belong to events that clients have already
+            // dequeued.
             if !open.disconnect_slowest() {
                 break;
             }
@@ -150,8 +151,8 @@ impl OpenQueues {
         let all = executions.chain(self.workspaces.values().flatten());
         let waiting = all.filter_map(Weak::upgrade);
         let waiting = waiting.filter(|queue| queue.unread().bytes > 0);
-        let last = waiting.max_by_key(|queue| queue.unread().bytes);
-        last.is_some_and(|queue| {
+        let slowest = waiting.max_by_key(|queue| queue.unread().bytes);
+        slowest.is_some_and(|queue| {
             queue.disconnect();
             true
         })
@@ -223,18 +224,18 @@ impl Watch {
     /// Returns the next event. Cancel-safe.
     pub async fn next(&mut self) -> Result<Arc<NewEvent>, FellBehind> {
         loop {
-            let taken = {
+            let next_item = {
                 let mut unread = self.0.unread();
                 if unread.fell_behind {
                     return Err(FellBehind);
                 }
-                let taken = unread.items.pop_front();
-                if let Some(item) = &taken {
+                let next_item = unread.items.pop_front();
+                if let Some(item) = &next_item {
                     unread.bytes = unread.bytes.saturating_sub(item.reservation.bytes);
                 }
-                taken
+                next_item
             };
-            if let Some(item) = taken {
+            if let Some(item) = next_item {
                 return Ok(item);
             }
             self.0.changed.notified().await;

@@ -3,9 +3,9 @@
 //! Each page scans a limited number of events, however few of them match. After each page, the client is sent its
 //! new position, so that it knows the feed is alive and does not have to start over.
 //!
-//! The client's progress is a set of positions: all of the workspace's events up to them have been sent. Events are
-//! stored and sent in stream order. An event beyond the position in its stream is therefore new, and any other was
-//! already sent. This holds for stored events, for live events, and across the transition between them.
+//! The client's progress is one position per stream: all of the workspace's events up to these positions have been
+//! sent. Events are stored and sent in stream order, so an event is new exactly if it comes after the client's
+//! position in its stream. This holds for stored events, for live events, and across the transition between them.
 
 use std::{convert::Infallible, sync::Arc};
 
@@ -58,10 +58,10 @@ pub struct Filter {
 }
 
 impl Filter {
-    fn matches(&self, recorded: &RecordedEvent, standing: Option<&StateAfterEvent>) -> bool {
+    fn matches(&self, recorded: &RecordedEvent, state: Option<&StateAfterEvent>) -> bool {
         let name = recorded.event.name();
         let aggregate = self.event_filter.aggregate.as_deref();
-        let status = standing.map(|standing| standing.status);
+        let status = state.map(|state| state.status);
         self.event_filter.events.contains(&name)
             && aggregate.is_none_or(|id| id == recorded.subject.aggregate.id())
             && self
@@ -72,7 +72,7 @@ impl Filter {
             && self
                 .voter
                 .as_ref()
-                .is_none_or(|voter| super::parameters::affects_voter(voter, recorded, standing))
+                .is_none_or(|voter| super::parameters::affects_voter(voter, recorded, state))
     }
 }
 
@@ -80,12 +80,12 @@ impl Filter {
 pub async fn watch(
     api: &Api,
     principal: &Principal,
-    described: &Described,
+    definition: &Described,
     filter: Filter,
     after: Option<Positions>,
     headers: &HeaderMap,
 ) -> Result<Response, HttpRejection> {
-    principal.require(described.grant)?;
+    principal.require(definition.grant)?;
     let place = api.feeds.slots.acquire(principal, &api.host.metrics)?;
     if let Some(after) = after
         .as_ref()
@@ -110,9 +110,9 @@ pub async fn watch(
         Some(after) if !after.covers(&end) => {
             drop(live);
             let turn = place.acquire_first_permit().await?;
-            let stands = api.reader.cursor_after(&after).await;
-            let stands = stands.map_err(|error| read_model_error(&error))?;
-            (Phase::Reading { stands }, Some(turn), after)
+            let cursor = api.reader.cursor_after(&after).await;
+            let cursor = cursor.map_err(|error| read_model_error(&error))?;
+            (Phase::Reading { stands: cursor }, Some(turn), after)
         }
         // No stored events are left to read.
         after => {
@@ -141,8 +141,8 @@ pub async fn watch(
         let event = feed.next().await?;
         Some((Ok::<_, Infallible>(event), feed))
     });
-    // This heartbeat is needed only while the feed waits for a turn. Otherwise, the client receives its position
-    // sooner.
+    // This keep-alive is sent only while the feed waits for a `PagePermit`. At other times, the feed's own
+    // heartbeat, which includes the position, is sent first.
     let waiting = KeepAlive::new().interval(HEARTBEAT + CHECK_EVERY);
     let waiting = waiting.text("heartbeat");
     Ok(Sse::new(events).keep_alive(waiting).into_response())
@@ -156,7 +156,7 @@ struct Feed {
     /// The position up to which the client has received all events.
     reached: Positions,
     phase: Phase,
-    /// The turn for the first page.
+    /// The permit for the first page, until that page is read.
     permit: Option<PagePermit>,
     /// The events of the last page that have not been sent yet.
     unread: Page<StoredEventRow>,
@@ -172,7 +172,7 @@ struct Feed {
 }
 
 enum Phase {
-    /// The stored events from this position have not been read yet.
+    /// The feed is catching up on stored events, starting at this cursor.
     Reading { stands: Stands },
     /// The stored events have been read up to `read`, and the feed is receiving new events.
     Live {
@@ -196,11 +196,10 @@ impl Feed {
             match self.unread.pop() {
                 Ok(None) => {}
                 Ok(Some(it)) => {
-                    let (standing, requester) =
-                        (it.execution_state.as_ref(), it.requester.as_ref());
-                    let told = self.render_event(it.position, &it.recorded, standing, requester);
-                    if told.is_some() {
-                        return told;
+                    let (state, requester) = (it.execution_state.as_ref(), it.requester.as_ref());
+                    let event = self.render_event(it.position, &it.recorded, state, requester);
+                    if event.is_some() {
+                        return event;
                     }
                     continue;
                 }
@@ -215,12 +214,12 @@ impl Feed {
                 return Some(self.position_message("heartbeat"));
             }
             match &mut self.phase {
-                Phase::Reading { stands } => {
-                    let stands = *stands;
-                    if let Some(said) = self.read(stands).await {
+                Phase::Reading { stands: cursor } => {
+                    let cursor = *cursor;
+                    if let Some(said) = self.read(cursor).await {
                         return Some(said);
                     }
-                    // The credential may have been revoked while waiting for a turn.
+                    // The credential may have been revoked while waiting for a `PagePermit`.
                     if !self.credential.is_valid().await {
                         return None;
                     }
@@ -229,10 +228,10 @@ impl Feed {
                     if let Some(read) = read.take() {
                         self.reached.advance_to(&read);
                     }
-                    let look = self.heartbeat.min(Instant::now() + CHECK_EVERY);
+                    let next_check = self.heartbeat.min(Instant::now() + CHECK_EVERY);
                     let received = tokio::select! {
                         received = live.next() => Some(received),
-                        () = sleep_until(look) => None,
+                        () = sleep_until(next_check) => None,
                         () = self.shutdown.cancelled() => return None,
                     };
                     if !self.credential.is_valid().await {
@@ -247,12 +246,11 @@ impl Feed {
                     };
                     // Everything stored before this event's batch has already been delivered.
                     self.reached.advance_to(&item.before);
-                    let standing = item.standing.as_ref();
-                    let requester = standing.and_then(|it| it.requester.as_deref());
-                    let told =
-                        self.render_event(item.position, &item.recorded, standing, requester);
-                    if told.is_some() {
-                        return told;
+                    let state = item.standing.as_ref();
+                    let requester = state.and_then(|it| it.requester.as_deref());
+                    let event = self.render_event(item.position, &item.recorded, state, requester);
+                    if event.is_some() {
+                        return event;
                     }
                 }
             }
@@ -260,20 +258,20 @@ impl Feed {
     }
 
     /// Reads the next page. Returns a message only if the feed cannot continue.
-    async fn read(&mut self, stands: Stands) -> Option<Event> {
+    async fn read(&mut self, cursor: Stands) -> Option<Event> {
         let shutdown = self.shutdown.clone();
         let read = tokio::select! {
-            read = self.page(stands) => read,
+            read = self.page(cursor) => read,
             () = shutdown.cancelled() => None,
         };
-        let Some((live, turn, page)) = read else {
+        let Some((live, permit, page)) = read else {
             return Some(self.close(STOPPING));
         };
         match page {
             Ok(page) => {
-                self.unread = Page::new(page.events.into(), turn);
+                self.unread = Page::new(page.events.into(), permit);
                 match (page.end, &mut self.phase) {
-                    (None, Phase::Reading { stands }) => *stands = page.cursor,
+                    (None, Phase::Reading { stands: cursor }) => *cursor = page.cursor,
                     (end, _) => self.phase = Phase::Live { live, read: end },
                 }
                 self.scanned_to = page.scanned_to;
@@ -289,44 +287,44 @@ impl Feed {
         }
     }
 
-    /// Waits for this client's turn and then returns the next page.
+    /// Waits for a `PagePermit` and then returns the next page.
     async fn page(
         &mut self,
-        stands: Stands,
+        cursor: Stands,
     ) -> Option<(Watch, PagePermit, Result<EventPage, ReadError>)> {
-        let turn = match self.permit.take() {
+        let permit = match self.permit.take() {
             Some(first) => first,
             None => self.slot.acquire_next_permit().await?,
         };
         // Subscribe before reading the page, so that no event is lost in between.
         let watches = &self.feeds.watches;
         let live = watches.watch_workspace(&self.filter.event_filter.workspace);
-        let page = self.reader.events(&self.filter.event_filter, stands).await;
-        Some((live, turn, page))
+        let page = self.reader.events(&self.filter.event_filter, cursor).await;
+        Some((live, permit, page))
     }
 
-    fn close(&mut self, why: &str) -> Event {
+    fn close(&mut self, reason: &str) -> Event {
         self.closed = true;
-        Event::default().comment(why)
+        Event::default().comment(reason)
     }
 
     fn render_event(
         &mut self,
         position: Position,
         recorded: &RecordedEvent,
-        standing: Option<&StateAfterEvent>,
+        state: Option<&StateAfterEvent>,
         requester: Option<&Actor>,
     ) -> Option<Event> {
         if position.sequence <= self.reached.get(position.stream) {
             return None;
         }
         self.reached.advance(position);
-        if !self.filter.matches(recorded, standing) {
+        if !self.filter.matches(recorded, state) {
             return None;
         }
         self.heartbeat = Instant::now() + HEARTBEAT;
         let payloads = self.payload_access.payloads(requester);
-        let status = standing.map(|standing| standing.status);
+        let status = state.map(|state| state.status);
         let reached = &self.reached;
         Some(message(reached, position, recorded, payloads, status))
     }

@@ -49,7 +49,8 @@ impl Model {
             reached.advance(entry.position);
         }
         let mut write = write::begin(&mut self.writer.connection).await?;
-        // Do this first, to ensure that everything read below was stored by this process.
+        // Advance the positions first. This fails if another process has written to the database, so the reads
+        // below see only this process's rows.
         write.advance(&self.reached, &reached).await?;
         let begun = write
             .new_aggregates(first_events(entries, &self.folds))
@@ -75,10 +76,10 @@ impl Model {
                 return Ok(None);
             }
         }
-        let standings = batch.store(&self.reached, &reached).await?;
+        let states = batch.store(&self.reached, &reached).await?;
         self.reached = reached;
         self.ordinal = ordinal;
-        Ok(Some(standings))
+        Ok(Some(states))
     }
 }
 
@@ -99,7 +100,7 @@ struct Batch<'w, 'e> {
     versions: BTreeSet<(AggregateId, u64)>,
     /// Incidents detected in this batch.
     incidents: Vec<Incident>,
-    /// Events of incidents that were already raised.
+    /// Incident events from the log, which are written to the `incidents` table.
     reported: Vec<&'e RecordedEvent>,
 }
 
@@ -131,9 +132,9 @@ impl<'e> Batch<'_, 'e> {
             AggregateKind::Budget | AggregateKind::Hold => {}
         }
         let version = recorded.version();
-        let twice = !self.versions.insert((aggregate.clone(), version))
+        let is_duplicate = !self.versions.insert((aggregate.clone(), version))
             || self.write.has_version(aggregate, version).await?;
-        if twice {
+        if is_duplicate {
             let broken = HistoryBreak::fault(recorded, &HistoryError::Forked { version });
             self.incidents
                 .push(incidents::break_incident(recorded, &broken));
@@ -153,22 +154,22 @@ impl<'e> Batch<'_, 'e> {
         fold.bytes += bytes;
         fold.retained_bytes += retained_size(&recorded.event, bytes);
         fold.sequence = entry.position.sequence;
-        let (tale, broken) = match mem::replace(&mut fold.state, FoldState::Corrupt) {
+        let (fold_state, broken) = match mem::replace(&mut fold.state, FoldState::Corrupt) {
             FoldState::Intact(state) => apply_event(state, recorded),
             FoldState::Corrupt => (FoldState::Corrupt, None),
         };
-        if let FoldState::Intact(_) = &tale {
+        if let FoldState::Intact(_) = &fold_state {
             fold.effects.apply(&recorded.event);
             fold.progress.apply(&recorded.event);
         }
-        fold.state = tale;
-        let standing = state_after_event(fold)?;
-        let asks = APPROVAL_EVENTS.contains(&recorded.event.name());
-        let requester = fold.requester.as_ref().filter(|_| asks);
+        fold.state = fold_state;
+        let state_after = state_after_event(fold)?;
+        let is_approval_event = APPROVAL_EVENTS.contains(&recorded.event.name());
+        let requester = fold.requester.as_ref().filter(|_| is_approval_event);
         let requester = requester.map(|requester| Arc::clone(&requester.json));
         if let Some(row) = self.events.last_mut() {
-            row.requester = requester.filter(|_| standing.as_ref().is_some_and(has_requester));
-            row.execution_state = standing;
+            row.requester = requester.filter(|_| state_after.as_ref().is_some_and(has_requester));
+            row.execution_state = state_after;
         }
         if let Some(broken) = broken {
             self.incidents
@@ -194,53 +195,54 @@ impl<'e> Batch<'_, 'e> {
 
     /// Returns the fold up to the preceding event, from this batch, the cache, or the stored events.
     async fn fold_of(&mut self, aggregate: &AggregateId) -> Result<Option<&mut Fold>, WriteError> {
-        let place = if let Some(place) = self.indexes.get(aggregate) {
-            *place
+        let index = if let Some(index) = self.indexes.get(aggregate) {
+            *index
         } else {
             let fold = match self.folds.take(aggregate) {
                 Some(fold) => fold,
                 None if self.new_executions.remove(aggregate) => Fold::empty(),
                 None => self.stored_fold(aggregate).await?,
             };
-            let place = self.executions.len();
-            self.indexes.insert(aggregate.clone(), place);
+            let index = self.executions.len();
+            self.indexes.insert(aggregate.clone(), index);
             self.executions.push((aggregate.clone(), fold));
-            place
+            index
         };
-        Ok(self.executions.get_mut(place).map(|(_, fold)| fold))
+        Ok(self.executions.get_mut(index).map(|(_, fold)| fold))
     }
 
     async fn stored_fold(&mut self, aggregate: &AggregateId) -> Result<Fold, WriteError> {
-        let (mut tale, mut bytes, mut kept) = (FoldState::Intact(Execution::NeverReceived), 0, 0);
+        let (mut fold_state, mut bytes, mut kept) =
+            (FoldState::Intact(Execution::NeverReceived), 0, 0);
         let (mut effects, mut progress) = (Effects::default(), Progress::default());
         // Read events one at a time, because an execution's history may not fit in memory.
         let mut stored = self.write.events_of(aggregate);
         while let Some(raw) = stored.try_next().await? {
             bytes += raw.payload.len();
-            tale = match (tale, raw.decode()) {
+            fold_state = match (fold_state, raw.decode()) {
                 (FoldState::Intact(state), Ok(recorded)) => {
                     kept += retained_size(&recorded.event, raw.payload.len());
-                    let tale = apply_event(state, &recorded).0;
-                    if let FoldState::Intact(_) = &tale {
+                    let fold_state = apply_event(state, &recorded).0;
+                    if let FoldState::Intact(_) = &fold_state {
                         effects.apply(&recorded.event);
                         progress.apply(&recorded.event);
                     }
-                    tale
+                    fold_state
                 }
                 (FoldState::Intact(_), Err(_)) | (FoldState::Corrupt, _) => FoldState::Corrupt,
             };
         }
         drop(stored);
-        // The changes so far are already stored.
+        // Discard the changes from replaying stored events, because their rows are already written.
         let _ = effects.take_changes();
-        let row = row(&tale);
+        let row = row(&fold_state);
         Ok(Fold {
             bytes,
             retained_bytes: kept,
             sequence: 0,
             waiting: row.as_ref().is_some_and(|row| !row.approvals.is_empty()),
             skills: row.map(|row| row.skills()).unwrap_or_default(),
-            state: tale,
+            state: fold_state,
             requester: None,
             effects,
             progress,
@@ -282,7 +284,7 @@ impl<'e> Batch<'_, 'e> {
     }
 }
 
-/// Applies an event to the fold. If the event breaks the history, also returns the reason.
+/// Applies an event to the fold. If the event makes the history corrupt, also returns the reason.
 fn apply_event(state: Execution, recorded: &RecordedEvent) -> (FoldState, Option<HistoryBreak>) {
     if let Err(fault) = history::check_follows(state.head(), recorded) {
         return (
@@ -295,24 +297,24 @@ fn apply_event(state: Execution, recorded: &RecordedEvent) -> (FoldState, Option
             let broken = HistoryBreak::illegal(recorded, &corruption);
             (FoldState::Corrupt, Some(broken))
         }
-        sound @ (Execution::NeverReceived | Execution::Valid(_)) => {
-            (FoldState::Intact(sound), None)
+        intact @ (Execution::NeverReceived | Execution::Valid(_)) => {
+            (FoldState::Intact(intact), None)
         }
     }
 }
 
 /// Builds the row of an execution whose history is intact.
-fn row(tale: &FoldState) -> Option<ExecutionRow> {
-    match tale {
-        FoldState::Intact(Execution::Valid(known)) => Some(ExecutionRow::of(known)),
+fn row(fold_state: &FoldState) -> Option<ExecutionRow> {
+    match fold_state {
+        FoldState::Intact(Execution::Valid(valid)) => Some(ExecutionRow::of(valid)),
         FoldState::Intact(Execution::NeverReceived | Execution::Corrupt(_))
         | FoldState::Corrupt => None,
     }
 }
 
 fn state_after_event(fold: &mut Fold) -> Result<Option<StateAfterEvent>, WriteError> {
-    let known = match &fold.state {
-        FoldState::Intact(Execution::Valid(known)) => known,
+    let valid = match &fold.state {
+        FoldState::Intact(Execution::Valid(valid)) => valid,
         FoldState::Intact(Execution::NeverReceived) => return Ok(None),
         FoldState::Intact(Execution::Corrupt(_)) | FoldState::Corrupt => {
             return Ok(Some(StateAfterEvent::corrupt()));
@@ -320,16 +322,16 @@ fn state_after_event(fold: &mut Fold) -> Result<Option<StateAfterEvent>, WriteEr
     };
     let requester = match &mut fold.requester {
         Some(requester) => requester,
-        none @ None => none.insert(Requester::of(known)?),
+        none @ None => none.insert(Requester::of(valid)?),
     };
     Ok(Some(StateAfterEvent {
-        status: known.status(),
+        status: valid.status(),
         requester: Some(Arc::clone(&requester.actor)),
     }))
 }
 
-fn has_requester(standing: &StateAfterEvent) -> bool {
-    standing.requester.is_some()
+fn has_requester(state_after: &StateAfterEvent) -> bool {
+    state_after.requester.is_some()
 }
 
 /// Returns the executions whose first event is in the batch.
@@ -343,9 +345,9 @@ fn first_events<'e>(entries: &'e [Entry], folds: &Folds) -> BTreeSet<&'e Aggrega
 }
 
 /// Returns whether more events are expected. Once an execution has finished, only a retry can follow.
-fn is_in_flight(tale: &FoldState) -> bool {
-    match tale {
-        FoldState::Intact(Execution::Valid(known)) => !known.is_finished(),
+fn is_in_flight(fold_state: &FoldState) -> bool {
+    match fold_state {
+        FoldState::Intact(Execution::Valid(valid)) => !valid.is_finished(),
         FoldState::Intact(Execution::NeverReceived | Execution::Corrupt(_))
         | FoldState::Corrupt => false,
     }
@@ -361,14 +363,14 @@ async fn execution_rows(
     let mut skills = Vec::new();
     let mut effects = Vec::new();
     for (aggregate, fold) in touched {
-        let (row, is_sound) = match &fold.state {
+        let (row, is_intact) = match &fold.state {
             FoldState::Intact(_) => (row(&fold.state), true),
             FoldState::Corrupt => (corrupt_execution_row(write, aggregate).await?, false),
         };
         let Some(mut row) = row else {
             continue;
         };
-        if !is_sound {
+        if !is_intact {
             fold.effects.close_all(row.record.updated_at);
             write.delete_record(aggregate).await?;
         }
@@ -378,9 +380,9 @@ async fn execution_rows(
                 .record(aggregate, head, fold.sequence, &row.record)
                 .await?;
         }
-        for (step, stands) in fold.effects.take_changes() {
-            match stands {
-                Some(stands) => effects.push((&*aggregate, step, stands)),
+        for (step, effect) in fold.effects.take_changes() {
+            match effect {
+                Some(effect) => effects.push((&*aggregate, step, effect)),
                 None => write.delete_effect(aggregate, &step).await?,
             }
         }
@@ -392,7 +394,7 @@ async fn execution_rows(
         let used = row.skills();
         if used != fold.skills {
             // The stored skills of a corrupt history are unknown, so always remove them.
-            if !fold.skills.is_empty() || !is_sound {
+            if !fold.skills.is_empty() || !is_intact {
                 write.delete_execution_skills(aggregate).await?;
             }
             skills.extend(used.iter().map(|skill| (&*aggregate, skill.clone())));
@@ -419,15 +421,15 @@ async fn corrupt_execution_row(
     aggregate: &AggregateId,
 ) -> Result<Option<ExecutionRow>, WriteError> {
     let (count, broken) = count_intact_events(write, aggregate).await?;
-    let mut sound = Execution::NeverReceived;
+    let mut intact = Execution::NeverReceived;
     let mut stored = write.events_of(aggregate).take(count);
     while let Some(raw) = stored.try_next().await? {
         if let Ok(recorded) = raw.decode() {
-            sound = sound.evolve(&recorded);
+            intact = intact.evolve(&recorded);
         }
     }
-    Ok(sound.valid_state().map(|known| {
-        let row = ExecutionRow::of(known);
+    Ok(intact.valid_state().map(|valid| {
+        let row = ExecutionRow::of(valid);
         match broken {
             None => row,
             Some(HistoryBreak {
@@ -444,24 +446,25 @@ async fn corrupt_execution_row(
     }))
 }
 
-/// Returns the number of intact events at the start of a history, and the cause of the break.
+/// Returns the number of intact events at the start of a history, and the integrity error that follows them, if
+/// any.
 async fn count_intact_events(
     write: &mut Write<'_>,
     aggregate: &AggregateId,
 ) -> Result<(usize, Option<HistoryBreak>), WriteError> {
-    let (mut count, mut sound) = (0, Execution::NeverReceived);
+    let (mut count, mut intact) = (0, Execution::NeverReceived);
     let mut stored = write.events_of(aggregate);
     while let Some(raw) = stored.try_next().await? {
-        let due = sound.head().map_or(1, |head| head.version + 1);
-        let followed = match raw.decode() {
-            Ok(recorded) => apply_event(sound, &recorded),
+        let expected_version = intact.head().map_or(1, |head| head.version + 1);
+        let applied = match raw.decode() {
+            Ok(recorded) => apply_event(intact, &recorded),
             Err(error) => (
                 FoldState::Corrupt,
-                Some(HistoryBreak::unreadable(due, &error)),
+                Some(HistoryBreak::unreadable(expected_version, &error)),
             ),
         };
-        match followed {
-            (FoldState::Intact(state), _) => sound = state,
+        match applied {
+            (FoldState::Intact(state), _) => intact = state,
             (FoldState::Corrupt, broken) => return Ok((count, broken)),
         }
         count += 1;
