@@ -56,9 +56,9 @@ impl DurabilityLevel {
 /// Creates missing streams, and enables or disables republishing.
 pub async fn install(
     options: &ConnectOptions,
-    asked: InstallOptions,
+    install_options: InstallOptions,
 ) -> Result<InstallReport, Failure> {
-    jetstream::install(options, asked)
+    jetstream::install(options, install_options)
         .await
         .map_err(connection_error)
 }
@@ -79,7 +79,7 @@ pub fn describe_changes(installed: &InstallReport) -> String {
     let parts: Vec<String> = parts
         .into_iter()
         .filter(|(_, names)| !names.is_empty())
-        .map(|(what, names)| format!("{what} {}", names.join(", ")))
+        .map(|(verb, names)| format!("{verb} {}", names.join(", ")))
         .collect();
     if parts.is_empty() {
         "all streams are up to date".to_owned()

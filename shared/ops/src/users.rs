@@ -35,9 +35,9 @@ pub fn password_file(user: &str) -> String {
     if user.len() <= FILE_NAME_BYTES_MAX {
         return format!("{user}.password");
     }
-    let beginning: String = user.chars().take(100).collect();
+    let prefix: String = user.chars().take(100).collect();
     let digest = Digest::of(user.as_bytes());
-    format!("{beginning}~{digest}.password")
+    format!("{prefix}~{digest}.password")
 }
 
 /// A directory with one password per file, readable only by the owner.
@@ -100,7 +100,7 @@ impl EventScope {
 pub struct UserInputs<'a> {
     pub streams: StreamCount,
     pub principals: &'a Document,
-    /// The workspace whose skills the workers serve, at the entry points in `serves`.
+    /// The workspace whose skills the workers serve, at the entry points in `entry_points`.
     pub workspace: &'a WorkspaceId,
     pub entry_points: &'a [String],
     /// The events that the `events-reader` user may subscribe to. If `None`, that user does not exist.
@@ -109,11 +109,11 @@ pub struct UserInputs<'a> {
 
 /// Returns the permissions of the broker users: one user for each service, one for a workspace's workers, and one
 /// each for installing, archiving, backups and reading.
-pub fn user_permissions(known: &UserInputs<'_>) -> BTreeMap<String, Permissions> {
-    let streams = known.streams;
-    let serves = known.entry_points.iter().map(String::as_str);
-    let worker = permissions::worker(WORKER, known.workspace, serves);
-    let inboxes = known.principals.workspaces();
+pub fn user_permissions(inputs: &UserInputs<'_>) -> BTreeMap<String, Permissions> {
+    let streams = inputs.streams;
+    let serves = inputs.entry_points.iter().map(String::as_str);
+    let worker = permissions::worker(WORKER, inputs.workspace, serves);
+    let inboxes = inputs.principals.workspaces();
     let mut allowed: BTreeMap<String, Permissions> = Service::ALL
         .into_iter()
         .map(|service| {
@@ -129,16 +129,16 @@ pub fn user_permissions(known: &UserInputs<'_>) -> BTreeMap<String, Permissions>
     allowed.insert(WORKER.to_owned(), worker);
     let archiver = permissions::archiver(archive::USER, streams);
     allowed.insert(archive::USER.to_owned(), archiver);
-    if let Some(heard) = &known.events_reader {
-        let reader = permissions::events_reader(heard.workspace());
+    if let Some(scope) = &inputs.events_reader {
+        let reader = permissions::events_reader(scope.workspace());
         allowed.insert(EVENTS_READER.to_owned(), reader);
     }
     allowed
 }
 
 /// Returns the broker users with their passwords, generating any that are missing.
-pub fn users(passwords: &Passwords, known: &UserInputs<'_>) -> anyhow::Result<Vec<User>> {
-    user_permissions(known)
+pub fn users(passwords: &Passwords, inputs: &UserInputs<'_>) -> anyhow::Result<Vec<User>> {
+    user_permissions(inputs)
         .into_iter()
         .map(|(name, permissions)| {
             Ok(User {
@@ -153,11 +153,14 @@ pub fn users(passwords: &Passwords, known: &UserInputs<'_>) -> anyhow::Result<Ve
 /// Returns a broker user for each principal, each in a separate account.
 pub fn principal_users(passwords: &Passwords, principals: &Document) -> anyhow::Result<Vec<User>> {
     let mut named: BTreeMap<String, User> = BTreeMap::new();
-    // A principal may hold several credentials.
-    for held in &principals.principals {
-        let name = caller_name(&held.workspace, &held.id);
+    // A principal may have several credentials, so deduplicate by user name.
+    for credential in &principals.principals {
+        let name = caller_name(&credential.workspace, &credential.id);
         let password = passwords.read_or_generate(&name)?;
-        named.insert(name, User::caller(&held.workspace, &held.id, password));
+        named.insert(
+            name,
+            User::caller(&credential.workspace, &credential.id, password),
+        );
     }
     Ok(named.into_values().collect())
 }

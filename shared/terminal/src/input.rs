@@ -27,16 +27,16 @@ impl InputText {
     }
 
     /// Reads a file, standard input (`-`), or inline JSON. Error messages refer to inline JSON as `name`.
-    pub fn read_argument(given: &str, name: &str) -> Result<Self, Failure> {
-        if given.trim_start().starts_with('{') {
+    pub fn read_argument(argument: &str, name: &str) -> Result<Self, Failure> {
+        if argument.trim_start().starts_with('{') {
             return Ok(Self {
                 name: name.to_owned(),
-                text: given.to_owned(),
+                text: argument.to_owned(),
                 is_converted: false,
             });
         }
         if given != "-" {
-            return Self::read_file(Path::new(given));
+            return Self::read_file(Path::new(argument));
         }
         let mut bytes = Vec::new();
         stdin()
@@ -58,34 +58,34 @@ impl InputText {
 
     pub fn object(&self) -> Result<Map<String, Value>, Failure> {
         match self.value()? {
-            Value::Object(members) => Ok(members),
+            Value::Object(fields) => Ok(fields),
             Value::Null
             | Value::Bool(_)
             | Value::Number(_)
             | Value::String(_)
             | Value::Array(_) => {
-                let why = format!("`{}` is not a JSON object", self.name);
-                Err(Failure::Usage(why))
+                let message = format!("`{}` is not a JSON object", self.name);
+                Err(Failure::Usage(message))
             }
         }
     }
 
     /// Parses the text as a document, or reports every violation of its schema.
     pub fn document<T: DeserializeOwned>(&self, schema: &Value) -> Result<T, Failure> {
-        // An import file describes all of its manifests at once, so the value count is unlimited here. The server
-        // enforces the limits for each manifest.
+        // Do not limit the number of JSON values here, because one import file describes many manifests. The
+        // server enforces the limit for each manifest.
         let value = self.parse_with(Reader {
             values_max: usize::MAX,
             ..Reader::DOCUMENT
         })?;
         parse_with_schema(schema, &value).map_err(|findings| {
-            let faults = findings.iter().map(|found| {
+            let errors = findings.iter().map(|found| {
                 let line = (!self.is_converted).then(|| locations::line(&self.text, &found.path));
                 let line = line.map(|it| format!("line {it}, ")).unwrap_or_default();
                 format!("{line}`{}`: {}", found.path, found.message)
             });
-            let faults: Vec<_> = faults.collect();
-            Failure::Usage(format!("`{}` is invalid\n{}", self.name, faults.join("\n")))
+            let errors: Vec<_> = errors.collect();
+            Failure::Usage(format!("`{}` is invalid\n{}", self.name, errors.join("\n")))
         })
     }
 

@@ -22,18 +22,18 @@ pub struct Screen {
 /// The maximum width of a table cell, wide enough for a full digest.
 const CELL_CHARS_MAX: usize = 64;
 
-/// The width at which text is wrapped. Every terminal has at least this many columns, and the reader of piped
-/// output may have no more.
+/// The width at which text is wrapped. It is fixed, because every terminal has at least this many columns and the
+/// width is unknown when output is piped.
 const COLUMNS: usize = 80;
 
 /// The width of the label column.
 const LABEL_COLUMNS: usize = 12;
 
 impl Screen {
-    pub fn new(json: bool, no_colour: bool) -> Self {
+    pub fn new(json: bool, no_color: bool) -> Self {
         Self {
             json,
-            color: !json && !no_colour && io::stdout().is_terminal(),
+            color: !json && !no_color && io::stdout().is_terminal(),
             notes_to_stderr: false,
         }
     }
@@ -51,12 +51,12 @@ impl Screen {
         self.json
     }
 
-    /// Prints a result, either as JSON or as the text returned by `people`.
-    pub fn print_result<T: Serialize>(self, value: &T, people: impl FnOnce() -> String) {
+    /// Prints a result, either as JSON or as the text returned by `render`.
+    pub fn print_result<T: Serialize>(self, value: &T, render: impl FnOnce() -> String) {
         if self.json {
             print_line(&serde_json::to_string(value).unwrap_or_default());
         } else {
-            print_line(people().trim_end_matches('\n'));
+            print_line(render().trim_end_matches('\n'));
         }
     }
 
@@ -103,8 +103,8 @@ impl Screen {
             self.alert("error:"),
             indent_continuation(&failure.chain())
         );
-        if let Failure::Rejected(refusal) = failure {
-            eprint!("{}", refusal.describe());
+        if let Failure::Rejected(rejection) = failure {
+            eprint!("{}", rejection.describe());
         }
     }
 
@@ -138,7 +138,7 @@ impl Screen {
         }
     }
 
-    /// Formats a label and its text, wrapped to the terminal width.
+    /// Formats a label and its text, wrapped to `COLUMNS`.
     pub fn labeled(self, topic: &str, text: &str) -> String {
         let lines = wrap_text(&sanitize_text(text), COLUMNS - LABEL_COLUMNS);
         let below = format!("\n{}", " ".repeat(LABEL_COLUMNS));
@@ -204,8 +204,8 @@ pub fn is_closed() -> bool {
     STDOUT_ERROR.get().is_some()
 }
 
-/// Returns the error that prevented writing output. Ignores a broken pipe, which means that the reader did not want
-/// the rest.
+/// Returns the error that prevented writing output. Ignores a broken pipe, which only means that the reading
+/// process, such as `head`, has exited.
 pub fn stdout_error() -> Option<&'static io::Error> {
     let error = STDOUT_ERROR.get()?;
     (error.kind() != io::ErrorKind::BrokenPipe).then_some(error)
@@ -253,10 +253,10 @@ pub fn wrap_text(text: &str, width: usize) -> Vec<String> {
             used += 1;
         }
         while rest.len() > width {
-            let beyond = rest.split_off(width);
+            let overflow = rest.split_off(width);
             append_word(&mut lines, &rest);
             lines.push(String::new());
-            rest = beyond;
+            rest = overflow;
         }
         append_word(&mut lines, &rest);
         used += rest.len();

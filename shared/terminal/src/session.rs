@@ -119,19 +119,19 @@ impl GlobalArgs {
     /// Returns the context file to use: the one specified, the one in the current directory, or the most recently
     /// selected one.
     fn context_file(&self) -> PathBuf {
-        let usual = PathBuf::from(DEFAULT_FILE);
-        let kept = self.context_store().ok();
+        let default_file = PathBuf::from(DEFAULT_FILE);
+        let store = self.context_store().ok();
         match &self.context {
             Some(named) if named.exists() => named.clone(),
             Some(named) => {
                 let name = named.to_str().filter(|name| is_valid_name(name));
-                let file = name.zip(kept).map(|(name, kept)| kept.file(name));
+                let file = name.zip(store).map(|(name, store)| store.file(name));
                 file.unwrap_or_else(|| named.clone())
             }
-            None if usual.exists() => usual,
-            None => kept
-                .and_then(|kept| Some(kept.file(&kept.selected()?)))
-                .unwrap_or(usual),
+            None if default_file.exists() => default_file,
+            None => store
+                .and_then(|store| Some(store.file(&store.selected()?)))
+                .unwrap_or(default_file),
         }
     }
 
@@ -144,8 +144,8 @@ impl GlobalArgs {
 
     /// Returns true if the context was created by `login`, which means that the control plane is remote.
     pub fn is_logged_in(&self) -> bool {
-        let kept = self.context_store().ok();
-        kept.is_some_and(|kept| kept.contains(&self.context_file()))
+        let store = self.context_store().ok();
+        store.is_some_and(|store| store.contains(&self.context_file()))
     }
 
     /// Returns the path of a file next to the context file.
@@ -154,9 +154,9 @@ impl GlobalArgs {
     }
 
     /// Opens a session as the specified identity, or as the command's default identity.
-    pub fn session(&self, usually: &str) -> Result<Session, Failure> {
+    pub fn session(&self, default_identity: &str) -> Result<Session, Failure> {
         let context = self.context()?;
-        let identity = context.select_identity(self.identity.as_deref(), usually)?;
+        let identity = context.select_identity(self.identity.as_deref(), default_identity)?;
         Ok(Session {
             api: Api::for_identity(&context, identity, self.over)?,
             screen: self.screen(),
@@ -173,17 +173,19 @@ impl GlobalArgs {
         let program = std::env::args()
             .next()
             .unwrap_or_else(|| "controlplane".to_owned());
-        let usual = PathBuf::from(DEFAULT_FILE);
-        let kept = self.context_store().ok();
-        let is_chosen = || {
-            let file = kept.and_then(|kept| Some(kept.file(&kept.selected()?)));
-            !usual.exists() && file.is_some_and(|file| file == context)
+        let default_file = PathBuf::from(DEFAULT_FILE);
+        let store = self.context_store().ok();
+        let is_selected = || {
+            let file = store.and_then(|store| Some(store.file(&store.selected()?)));
+            !default_file.exists() && file.is_some_and(|file| file == context)
         };
-        let is_usual = is_chosen()
-            || context == usual
-            || usual.canonicalize().is_ok_and(|usual| usual == context);
+        let is_default = is_selected()
+            || context == default_file
+            || default_file
+                .canonicalize()
+                .is_ok_and(|default_file| default_file == context);
         let program = shell_quote(&program);
-        if is_usual {
+        if is_default {
             program
         } else {
             format!(

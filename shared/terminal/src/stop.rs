@@ -5,7 +5,7 @@ use client::failure::Failure;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-/// Shutdown signals. The first signal cancels `asked`, and the second cancels `hurry`.
+/// Shutdown signals. The first signal cancels `graceful`, and the second cancels `force`.
 #[derive(Clone, Default)]
 pub struct Stop {
     graceful: CancellationToken,

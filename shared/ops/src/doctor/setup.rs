@@ -41,18 +41,19 @@ impl Setup {
             Err(_) if args.broker.is_specified() || !args.services.is_empty() => None,
             Err(failure) => return Err(failure),
         };
-        let is_here = context.is_some() && !global.is_logged_in();
-        let beside = |name| Some(global.context_sibling(name)).filter(|it| is_here && it.exists());
+        let is_local = context.is_some() && !global.is_logged_in();
+        let local_file =
+            |name| Some(global.context_sibling(name)).filter(|it| is_local && it.exists());
         let services = if args.services.is_empty() {
-            beside("run/prometheus.json").map_or_else(Vec::new, |file| targets(&file))
+            local_file("run/prometheus.json").map_or_else(Vec::new, |file| targets(&file))
         } else {
             let named = args.services.into_iter();
             named.map(|url| (format!("`{url}`"), url)).collect()
         };
         Ok(Self {
             broker: args.broker.resolve(context.as_ref()),
-            principals: args.principals.or_else(|| beside("principals.json")),
-            directory: beside("settings.json").and_then(|file| Some(file.parent()?.to_owned())),
+            principals: args.principals.or_else(|| local_file("principals.json")),
+            directory: local_file("settings.json").and_then(|file| Some(file.parent()?.to_owned())),
             services,
             context,
         })
@@ -83,9 +84,9 @@ pub fn targets(file: &Path) -> Vec<(String, String)> {
     let bytes = fs::read(file).unwrap_or_default();
     let groups: Vec<Group> = serde_json::from_slice(&bytes).unwrap_or_default();
     let services = groups.into_iter().flat_map(|group| {
-        let who = format!("`{}`", group.labels.instance);
+        let service_name = format!("`{}`", group.labels.instance);
         let targets = group.targets.into_iter();
-        targets.map(move |target| (who.clone(), format!("http://{target}")))
+        targets.map(move |target| (service_name.clone(), format!("http://{target}")))
     });
     services.collect()
 }

@@ -32,7 +32,7 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
         at_least: None,
     };
     loop {
-        // The address checks already report this failure.
+        // Report nothing if the request fails: the address checks already report an unreachable API.
         let Ok(page) = api
             .call::<ListOutput>(OperationName::ActionList, &input)
             .await
@@ -49,14 +49,18 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
 }
 
 pub fn evaluate(skills: &Skills) -> Vec<Finding> {
-    let of = |wanted: Option<bool>| {
+    let with_state = |wanted: Option<bool>| {
         let found = skills.iter().filter(move |(_, served)| **served == wanted);
         found
             .map(|(skill, _)| format!("`{skill}`"))
             .collect::<Vec<_>>()
     };
     let mut findings = Vec::new();
-    let (served, unserved, untold) = (of(Some(true)), of(Some(false)), of(None));
+    let (served, unserved, unreported) = (
+        with_state(Some(true)),
+        with_state(Some(false)),
+        with_state(None),
+    );
     if !served.is_empty() {
         findings.push(Finding::ok(format!(
             "a worker is connected for {}",
@@ -69,10 +73,10 @@ pub fn evaluate(skills: &Skills) -> Vec<Finding> {
             "start the worker; if it is running, check its log for broker authentication errors",
         ));
     }
-    if !untold.is_empty() {
+    if !unreported.is_empty() {
         findings.push(Finding::unknown(format!(
             "the broker does not report whether a worker is connected for {}",
-            untold.join(", ")
+            unreported.join(", ")
         )));
     }
     findings
