@@ -12,7 +12,8 @@ use serde_json::{Map, Number, Value};
 
 pub use order::{AmbiguousOrder, compare};
 
-/// The reason why a manifest cannot be signed: other implementations could interpret it differently.
+/// The reason why a manifest has no canonical form. It cannot be signed, because other implementations could
+/// compute different bytes for it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoCanonicalForm {
     #[error("the keys {left:?} and {right:?} in `{path}` {unsettled}: rename one of them")]
@@ -70,7 +71,7 @@ fn write(
     out: &mut String,
 ) -> Result<(), NoCanonicalForm> {
     match value {
-        Value::Object(members) => return write_object(version, members, path, out),
+        Value::Object(fields) => return write_object(version, fields, path, out),
         Value::Array(items) => {
             out.push('[');
             for (index, item) in items.iter().enumerate() {
@@ -98,14 +99,14 @@ fn write(
 
 fn write_object(
     version: Version,
-    members: &Map<String, Value>,
+    fields: &Map<String, Value>,
     path: &mut String,
     out: &mut String,
 ) -> Result<(), NoCanonicalForm> {
-    let mut sorted: Vec<_> = members.iter().collect();
+    let mut sorted: Vec<_> = fields.iter().collect();
     sorted.sort_by(|(left, _), (right, _)| order::total_order(left, right));
-    // Comparing neighbors is sufficient: a key between two keys with an ambiguous order has an ambiguous order
-    // with one of them.
+    // Comparing adjacent keys is sufficient. If the order of two keys is ambiguous, any key between them is also
+    // ambiguous with one of the two.
     for ((left, _), (right, _)) in sorted.iter().zip(sorted.iter().skip(1)) {
         compare(left, right).map_err(|unsettled| NoCanonicalForm::Keys {
             path: path.clone(),

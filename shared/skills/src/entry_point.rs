@@ -9,7 +9,8 @@ pub enum InvalidEntryPoint {
     NotSupportedYet(String),
     #[error("unknown entry point scheme `{0}:`: use `nats:<name>`")]
     UnknownScheme(String),
-    /// The name is used unencoded as a single subject token under the workspace's subjects.
+    /// The name is not a valid NATS subject token. It is used without encoding, as a single token under the
+    /// workspace's subjects.
     #[error(
         "invalid entry point name `{0}`: use 1 to 128 characters from `a-z`, `0-9`, `-` and `_`"
     )]

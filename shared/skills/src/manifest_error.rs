@@ -11,7 +11,8 @@ use crate::{
 
 macro_rules! codes {
     ($($name:ident = $text:literal;)+) => {
-        /// The error codes of `controlPlane.skill.install`. The problem with the same code defines the HTTP status.
+        /// The error codes of `controlPlane.skill.install`. The HTTP status comes from the API problem type with
+        /// the same code.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Code { $($name),+ }
 
@@ -65,7 +66,7 @@ pub enum ManifestError {
     ReservedKey(String),
     #[error(transparent)]
     EntryPoint(#[from] InvalidEntryPoint),
-    /// A string that other documents refer to must be non-empty, short and printable.
+    /// An identifier, such as a publisher ID or playbook name, must be non-empty, short and printable.
     #[error("`{member}` must be 1 to {max} characters without whitespace or control characters")]
     InvalidString { member: String, max: usize },
     /// File paths must be unique and inside the artifact.
@@ -82,7 +83,8 @@ pub enum ManifestError {
     /// Amounts must be specified as JSON pointers.
     #[error("`{path}`: invalid JSON pointer `{pointer}`: use an empty string or `/field/…`")]
     Pointer { path: String, pointer: String },
-    /// Limits must allow a step to run at least once and to finish.
+    /// A setting is outside its valid range. For example, a step must be allowed at least one attempt and a nonzero
+    /// timeout.
     #[error("`{path}` must be {expected}")]
     Limit {
         path: String,
@@ -119,7 +121,8 @@ pub enum ManifestError {
     SignatureLength { expected: usize, found: usize },
     #[error("the signature does not match the manifest: sign the manifest again after changing it")]
     SignatureMismatch,
-    /// A timestamp outside the signed bytes can only cause a rejection, never establish trust.
+    /// The signature's issue time is in the future. The time is not signed, so it is used only to reject a
+    /// signature, never to trust one.
     #[error(
         "the signature's issue time {issued_at} is later than the current time {now}: check the clocks"
     )]
@@ -133,7 +136,7 @@ pub enum ManifestError {
     /// A publisher is trusted only if the policy bundle lists it.
     #[error("publisher `{0}` is not in the trust document of the active policy")]
     UntrustedPublisher(String),
-    /// Keys are trusted by their bytes.
+    /// The signing key is not among the publisher's trusted keys. Keys are compared by their bytes.
     #[error("the signing key is not trusted for publisher `{0}`")]
     UntrustedKey(String),
     #[error("the signing key was trusted for publisher `{publisher}` only until {not_after}")]
@@ -146,7 +149,8 @@ pub enum ManifestError {
         publisher: String,
         not_before: Timestamp,
     },
-    /// A key ID outside the signed bytes can only cause a rejection, never establish trust.
+    /// The signature's key ID differs from the one in the trust document. The ID is not signed, so it is used only
+    /// to reject a signature, never to trust one.
     #[error(
         "the signature's key ID is `{stated}`, but the trust document lists this key as `{trusted}`"
     )]
@@ -223,14 +227,14 @@ impl ManifestError {
     /// Returns a JSON pointer to the invalid value in the manifest. It is empty if the error applies to the whole
     /// manifest.
     pub fn path(&self) -> String {
-        let dotted = |member: &str| format!("/{}", member.replace('.', "/"));
+        let dotted = |field: &str| format!("/{}", field.replace('.', "/"));
         match self {
             Self::SchemaVersion(_) => "/schemaVersion".to_owned(),
-            Self::RequestMismatch { member, .. } => dotted(member),
+            Self::RequestMismatch { member: field, .. } => dotted(field),
             Self::ReservedKey(_) => "/skill/key".to_owned(),
             Self::EntryPoint(_) => "/skill/entryPoint".to_owned(),
-            Self::InvalidString { member, .. } if member.contains('/') => format!("/{member}"),
-            Self::InvalidString { member, .. } => dotted(member),
+            Self::InvalidString { member: field, .. } if field.contains('/') => format!("/{field}"),
+            Self::InvalidString { member: field, .. } => dotted(field),
             Self::ArtifactFile { .. } => "/artifact/files".to_owned(),
             Self::NoCanonicalForm(
                 NoCanonicalForm::Keys { path, .. } | NoCanonicalForm::Number { path, .. },
@@ -241,7 +245,7 @@ impl ManifestError {
             | Self::Limit { path, .. }
             | Self::Phrase { path, .. }
             | Self::PlaybookDraft { path } => format!("/{path}"),
-            Self::Version { member, .. } => format!("/compatibility{}", dotted(member)),
+            Self::Version { member: field, .. } => format!("/compatibility{}", dotted(field)),
             Self::ArtifactDigest { .. } => "/artifact/digest".to_owned(),
             Self::Unsigned
             | Self::Algorithm(_)

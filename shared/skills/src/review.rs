@@ -1,7 +1,7 @@
 //! Finds authoring errors in a manifest, when it is signed and before it is installed.
 //!
-//! The review is separate from [`mod@crate::verify`], which replay uses to rederive every installation. A skill
-//! that was installed before a review rule existed therefore stays installed.
+//! These checks are separate from [`mod@crate::verify`] because replay reruns `verify` for every past installation.
+//! Adding a check here therefore does not invalidate skills that are already installed.
 
 mod playbooks;
 
@@ -78,14 +78,14 @@ pub fn full_review(manifest: &SkillManifest) -> Review {
     let mut others = manifest_errors(manifest);
     // If the manifest does not parse, prefer the per-field errors from schema validation.
     if !review.errors.is_empty() {
-        others.retain(|fault| !matches!(fault, ManifestError::Metadata(_)));
+        others.retain(|error| !matches!(error, ManifestError::Metadata(_)));
     }
     let others: Vec<Finding> = others.iter().map(finding_from_error).collect();
-    // Both sets of rules may report the same limit.
-    review.errors.retain(|fault| {
+    // Drop duplicates: the review and the verification checks may report the same invalid value.
+    review.errors.retain(|error| {
         !others
             .iter()
-            .any(|other| is_within(&other.path, &fault.path))
+            .any(|other| is_within(&other.path, &error.path))
     });
     review.errors.extend(others);
     review.errors.sort();
@@ -94,29 +94,29 @@ pub fn full_review(manifest: &SkillManifest) -> Review {
 
 /// Returns the review errors as verification issues, for a caller that verifies a manifest before installing it.
 pub fn issues(manifest: &SkillManifest) -> Vec<VerificationIssue> {
-    let faults = review(manifest).errors.into_iter();
-    let issues = faults.map(|fault| VerificationIssue {
+    let errors = review(manifest).errors.into_iter();
+    let issues = errors.map(|error| VerificationIssue {
         code: Code::ManifestInvalid.as_str().to_owned(),
-        message: format!("`{}`: {}", fault.path, fault.message),
+        message: format!("`{}`: {}", error.path, error.message),
     });
     issues.collect()
 }
 
 /// Adds the manifest path to each verification issue that has one.
 pub fn with_paths(manifest: &SkillManifest, issues: Vec<Finding>) -> Vec<Finding> {
-    let faults = manifest_errors(manifest);
+    let errors = manifest_errors(manifest);
     let issues = issues.into_iter().map(|issue| {
-        let fault = faults.iter().find(|it| it.to_string() == issue.message);
+        let error = errors.iter().find(|it| it.to_string() == issue.message);
         Finding {
-            path: fault.map_or(issue.path, ManifestError::path),
+            path: error.map_or(issue.path, ManifestError::path),
             ..issue
         }
     });
     issues.collect()
 }
 
-fn finding_from_error(fault: &ManifestError) -> Finding {
-    finding(fault.path(), fault.code().as_str(), fault.to_string())
+fn finding_from_error(error: &ManifestError) -> Finding {
+    finding(error.path(), error.code().as_str(), error.to_string())
 }
 
 /// Returns true if a JSON pointer equals `other` or is nested under it.
@@ -144,11 +144,12 @@ fn check_fields(metadata: &Map<String, Value>, review: &mut Review) {
         }
         let path = join("/metadata", name);
         match nearest(name, KNOWN_FIELDS) {
-            Some(meant) if value.is_object() && !metadata.contains_key(meant) => review.error(
-                &path,
-                UNKNOWN_MEMBER,
-                format!("unknown field: did you mean `{meant}`?"),
-            ),
+            Some(suggestion) if value.is_object() && !metadata.contains_key(suggestion) => review
+                .error(
+                    &path,
+                    UNKNOWN_MEMBER,
+                    format!("unknown field: did you mean `{suggestion}`?"),
+                ),
             Some(_) | None => review.warn(
                 &path,
                 UNKNOWN_MEMBER,
@@ -163,8 +164,8 @@ fn object<'a>(
     name: &str,
     review: &mut Review,
 ) -> impl Iterator<Item = (&'a String, &'a Value)> + use<'a> {
-    let members = match metadata.get(name) {
-        Some(Value::Object(members)) => Some(members),
+    let fields = match metadata.get(name) {
+        Some(Value::Object(fields)) => Some(fields),
         None => None,
         Some(_) => {
             let path = join("/metadata", name);
@@ -172,7 +173,7 @@ fn object<'a>(
             None
         }
     };
-    members.into_iter().flatten()
+    fields.into_iter().flatten()
 }
 
 /// Returns the value if it matches its schema, and records the errors otherwise.
@@ -183,12 +184,12 @@ fn validate<'a>(
     review: &mut Review,
 ) -> Option<&'a Value> {
     let found = validate_document(schema, value);
-    let fits = found.is_empty();
+    let is_valid = found.is_empty();
     review.errors.extend(found.into_iter().map(|found| Finding {
         path: format!("{path}{}", found.path),
         ..found
     }));
-    fits.then_some(value)
+    is_valid.then_some(value)
 }
 
 /// Checks the limits of an action. A manifest is subject to the same limits as a draft.
@@ -203,8 +204,8 @@ fn check_limits(path: &str, action: &Value, review: &mut Review) {
     review.errors.extend(findings.into_sorted());
 }
 
-/// Checks the pointers to an amount. Policies see only the amount at the path that the manifest specifies, so a
-/// dangling pointer would hide it.
+/// Checks that the JSON pointers in an action's `amount` refer to inputs of the right type. Policies read the
+/// amount only through these pointers, so a wrong pointer would hide it from them.
 fn check_amount(path: &str, action: &ActionDefinition, review: &mut Review) {
     let Some(amount) = &action.amount else {
         if action.effect == Effect::Money {

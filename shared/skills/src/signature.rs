@@ -74,7 +74,7 @@ pub(crate) fn check(
     let bytes = STANDARD
         .decode(&signature.signature)
         .map_err(|_| ManifestError::SignatureEncoding)?;
-    key.verify(signed, &bytes).map_err(|bad| match bad {
+    key.verify(signed, &bytes).map_err(|error| match error {
         BadSignature::Length { expected } => ManifestError::SignatureLength {
             expected,
             found: bytes.len(),

@@ -51,55 +51,55 @@ pub fn run_checks(
     now: Timestamp,
 ) -> Vec<ManifestError> {
     let manifest = request.manifest;
-    let mut faults = Vec::new();
-    content::schema_version(manifest, &mut faults);
-    content::identity(request, &mut faults);
-    content::reserved_key(manifest, &mut faults);
-    content::entry_point(manifest, &mut faults);
-    content::publisher(manifest, &mut faults);
-    content::artifact(manifest, &mut faults);
+    let mut errors = Vec::new();
+    content::schema_version(manifest, &mut errors);
+    content::identity(request, &mut errors);
+    content::reserved_key(manifest, &mut errors);
+    content::entry_point(manifest, &mut errors);
+    content::publisher(manifest, &mut errors);
+    content::artifact(manifest, &mut errors);
     let signed = canonical::canonical_bytes_in(runtime.canonical, manifest)
-        .map_err(|error| faults.push(error.into()))
+        .map_err(|error| errors.push(error.into()))
         .ok();
-    content::metadata(manifest, runtime, &mut faults);
-    content::artifact_digest(request, &mut faults);
-    trust::signature(manifest, signed.as_deref(), &mut faults);
-    trust::signature_timestamps(manifest, trust, now, &mut faults);
-    trust::publisher(manifest, trust, now, &mut faults);
-    compatibility::ranges(manifest, &mut faults);
-    compatibility::contracts_spec(manifest, runtime, &mut faults);
-    compatibility::control_plane(manifest, runtime, &mut faults);
-    compatibility::capabilities(manifest, runtime, &mut faults);
-    faults
+    content::metadata(manifest, runtime, &mut errors);
+    content::artifact_digest(request, &mut errors);
+    trust::signature(manifest, signed.as_deref(), &mut errors);
+    trust::signature_timestamps(manifest, trust, now, &mut errors);
+    trust::publisher(manifest, trust, now, &mut errors);
+    compatibility::ranges(manifest, &mut errors);
+    compatibility::contracts_spec(manifest, runtime, &mut errors);
+    compatibility::control_plane(manifest, runtime, &mut errors);
+    compatibility::capabilities(manifest, runtime, &mut errors);
+    errors
 }
 
 /// Returns the errors in the manifest itself, independent of the request, the signer and the trust document.
 pub fn manifest_errors(manifest: &SkillManifest) -> Vec<ManifestError> {
-    let mut faults = Vec::new();
-    content::schema_version(manifest, &mut faults);
-    content::reserved_key(manifest, &mut faults);
-    content::entry_point(manifest, &mut faults);
-    content::publisher(manifest, &mut faults);
-    content::artifact(manifest, &mut faults);
-    faults.extend(
+    let mut errors = Vec::new();
+    content::schema_version(manifest, &mut errors);
+    content::reserved_key(manifest, &mut errors);
+    content::entry_point(manifest, &mut errors);
+    content::publisher(manifest, &mut errors);
+    content::artifact(manifest, &mut errors);
+    errors.extend(
         canonical::canonical_bytes(manifest)
             .err()
             .map(ManifestError::from),
     );
-    content::metadata(manifest, &Runtime::this_build(), &mut faults);
-    compatibility::ranges(manifest, &mut faults);
-    faults
+    content::metadata(manifest, &Runtime::this_build(), &mut errors);
+    compatibility::ranges(manifest, &mut errors);
+    errors
 }
 
-fn report(faults: &[ManifestError]) -> VerificationReport {
-    let none_of = |codes: &[Code]| !faults.iter().any(|fault| codes.contains(&fault.code()));
+fn report(errors: &[ManifestError]) -> VerificationReport {
+    let none_of = |codes: &[Code]| !errors.iter().any(|error| codes.contains(&error.code()));
     VerificationReport {
-        verified: faults.is_empty(),
-        // Without a canonical form, there are no bytes for the signature to cover.
+        verified: errors.is_empty(),
+        // Also false if the manifest has no canonical form, because the signature cannot be checked then.
         signature_verified: none_of(&[Code::SignatureMissing, Code::SignatureInvalid])
-            && !faults
+            && !errors
                 .iter()
-                .any(|fault| matches!(fault, ManifestError::NoCanonicalForm(_))),
+                .any(|error| matches!(error, ManifestError::NoCanonicalForm(_))),
         publisher_trusted: none_of(&[
             Code::SignatureMissing,
             Code::SignatureExpired,
@@ -115,9 +115,9 @@ fn report(faults: &[ManifestError]) -> VerificationReport {
             Code::ControlPlaneTooOld,
             Code::ControlPlaneTooNew,
             Code::CapabilityMissing,
-        ]) && !faults
+        ]) && !errors
             .iter()
-            .any(|fault| matches!(fault, ManifestError::Version { .. })),
-        issues: faults.iter().map(ManifestError::issue).collect(),
+            .any(|error| matches!(error, ManifestError::Version { .. })),
+        issues: errors.iter().map(ManifestError::issue).collect(),
     }
 }

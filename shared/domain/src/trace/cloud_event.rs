@@ -33,19 +33,20 @@ pub fn cloud_event_json(
     payloads: Payloads,
 ) -> Result<Value, CloudEventError> {
     let event = cloud_event(position, recorded, payloads)?;
-    let mut members: Map<String, Value> = serde_json::from_value(serde_json::to_value(&event)?)?;
+    let mut fields: Map<String, Value> = serde_json::from_value(serde_json::to_value(&event)?)?;
     let mut extensions: BTreeMap<&str, Value> = event
         .iter_extensions()
-        .filter_map(|(name, _)| Some((name, members.get_mut(name)?.take())))
+        .filter_map(|(name, _)| Some((name, fields.get_mut(name)?.take())))
         .collect();
-    members.retain(|name, _| !extensions.contains_key(name.as_str()));
+    fields.retain(|name, _| !extensions.contains_key(name.as_str()));
     while let Some((name, value)) = extensions.pop_first() {
-        members.insert(name.to_owned(), value);
+        fields.insert(name.to_owned(), value);
     }
-    Ok(Value::Object(members))
+    Ok(Value::Object(fields))
 }
 
-/// Number of digits in the largest sequence. The `sequence` extension is compared as a string.
+/// Number of digits in the largest sequence. The `sequence` extension is zero-padded to this width, because
+/// consumers compare it as a string.
 const SEQUENCE_DIGITS: usize = 20;
 
 /// Converts an event. All extension attributes are strings except `masked`, which indicates that fields of `data`
@@ -59,10 +60,11 @@ pub fn cloud_event(
     let aggregate = &recorded.subject.aggregate;
     let name = recorded.event.name();
     let mut event = EventBuilderV10::new();
-    // Attributes that a newer writer added must not replace the ones written below.
-    let members = [SpecVersion::V10.attribute_names(), &["data", "data_base64"]].concat();
+    // Copy unknown attributes from a newer release first, and skip reserved names, so that they cannot replace the
+    // attributes set below.
+    let fields = [SpecVersion::V10.attribute_names(), &["data", "data_base64"]].concat();
     for (name, value) in &attributes.extensions {
-        if !members.contains(&name.as_str()) {
+        if !fields.contains(&name.as_str()) {
             event = event.extension(name, value.as_str());
         }
     }

@@ -1,9 +1,11 @@
-//! The order of keys in an object. It is the order of JavaScript's `localeCompare` in the root locale (the CLDR
-//! root collation), wherever all implementations agree.
+//! The order of keys in a signed object. It is the order of JavaScript's `localeCompare` in the root locale (the
+//! CLDR root collation), wherever all implementations agree.
 //!
-//! Implementations disagree on ideographs. ICU builds order them either by radical and stroke, as Node.js does, or
-//! by code point, and the first order changes with the Unicode version. Some keys also compare as equal, so they
-//! stay in the order in which the signer inserted them. Keys whose order depends on either case are [`AmbiguousOrder`].
+//! There are two cases in which they do not, and both are reported as [`AmbiguousOrder`]:
+//!
+//! * Ideographs. ICU builds order them either by radical and stroke, as Node.js does, or by code point. The
+//!   radical-and-stroke order also changes with the Unicode version.
+//! * Different keys that compare as equal. They stay in the order in which the signer inserted them.
 
 use std::{array, cmp::Ordering, fmt, sync::LazyLock};
 
@@ -66,8 +68,8 @@ fn array_index(key: &str) -> Option<u32> {
     (index <= ARRAY_INDEX_MAX && index.to_string() == key).then_some(index)
 }
 
-/// Compares two keys by the root collation. Nearly all keys are printable ASCII, which is compared without Unicode
-/// tables, because the digests that plans are pinned to must not change with the Unicode version.
+/// Compares two keys by the root collation. Nearly all keys are printable ASCII. They are compared without Unicode
+/// tables, so that a Unicode upgrade cannot change the manifest digests that plans refer to.
 fn collate(left: &str, right: &str) -> Ordering {
     if is_printable_ascii(left) && is_printable_ascii(right) {
         return collate_ascii(left, right);
@@ -77,8 +79,8 @@ fn collate(left: &str, right: &str) -> Ordering {
         .map_or(Ordering::Equal, |collator| collator.compare(left, right))
 }
 
-/// The root collation. It is `None` if the build omits its data, in which case every order that needs it is
-/// ambiguous.
+/// The root collation. It is `None` if the build omits the collation data, in which case the order of non-ASCII
+/// keys is reported as ambiguous.
 static FULL_COLLATOR: LazyLock<Option<CollatorBorrowed<'static>>> =
     LazyLock::new(|| collator(Strength::Tertiary));
 

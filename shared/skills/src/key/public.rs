@@ -69,7 +69,7 @@ pub enum InvalidPublicKey {
     Algorithm(ObjectIdentifier),
     #[error("invalid or unsupported parameters for key algorithm {0}")]
     Parameters(ObjectIdentifier),
-    /// The key admits a signature that is valid for any message.
+    /// The key is weak: one signature would be valid for any message.
     #[error("the public key is a small-order point and is insecure: generate a new key")]
     Weak,
     #[error("the RSA modulus must have {RSA_BITS_MIN} to {RSA_BITS_MAX} bits, but has {0}")]
@@ -155,8 +155,8 @@ impl PublicKey {
         if signature.len() != expected {
             return Err(BadSignature::Length { expected });
         }
-        let holds = match &self.material {
-            // Strict verification accepts only one of the many encodings that satisfy the basic equation.
+        let is_valid = match &self.material {
+            // Use strict verification, which rejects malleable signatures that the basic Ed25519 equation accepts.
             Material::Ed25519(key) => ed25519_dalek::Signature::from_slice(signature)
                 .is_ok_and(|signature| key.verify_strict(message, &signature).is_ok()),
             Material::Rsa(key) => {
@@ -165,7 +165,7 @@ impl PublicKey {
                     .is_ok_and(|signature| key.verify(message, &signature).is_ok())
             }
         };
-        if holds {
+        if is_valid {
             Ok(())
         } else {
             Err(BadSignature::Mismatch)
@@ -211,7 +211,7 @@ fn ed25519(bytes: &[u8]) -> Result<PublicKey, InvalidPublicKey> {
 fn rsa(bytes: &[u8]) -> Result<PublicKey, InvalidPublicKey> {
     let (modulus, exponent) = AnyRef::from_der(bytes)
         .and_then(|key| {
-            key.sequence(|members| Ok((UintRef::decode(members)?, UintRef::decode(members)?)))
+            key.sequence(|fields| Ok((UintRef::decode(fields)?, UintRef::decode(fields)?)))
         })
         .map_err(|_| InvalidPublicKey::Malformed)?;
     let bits = bits(modulus.as_bytes());

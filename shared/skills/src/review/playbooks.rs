@@ -27,12 +27,12 @@ pub(super) fn check(path: &str, manifest: &SkillManifest, playbook: &Value, revi
     let mut findings = Findings::default();
     let steps = draft::read(&draft, &mut findings);
     let mut found = findings.into_sorted();
-    // A value that a parameter supplies can be checked only once the parameter is known.
-    let is_filled = |path: &str| {
+    // Ignore findings about values that contain a binding, which can be checked only once the parameter is known.
+    let has_binding = |path: &str| {
         let mut bound = bound.iter().map(|bound| bound.path.as_str());
         bound.any(|bound| is_within(path, bound) || is_within(bound, path))
     };
-    found.retain(|found| !is_filled(&found.path));
+    found.retain(|found| !has_binding(&found.path));
     for step in &steps {
         check_own_action(step, manifest, &mut found);
     }
@@ -64,9 +64,11 @@ fn check_own_action(step: &DraftStep, manifest: &SkillManifest, found: &mut Vec<
         return;
     }
     let names = actions.into_iter().flat_map(Map::keys);
-    let meant = nearest(uses.action.as_str(), names.map(String::as_str));
-    let meant = meant.map_or_else(String::new, |meant| format!(": did you mean `{meant}`?"));
-    let message = format!("this skill has no action `{}`{meant}", uses.action);
+    let suggestion = nearest(uses.action.as_str(), names.map(String::as_str));
+    let suggestion = suggestion.map_or_else(String::new, |suggestion| {
+        format!(": did you mean `{suggestion}`?")
+    });
+    let message = format!("this skill has no action `{}`{suggestion}", uses.action);
     found.push(finding(join(&step.path, "uses"), "UNKNOWN_ACTION", message));
 }
 
@@ -77,14 +79,14 @@ fn check_templates(path: &str, value: &Value, found: &mut Vec<Finding>) {
             let message = "`{{` is sent literally: to interpolate values, write `{\"$text\": \"Dear {{/params/name}}\"}`";
             found.push(finding(path.to_owned(), INVALID_VALUE, message.to_owned()));
         }
-        Value::Object(members) if members.keys().any(|name| name.starts_with('$')) => {}
+        Value::Object(fields) if fields.keys().any(|name| name.starts_with('$')) => {}
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
                 check_templates(&join(path, &index.to_string()), item, found);
             }
         }
-        Value::Object(members) => {
-            for (name, item) in members {
+        Value::Object(fields) => {
+            for (name, item) in fields {
                 check_templates(&join(path, name), item, found);
             }
         }

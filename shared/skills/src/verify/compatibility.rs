@@ -57,11 +57,11 @@ impl Runtime<'static> {
     }
 }
 
-pub(super) fn ranges(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
+pub(super) fn ranges(manifest: &SkillManifest, errors: &mut Vec<ManifestError>) {
     let compatibility = &manifest.compatibility;
     let spec = compatibility.contracts_spec.given();
     let plane = compatibility.control_plane_feature.given();
-    for (member, version) in [
+    for (field, version) in [
         (
             "contractsSpec.minVersion",
             spec.and_then(|range| range.min_version.given()),
@@ -82,8 +82,8 @@ pub(super) fn ranges(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) 
         if let Some(version) = version
             && Version::parse(version).is_err()
         {
-            faults.push(ManifestError::Version {
-                member,
+            errors.push(ManifestError::Version {
+                member: field,
                 version: version.chars().take(64).collect(),
             });
         }
@@ -93,22 +93,22 @@ pub(super) fn ranges(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) 
 pub(super) fn contracts_spec(
     manifest: &SkillManifest,
     runtime: &Runtime<'_>,
-    faults: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestError>,
 ) {
     let Some(range) = manifest.compatibility.contracts_spec.given() else {
         return;
     };
     let Some(found) = version(runtime.contracts_spec) else {
-        faults.push(ManifestError::ContractsSpecUnknown);
+        errors.push(ManifestError::ContractsSpecUnknown);
         return;
     };
     let needs = |needed: String| (needed, found.to_string());
-    faults.extend(
+    errors.extend(
         unmet_minimum(&found, range)
             .map(needs)
             .map(|(needed, found)| ManifestError::ContractsSpecTooOld { needed, found }),
     );
-    faults.extend(
+    errors.extend(
         exceeded_maximum(&found, range)
             .map(needs)
             .map(|(needed, found)| ManifestError::ContractsSpecTooNew { needed, found }),
@@ -118,22 +118,22 @@ pub(super) fn contracts_spec(
 pub(super) fn control_plane(
     manifest: &SkillManifest,
     runtime: &Runtime<'_>,
-    faults: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestError>,
 ) {
     let Some(range) = manifest.compatibility.control_plane_feature.given() else {
         return;
     };
     let Some(found) = version(runtime.control_plane) else {
-        faults.push(ManifestError::ControlPlaneUnknown);
+        errors.push(ManifestError::ControlPlaneUnknown);
         return;
     };
     let needs = |needed: String| (needed, found.to_string());
-    faults.extend(
+    errors.extend(
         unmet_minimum(&found, range)
             .map(needs)
             .map(|(needed, found)| ManifestError::ControlPlaneTooOld { needed, found }),
     );
-    faults.extend(
+    errors.extend(
         exceeded_maximum(&found, range)
             .map(needs)
             .map(|(needed, found)| ManifestError::ControlPlaneTooNew { needed, found }),
@@ -143,7 +143,7 @@ pub(super) fn control_plane(
 pub(super) fn capabilities(
     manifest: &SkillManifest,
     runtime: &Runtime<'_>,
-    faults: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestError>,
 ) {
     for needed in manifest
         .compatibility
@@ -158,7 +158,7 @@ pub(super) fn capabilities(
         });
         if !offered {
             let at = version.map_or_else(String::new, |version| format!("@{version}"));
-            faults.push(ManifestError::Capability(
+            errors.push(ManifestError::Capability(
                 format!("{}{at}", needed.key).chars().take(200).collect(),
             ));
         }
@@ -174,7 +174,8 @@ fn version(text: Option<&str>) -> Option<Version> {
 fn unmet_minimum(found: &Version, range: &VersionRange) -> Option<String> {
     let needed = range.min_version.given()?;
     let min = Version::parse(needed).ok()?;
-    // Compare by precedence, because all builds of one version have the same features.
+    // Compare by SemVer precedence, which ignores build metadata, because all builds of one version have the same
+    // features.
     found.cmp_precedence(&min).is_lt().then(|| needed.clone())
 }
 

@@ -26,23 +26,23 @@ const NAME_BYTES_MAX: usize = 64;
 /// The minimum phrase length. A shorter phrase would match unrelated text by chance.
 const PHRASE_CHARS_MIN: usize = 3;
 
-pub(super) fn schema_version(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
+pub(super) fn schema_version(manifest: &SkillManifest, errors: &mut Vec<ManifestError>) {
     if manifest.schema_version != SCHEMA_VERSION {
-        faults.push(ManifestError::SchemaVersion(
+        errors.push(ManifestError::SchemaVersion(
             manifest.schema_version.chars().take(40).collect(),
         ));
     }
 }
 
-pub(super) fn identity(request: &Request<'_>, faults: &mut Vec<ManifestError>) {
+pub(super) fn identity(request: &Request<'_>, errors: &mut Vec<ManifestError>) {
     let skill = &request.manifest.skill;
-    for (member, asked, found) in [
+    for (field, asked, found) in [
         ("skill.key", request.skill_key.as_str(), &skill.key),
         ("skill.version", request.version.as_str(), &skill.version),
     ] {
         if asked != found {
-            faults.push(ManifestError::RequestMismatch {
-                member,
+            errors.push(ManifestError::RequestMismatch {
+                member: field,
                 asked: asked.to_owned(),
                 found: found.chars().take(200).collect(),
             });
@@ -50,33 +50,33 @@ pub(super) fn identity(request: &Request<'_>, faults: &mut Vec<ManifestError>) {
     }
 }
 
-pub(super) fn reserved_key(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
+pub(super) fn reserved_key(manifest: &SkillManifest, errors: &mut Vec<ManifestError>) {
     if is_reserved(&manifest.skill.key) {
-        faults.push(ManifestError::ReservedKey(manifest.skill.key.clone()));
+        errors.push(ManifestError::ReservedKey(manifest.skill.key.clone()));
     }
 }
 
-pub(super) fn entry_point(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
+pub(super) fn entry_point(manifest: &SkillManifest, errors: &mut Vec<ManifestError>) {
     if let Err(error) = entry_point::check(&manifest.skill.entry_point, &manifest.skill.key) {
-        faults.push(error.into());
+        errors.push(error.into());
     }
 }
 
-pub(super) fn publisher(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
-    text("publisher.id", &manifest.publisher.id, faults);
+pub(super) fn publisher(manifest: &SkillManifest, errors: &mut Vec<ManifestError>) {
+    text("publisher.id", &manifest.publisher.id, errors);
     text(
         "publisher.provenance",
         &manifest.publisher.provenance,
-        faults,
+        errors,
     );
 }
 
-pub(super) fn artifact(manifest: &SkillManifest, faults: &mut Vec<ManifestError>) {
-    text("artifact.digest", &manifest.artifact.digest, faults);
+pub(super) fn artifact(manifest: &SkillManifest, errors: &mut Vec<ManifestError>) {
+    text("artifact.digest", &manifest.artifact.digest, errors);
     let mut seen = BTreeSet::new();
     for file in manifest.artifact.files.given().into_iter().flatten() {
         if let Some(problem) = file_problem(file, &mut seen) {
-            faults.push(ManifestError::ArtifactFile {
+            errors.push(ManifestError::ArtifactFile {
                 path: file.path.chars().take(200).collect(),
                 problem,
             });
@@ -98,10 +98,10 @@ fn file_problem<'a>(file: &'a ArtifactFile, seen: &mut BTreeSet<&'a str>) -> Opt
     (!seen.insert(&file.path)).then_some("it is listed twice")
 }
 
-pub(super) fn artifact_digest(request: &Request<'_>, faults: &mut Vec<ManifestError>) {
+pub(super) fn artifact_digest(request: &Request<'_>, errors: &mut Vec<ManifestError>) {
     let signed = &request.manifest.artifact.digest;
     if request.artifact_digest != signed {
-        faults.push(ManifestError::ArtifactDigest {
+        errors.push(ManifestError::ArtifactDigest {
             found: request.artifact_digest.chars().take(200).collect(),
             signed: signed.chars().take(200).collect(),
         });
@@ -117,25 +117,25 @@ struct SchemaLimits {
 pub(super) fn metadata(
     manifest: &SkillManifest,
     runtime: &Runtime<'_>,
-    faults: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestError>,
 ) {
     match manifest.skill_metadata() {
-        Err(error) => faults.push(ManifestError::Metadata(
+        Err(error) => errors.push(ManifestError::Metadata(
             error.to_string().chars().take(300).collect(),
         )),
         Ok(metadata) => {
-            let mut room = SchemaLimits {
+            let mut limits = SchemaLimits {
                 dialect: runtime.dialect,
                 remaining_bytes: runtime.patterns_bytes,
             };
             for (name, definition) in &metadata.actions {
                 let path = format!("metadata/actions/{name}");
-                action(&path, definition, &mut room, faults);
+                action(&path, definition, &mut limits, errors);
             }
             for (name, definition) in &metadata.playbooks {
-                text(&format!("metadata/playbooks/{name}"), name, faults);
+                text(&format!("metadata/playbooks/{name}"), name, errors);
                 let path = format!("metadata/playbooks/{name}");
-                playbook(&path, definition, &mut room, faults);
+                playbook(&path, definition, &mut limits, errors);
             }
         }
     }
@@ -144,23 +144,23 @@ pub(super) fn metadata(
 fn action(
     path: &str,
     action: &ActionDefinition,
-    room: &mut SchemaLimits,
-    faults: &mut Vec<ManifestError>,
+    limits: &mut SchemaLimits,
+    errors: &mut Vec<ManifestError>,
 ) {
-    json_schema(format!("{path}/input"), &action.input, room, faults);
-    json_schema(format!("{path}/output"), &action.output, room, faults);
+    json_schema(format!("{path}/input"), &action.input, limits, errors);
+    json_schema(format!("{path}/output"), &action.output, limits, errors);
     if let Some(amount) = &action.amount {
-        self::amount(&format!("{path}/amount"), amount, faults);
+        self::amount(&format!("{path}/amount"), amount, errors);
     }
     for (name, pointer) in &action.visible {
-        json_pointer(format!("{path}/visible/{name}"), pointer, faults);
+        json_pointer(format!("{path}/visible/{name}"), pointer, errors);
     }
     let is_name = |name: &String| {
         let is_letter = |c: char| c.is_ascii_alphanumeric() || c == '_';
         name.len() <= NAME_BYTES_MAX && name.chars().all(is_letter)
     };
     let retry = action.retry.unwrap_or_default();
-    for (member, holds, expected) in [
+    for (field, is_valid, expected) in [
         (
             "timeoutMs",
             action.timeout_ms != Some(0),
@@ -182,27 +182,27 @@ fn action(
             "at least `backoffMs`",
         ),
     ] {
-        if !holds {
-            faults.push(ManifestError::Limit {
-                path: format!("{path}/{member}"),
+        if !is_valid {
+            errors.push(ManifestError::Limit {
+                path: format!("{path}/{field}"),
                 expected,
             });
         }
     }
 }
 
-fn amount(path: &str, amount: &AmountPointer, faults: &mut Vec<ManifestError>) {
+fn amount(path: &str, amount: &AmountPointer, errors: &mut Vec<ManifestError>) {
     for (field, pointer) in [
         ("minor", &amount.minor),
         ("decimal", &amount.decimal),
         ("currency", &amount.currency),
     ] {
         if let Some(pointer) = pointer {
-            json_pointer(format!("{path}/{field}"), pointer, faults);
+            json_pointer(format!("{path}/{field}"), pointer, errors);
         }
     }
     let is_code = |code: &String| code.len() == 3 && code.bytes().all(|b| b.is_ascii_uppercase());
-    for (field, holds, expected) in [
+    for (field, is_valid, expected) in [
         (
             "minor",
             amount.minor.is_some() != amount.decimal.is_some(),
@@ -219,8 +219,8 @@ fn amount(path: &str, amount: &AmountPointer, faults: &mut Vec<ManifestError>) {
             "an ISO 4217 code such as `USD`",
         ),
     ] {
-        if !holds {
-            faults.push(ManifestError::Limit {
+        if !is_valid {
+            errors.push(ManifestError::Limit {
                 path: format!("{path}/{field}"),
                 expected,
             });
@@ -231,13 +231,13 @@ fn amount(path: &str, amount: &AmountPointer, faults: &mut Vec<ManifestError>) {
 fn playbook(
     path: &str,
     playbook: &Playbook,
-    room: &mut SchemaLimits,
-    faults: &mut Vec<ManifestError>,
+    limits: &mut SchemaLimits,
+    errors: &mut Vec<ManifestError>,
 ) {
-    json_schema(format!("{path}/params"), &playbook.params, room, faults);
+    json_schema(format!("{path}/params"), &playbook.params, limits, errors);
     for (index, phrase) in playbook.phrases.iter().enumerate() {
         if phrase.chars().filter(|c| !c.is_whitespace()).count() < PHRASE_CHARS_MIN {
-            faults.push(ManifestError::Phrase {
+            errors.push(ManifestError::Phrase {
                 path: format!("{path}/phrases/{index}"),
                 min: PHRASE_CHARS_MIN,
             });
@@ -245,7 +245,7 @@ fn playbook(
     }
     let steps = playbook.draft.get("steps").and_then(Value::as_array);
     if steps.is_none_or(Vec::is_empty) {
-        faults.push(ManifestError::PlaybookDraft {
+        errors.push(ManifestError::PlaybookDraft {
             path: format!("{path}/draft"),
         });
     }
@@ -254,18 +254,19 @@ fn playbook(
 fn json_schema(
     path: String,
     schema: &Value,
-    room: &mut SchemaLimits,
-    faults: &mut Vec<ManifestError>,
+    limits: &mut SchemaLimits,
+    errors: &mut Vec<ManifestError>,
 ) {
-    if let Err(source) = schema::check_with_dialect(room.dialect, schema, &mut room.remaining_bytes)
+    if let Err(source) =
+        schema::check_with_dialect(limits.dialect, schema, &mut limits.remaining_bytes)
     {
-        faults.push(ManifestError::Schema { path, source });
+        errors.push(ManifestError::Schema { path, source });
     }
 }
 
-fn json_pointer(path: String, pointer: &str, faults: &mut Vec<ManifestError>) {
+fn json_pointer(path: String, pointer: &str, errors: &mut Vec<ManifestError>) {
     if !is_json_pointer(pointer) {
-        faults.push(ManifestError::Pointer {
+        errors.push(ManifestError::Pointer {
             path,
             pointer: pointer.chars().take(200).collect(),
         });
@@ -282,11 +283,11 @@ fn is_json_pointer(text: &str) -> bool {
     (text.is_empty() || text.starts_with('/')) && escapes()
 }
 
-fn text(member: &str, value: &str, faults: &mut Vec<ManifestError>) {
+fn text(field: &str, value: &str, errors: &mut Vec<ManifestError>) {
     let allowed = |c: char| !c.is_whitespace() && !c.is_control();
     if value.is_empty() || value.chars().count() > TEXT_CHARS_MAX || !value.chars().all(allowed) {
-        faults.push(ManifestError::InvalidString {
-            member: member.chars().take(200).collect(),
+        errors.push(ManifestError::InvalidString {
+            member: field.chars().take(200).collect(),
             max: TEXT_CHARS_MAX,
         });
     }

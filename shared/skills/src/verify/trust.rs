@@ -20,15 +20,18 @@ const CLOCK_SKEW_MS_MAX: u64 = 5 * 60 * 1000;
 pub(super) fn signature(
     manifest: &SkillManifest,
     signed: Option<&[u8]>,
-    faults: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestError>,
 ) {
-    let Some(given) = &manifest.signature else {
-        faults.push(ManifestError::Unsigned);
+    let Some(manifest_signature) = &manifest.signature else {
+        errors.push(ManifestError::Unsigned);
         return;
     };
-    let checked = signature::key_of(given)
-        .and_then(|key| signed.map_or(Ok(()), |signed| signature::check(given, &key, signed)));
-    faults.extend(checked.err());
+    let checked = signature::key_of(manifest_signature).and_then(|key| {
+        signed.map_or(Ok(()), |signed| {
+            signature::check(manifest_signature, &key, signed)
+        })
+    });
+    errors.extend(checked.err());
 }
 
 /// Checks the timestamps in a signature. The signature does not cover them, so they can only cause a rejection.
@@ -36,23 +39,23 @@ pub(super) fn signature_timestamps(
     manifest: &SkillManifest,
     trust: &Trust,
     now: Timestamp,
-    faults: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestError>,
 ) {
-    let Some(given) = &manifest.signature else {
+    let Some(manifest_signature) = &manifest.signature else {
         return;
     };
-    if let Some(issued_at) = given.issued_at
+    if let Some(issued_at) = manifest_signature.issued_at
         && issued_at > now.plus_ms(CLOCK_SKEW_MS_MAX)
     {
-        faults.push(ManifestError::SignedInFuture { issued_at, now });
+        errors.push(ManifestError::SignedInFuture { issued_at, now });
     }
     let allowed =
         publisher_of(manifest, trust).is_some_and(|publisher| publisher.allow_expired_signatures);
-    if let Some(expires_at) = given.expires_at
+    if let Some(expires_at) = manifest_signature.expires_at
         && expires_at <= now
         && !allowed
     {
-        faults.push(ManifestError::SignatureExpired(expires_at));
+        errors.push(ManifestError::SignatureExpired(expires_at));
     }
 }
 
@@ -60,27 +63,27 @@ pub(super) fn publisher(
     manifest: &SkillManifest,
     trust: &Trust,
     now: Timestamp,
-    faults: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestError>,
 ) {
     let Some(trusted) = publisher_of(manifest, trust) else {
         let id = &manifest.publisher.id;
-        faults.push(ManifestError::UntrustedPublisher(
+        errors.push(ManifestError::UntrustedPublisher(
             id.chars().take(200).collect(),
         ));
         return;
     };
-    // A signature without a valid key has already been reported, and has no signer to look up.
+    // Skip the key check if the signature is missing or its key is invalid. That error has already been reported.
     if let Some(signature) = &manifest.signature
         && let Ok(signer) = signature::key_of(signature)
     {
-        key(trusted, signature, &signer, now, faults);
+        key(trusted, signature, &signer, now, errors);
     }
     let provenance = &manifest.publisher.provenance;
     let mut prefixes = trusted.provenance_prefixes.iter();
     if !trusted.provenances.contains(provenance)
         && !prefixes.any(|prefix| provenance.starts_with(prefix.as_str()))
     {
-        faults.push(ManifestError::Provenance {
+        errors.push(ManifestError::Provenance {
             provenance: provenance.chars().take(200).collect(),
             publisher: trusted.id.clone(),
         });
@@ -92,24 +95,24 @@ fn publisher_of<'a>(manifest: &SkillManifest, trust: &'a Trust) -> Option<&'a Tr
     trust.publishers.iter().find(|known| known.id == *id)
 }
 
-/// Checks the signer's key. The control plane's clock determines whether a key is retired, because a signature does
-/// not cover its own date.
+/// Checks that the signer's key is trusted and currently valid. Validity is checked against the control plane's
+/// clock, because the signature's own timestamp is not signed.
 fn key(
     publisher: &TrustedPublisher,
     signature: &ManifestSignature,
     signer: &PublicKey,
     now: Timestamp,
-    faults: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestError>,
 ) {
     let publisher_id = || publisher.id.clone();
     let Some(key) = publisher.keys.iter().find(|key| is_same_key(key, signer)) else {
-        faults.push(ManifestError::UntrustedKey(publisher_id()));
+        errors.push(ManifestError::UntrustedKey(publisher_id()));
         return;
     };
     if let Some(not_before) = key.not_before
         && now < not_before
     {
-        faults.push(ManifestError::KeyNotYetValid {
+        errors.push(ManifestError::KeyNotYetValid {
             publisher: publisher_id(),
             not_before,
         });
@@ -117,7 +120,7 @@ fn key(
     if let Some(not_after) = key.not_after
         && not_after < now
     {
-        faults.push(ManifestError::KeyRetired {
+        errors.push(ManifestError::KeyRetired {
             publisher: publisher_id(),
             not_after,
         });
@@ -125,7 +128,7 @@ fn key(
     if let (Some(stated), Some(trusted)) = (&signature.key_id, &key.key_id)
         && stated != trusted
     {
-        faults.push(ManifestError::KeyIdMismatch {
+        errors.push(ManifestError::KeyIdMismatch {
             stated: stated.chars().take(200).collect(),
             trusted: trusted.clone(),
         });
