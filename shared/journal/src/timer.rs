@@ -18,10 +18,11 @@ pub struct Timer {
     /// The service that receives the timer.
     pub service: Service,
     pub aggregate: AggregateId,
-    /// The purpose, such as `retry:charge`. Scheduling the same key again replaces the timer, unless `stays` is
-    /// set.
+    /// The purpose, such as `retry:charge`. Scheduling the same key again replaces the timer, unless
+    /// `keep_existing` is set.
     pub key: String,
-    /// The version of the event that the timer was scheduled for. The fold must have reached this version.
+    /// The version of the event that the timer was scheduled for. The handler must load the aggregate up to at
+    /// least this version.
     pub version: u64,
     /// The earliest timestamp for the decision that the timer triggers.
     pub due: Timestamp,
@@ -29,8 +30,8 @@ pub struct Timer {
     /// wait too long if a fast clock put the history ahead of real time, and a process with a slow clock does not
     /// make it fire early.
     pub after_ms: u64,
-    /// The ID of the postponed message that this timer replaces. Keeping the ID preserves the right to take over
-    /// work that was started under it.
+    /// The ID of the postponed message that this timer replaces, if any. The timer reuses that ID, so that its
+    /// handler can take over attempts that the original message started.
     pub wake: Option<EventId>,
     /// Whether to keep a timer that is already scheduled under this key, so that scheduling again does not postpone
     /// it.
@@ -105,7 +106,7 @@ impl Timer {
         EventId::of(uuid_v5(&NAMESPACE, name.as_bytes()))
     }
 
-    /// Returns a filter for the timers scheduled under `key` for the executions of one shard.
+    /// Returns a subject filter for the timers scheduled under `key` for the executions of one shard.
     pub(crate) fn armed_filter(
         service: Service,
         workspace: &WorkspaceId,
@@ -135,7 +136,8 @@ impl Timer {
         format!("cp.timer.due.{}.{}-{due}", self.slot(), self.version)
     }
 
-    /// Returns the timer's slot. Each slot has one subject, so a new timer replaces the old one in the same slot.
+    /// Returns the subject suffix that identifies the timer: its service, aggregate and key. A new timer with the
+    /// same suffix replaces the old one.
     pub(crate) fn slot(&self) -> String {
         let prefix = self.aggregate.prefix();
         let aggregate = prefix.strip_prefix(ROOT).unwrap_or(prefix);

@@ -1,4 +1,4 @@
-//! Turns: how a busy writer yields to another writer.
+//! Turns, which let one writer ask another to pause its writes to an aggregate.
 //!
 //! An append is rejected if another process wrote first, so a process that writes continuously starves all other
 //! writers. A starved writer therefore requests a turn, and the busy writer pauses until the turn is over.

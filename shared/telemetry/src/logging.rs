@@ -50,7 +50,8 @@ pub fn start(filter: &str, format: LogFormat) {
     let builder = fmt()
         .with_env_filter(filter)
         .with_writer(stderr)
-        // Internal errors would also be written to standard error, which panics if it is a file on a full disk.
+        // Do not report logging failures: the report would also go to standard error, which panics if that is a
+        // file on a full disk.
         .log_internal_errors(false)
         .with_ansi(stderr().is_terminal());
     // Initializing a second time in the same process has no effect.
@@ -82,7 +83,7 @@ pub fn message_span(message: &Message) -> Span {
 pub fn aggregate_span(aggregate: &AggregateId, traceparent: Option<&str>) -> Span {
     let trace = traceparent.and_then(trace_id);
     match aggregate.kind() {
-        // An incident about an execution has the execution's ID.
+        // An incident about an execution shares its ID, so log it under `execution` too.
         AggregateKind::Execution | AggregateKind::Incident => {
             error_span!("on", execution = aggregate.id(), trace)
         }
@@ -124,8 +125,8 @@ pub fn tracer(process: &Process, traces: &TraceSettings, metrics: &Arc<Metrics>)
     for ignored in &traces.ignored {
         tracing::warn!("{ignored}");
     }
-    let to = traces.collector.as_ref()?;
-    match export::start(to, &resource(process, to), metrics) {
+    let collector = traces.collector.as_ref()?;
+    match export::start(collector, &resource(process, collector), metrics) {
         Ok(started) => Some(started),
         Err(error) => {
             tracing::error!("span export is disabled: {}", format_error_chain(&error));
@@ -135,19 +136,19 @@ pub fn tracer(process: &Process, traces: &TraceSettings, metrics: &Arc<Metrics>)
 }
 
 /// Describes the process to the collector. Attributes set by the operator override the defaults.
-fn resource(process: &Process, to: &Collector) -> Resource {
-    let own = [
+fn resource(process: &Process, collector: &Collector) -> Resource {
+    let defaults = [
         KeyValue::new("service.name", format!("control-plane-{}", process.service)),
         KeyValue::new("service.namespace", "control-plane"),
         KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
         KeyValue::new("service.instance.id", process.incarnation.to_string()),
     ];
-    let said = to.resource.iter().cloned();
-    let name = to.service_name.iter().cloned();
+    let configured = collector.resource.iter().cloned();
+    let name = collector.service_name.iter().cloned();
     Resource::builder_empty()
         .with_detector(Box::new(TelemetryResourceDetector))
-        .with_attributes(own)
-        .with_attributes(said.map(|(key, value)| KeyValue::new(key, value)))
+        .with_attributes(defaults)
+        .with_attributes(configured.map(|(key, value)| KeyValue::new(key, value)))
         .with_attributes(name.map(|name| KeyValue::new("service.name", name)))
         .build()
 }

@@ -86,14 +86,14 @@ impl Metrics {
 
     /// Creates the metrics of `services`. `one` is the service whose name is added as a label to every series.
     fn for_services(services: &[Service], one: Option<Service>, started: Timestamp) -> Self {
-        let mut described = MetricRegistry::new(one);
+        let mut metrics = MetricRegistry::new(one);
         let has = |wanted: &[Service]| services.iter().any(|service| wanted.contains(service));
 
         let process = Process::default();
-        process.register(&mut described);
+        process.register(&mut metrics);
         process.started.set(seconds(started));
         let log = Log::new(services);
-        log.register(&mut described);
+        log.register(&mut metrics);
         let decisions = Decisions::default();
         let consumption = Consumption::default();
         if has(&[
@@ -103,39 +103,39 @@ impl Metrics {
             Service::Executor,
             Service::Notifier,
         ]) {
-            consumption.register(&mut described);
-            decisions.register(&mut described);
+            consumption.register(&mut metrics);
+            decisions.register(&mut metrics);
         }
         let requests = Requests::default();
         if has(&[Service::Intake, Service::Projector]) {
-            requests.register(&mut described);
+            requests.register(&mut metrics);
         }
-        let driving = ExecutorMetrics::default();
+        let executor_metrics = ExecutorMetrics::default();
         if has(&[Service::Executor]) {
-            driving.register(&mut described);
+            executor_metrics.register(&mut metrics);
         }
-        let reading = ReadModelMetrics::default();
+        let read_model_metrics = ReadModelMetrics::default();
         if has(&[Service::Projector]) {
-            reading.register(&mut described);
+            read_model_metrics.register(&mut metrics);
         }
         let archiving = ArchiveMetrics::default();
         if has(&[Service::Projector]) {
-            archiving.register(&mut described);
+            archiving.register(&mut metrics);
         }
         let notices = Notices::default();
         if has(&[Service::Notifier]) {
-            notices.register(&mut described);
+            notices.register(&mut metrics);
         }
         let spans = Spans::default();
-        spans.register(&mut described);
-        let (registry, descriptions) = described.into_parts();
+        spans.register(&mut metrics);
+        let (registry, descriptions) = metrics.into_parts();
         Self {
             log,
             decisions,
             consumption,
             requests,
-            executor: driving,
-            read_model: reading,
+            executor: executor_metrics,
+            read_model: read_model_metrics,
             archiving,
             notices,
             spans,
@@ -146,8 +146,8 @@ impl Metrics {
     }
 
     /// Counts a stored event.
-    pub fn record_stored(&self, event: &Event, took: Duration) {
-        self.log.record_stored(event.name(), took);
+    pub fn record_stored(&self, event: &Event, elapsed: Duration) {
+        self.log.record_stored(event.name(), elapsed);
         self.executor.record_stored(event);
     }
 
@@ -169,30 +169,30 @@ impl fmt::Debug for Metrics {
 }
 
 impl Process {
-    fn register(&self, described: &mut MetricRegistry) {
+    fn register(&self, metrics: &mut MetricRegistry) {
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
-        described.info(
+        metrics.info(
             "build",
             &["version"],
             "Always 1, labeled with the version of the running binary",
             build,
         );
-        described.standard(
+        metrics.standard(
             "process_start_time_seconds",
             "Start time of the process, in seconds since the Unix epoch",
             self.started.clone(),
         );
-        described.plain(
+        metrics.plain(
             "ready",
             "1 if the process is ready, as reported by `/readyz`, which also lists the reasons when it is not",
             &self.ready,
         );
-        described.plain(
+        metrics.plain(
             "broker_connected",
             "1 if the broker was reachable when last checked",
             &self.connected,
         );
-        described.plain(
+        metrics.plain(
             "broker_reconnections",
             "Number of reconnections to the broker after a lost connection",
             &self.reconnections,

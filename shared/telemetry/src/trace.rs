@@ -20,7 +20,7 @@
 //! * [`event_span`]: the span of an event
 //! * [`settings`]: exporter configuration
 //! * [`export`]: exports spans to a collector with the OpenTelemetry SDK
-//! * `collector`, `lost`: collector responses and reporting of dropped spans
+//! * `collector`, `dropped`: collector responses and reporting of dropped spans
 
 mod collector;
 mod dropped;

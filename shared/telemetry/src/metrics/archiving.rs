@@ -12,7 +12,8 @@ use super::registry::{MetricRegistry, Stream, labels};
 labels!(OfArchived { stream: Stream });
 
 labels!(
-    /// The broker's servers, which the operator names. A permanently removed server is dropped.
+    /// The name of a broker server, as configured by the operator. The series of a permanently removed server are
+    /// dropped.
     OfServer { server: String }
 );
 
@@ -33,50 +34,50 @@ pub struct ArchiveMetrics {
 }
 
 impl ArchiveMetrics {
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.family(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.family(
             "log_live_events",
             "Number of unpurged events in a stream, as last observed by the archiver",
             &self.live,
         );
-        described.family(
+        registry.family(
             "archive_sealed_windows",
             "Number of a stream's windows that are sealed in the archive",
             &self.sealed,
         );
-        described.family(
+        registry.family(
             "log_purged_sequence",
             "Last sequence number of a stream that has been purged and exists only in the archive",
             &self.purged,
         );
-        described.plain(
+        registry.plain(
             "archive_failing",
             "1 if the last attempt to archive a stream failed; see the process log for the reason. Nothing \
              is purged until archiving succeeds",
             &self.failing,
         );
-        described.plain(
+        registry.plain(
             "broker_store_bytes",
             "Bytes that the broker stores for all streams of the account, including all replicas",
             &self.store,
         );
-        described.plain(
+        registry.plain(
             "broker_store_max_bytes",
             "Storage limit of the account in bytes, or 0 if the account has no limit of its own",
             &self.store_max,
         );
-        described.family(
+        registry.family(
             "broker_server_stores",
             "1 if a broker server can store data; 0 if its disk is full, `JetStream` is disabled, or the \
              other servers cannot reach it",
             &self.server_can_store,
         );
-        described.family(
+        registry.family(
             "broker_server_bytes",
             "Bytes that a broker server stores across all accounts",
             &self.server_bytes,
         );
-        described.family(
+        registry.family(
             "broker_server_max_bytes",
             "Storage limit of a broker server in bytes",
             &self.server_bytes_max,
@@ -84,11 +85,11 @@ impl ArchiveMetrics {
     }
 
     pub fn set_progress(&self, stream: StreamId, first: u64, last: u64, sealed: u64) {
-        let of = OfArchived {
+        let labels = OfArchived {
             stream: Stream::Log(stream),
         };
         let set = |family: &Family<OfArchived, Gauge>, value: u64| {
-            let gauge = family.get_or_create(&of);
+            let gauge = family.get_or_create(&labels);
             gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
         };
         set(&self.live, (last + 1).saturating_sub(first));
@@ -116,14 +117,14 @@ impl ArchiveMetrics {
         ] {
             family.clear();
         }
-        for (server, known) in servers {
-            let of = OfServer { server };
+        for (server, status) in servers {
+            let labels = OfServer { server };
             let set = |family: &Family<OfServer, Gauge>, value| {
-                family.get_or_create(&of).set(value);
+                family.get_or_create(&labels).set(value);
             };
-            set(&self.server_can_store, i64::from(known.can_store));
-            set(&self.server_bytes, number(known.bytes));
-            set(&self.server_bytes_max, number(known.bytes_max));
+            set(&self.server_can_store, i64::from(status.can_store));
+            set(&self.server_bytes, number(status.bytes));
+            set(&self.server_bytes_max, number(status.bytes_max));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Metrics of durable consumers: deliveries, backlogs and errors.
 //!
-//! The backlog comes from the pending count in each delivery, so it keeps its last value while a saturated process
-//! receives nothing. The number of messages held by this process is always current.
+//! The backlog is read from the pending count in each delivery, so it goes stale while a saturated process receives
+//! nothing. The number of unacknowledged messages in this process is always current.
 
 use std::{
     collections::BTreeMap,
@@ -38,29 +38,29 @@ struct OutstandingGauge {
 }
 
 impl Consumption {
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.family(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.family(
             "deliveries",
             "Messages that the broker delivered to this process",
             &self.deliveries,
         );
-        described.family(
+        registry.family(
             "redeliveries",
             "Deliveries of messages that were previously delivered to this or another process",
             &self.redeliveries,
         );
-        described.family(
+        registry.family(
             "consumer_pending",
             "Messages not yet delivered to the consumer across all processes, as of the last delivery to \
              this process",
             &self.pending,
         );
-        described.family(
+        registry.family(
             "consumer_unanswered",
             "Messages delivered to this process that it has not yet acknowledged or returned",
             &self.outstanding,
         );
-        described.family(
+        registry.family(
             "troubles",
             "Messages that could not be processed: `transient` (will be redelivered), `newer` (requires an \
              upgrade), `stuck` (requires operator action), `poison` (raises an incident), `fatal` (the \
@@ -70,15 +70,15 @@ impl Consumption {
     }
 
     /// Registers the metrics for one of this process's consumers.
-    pub fn consumer(&self, purpose: Purpose, unanswered: OutstandingCounter) -> Consumer {
+    pub fn consumer(&self, purpose: Purpose, outstanding: OutstandingCounter) -> Consumer {
         let consumer = purpose.as_str();
         let label = OfConsumer { consumer };
-        for trouble in ["transient", "newer", "stuck", "poison", "fatal"] {
-            drop(self.errors.get_or_create(&OfTrouble { trouble }));
+        for kind in ["transient", "newer", "stuck", "poison", "fatal"] {
+            drop(self.errors.get_or_create(&OfTrouble { trouble: kind }));
         }
         let held = OutstandingGauge {
             gauge: self.outstanding.get_or_create_owned(&label),
-            count: unanswered,
+            count: outstanding,
         };
         // A restarted consumer replaces its predecessor.
         self.lock_gauges().insert(consumer, held);
@@ -90,9 +90,12 @@ impl Consumption {
         }
     }
 
-    /// Counts a message that could not be processed. `trouble` is one of the kinds in the metric's description.
-    pub fn record_error(&self, trouble: &'static str) {
-        self.errors.get_or_create(&OfTrouble { trouble }).inc();
+    /// Counts a message that could not be processed. The kind of error is `transient`, `newer`, `stuck`, `poison`
+    /// or `fatal`.
+    pub fn record_error(&self, kind: &'static str) {
+        self.errors
+            .get_or_create(&OfTrouble { trouble: kind })
+            .inc();
     }
 
     pub(super) fn refresh(&self) {

@@ -23,8 +23,8 @@ pub enum Outcome {
 pub struct Decisions(Counts<OfDecision>);
 
 impl Decisions {
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.family(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.family(
             "decisions",
             "Decisions by input (the triggering event, `timer`, or the command) and outcome: `appended`, \
              `nothing` or `rejected`",

@@ -17,7 +17,8 @@ labels!(
 );
 labels!(OfCode { code: &'static str });
 
-/// Buckets that range from a worker colocated with the broker to the longest step timeouts.
+/// Histogram buckets for skill calls, in seconds. They range from a worker colocated with the broker to the longest
+/// step timeouts.
 const CALL_SECONDS: [f64; 14] = [
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0,
 ];
@@ -76,34 +77,34 @@ impl Default for ExecutorMetrics {
 }
 
 impl ExecutorMetrics {
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.plain(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.plain(
             "drivers",
             "Executions that this process is currently driving",
             &self.drivers,
         );
-        described.plain(
+        registry.plain(
             "calls_in_flight",
             "Skill calls that are awaiting a reply",
             &self.in_flight,
         );
-        described.duration_family(
+        registry.duration_family(
             "call",
             "Duration of skill calls by outcome: `completed`, `accepted` (will complete later), `not_done` \
              (definitely no effect), `unknown` (the effect may have happened)",
             &self.calls,
         );
-        described.family(
+        registry.family(
             "executions_failed",
             "Failed runs and executions, by error code",
             &self.failures,
         );
-        described.plain(
+        registry.plain(
             "takeovers",
             "Attempts taken over from a process that crashed or stalled",
             &self.takeovers,
         );
-        described.plain(
+        registry.plain(
             "calls_without_worker",
             "Calls for which no worker was available; their steps wait and retry",
             &self.unserved,
@@ -118,7 +119,7 @@ impl ExecutorMetrics {
         }
         if let Event::StepFailed(failed) = event
             && failed.unsent
-            // A rate limit is not an outage.
+            // Do not count rate-limited calls, because a worker was available.
             && failed.unavailable.is_none_or(|it| it.retry_after_ms.is_none())
         {
             self.unserved.inc();
@@ -139,14 +140,14 @@ impl ExecutorMetrics {
         InFlight::of(&self.in_flight)
     }
 
-    pub fn record_call(&self, brought: SkillCallOutcome, took: Duration) {
-        let outcome = match brought {
+    pub fn record_call(&self, result: SkillCallOutcome, elapsed: Duration) {
+        let outcome = match result {
             SkillCallOutcome::Completed => "completed",
             SkillCallOutcome::Accepted => "accepted",
             SkillCallOutcome::NotExecuted => "not_done",
             SkillCallOutcome::Unknown => "unknown",
         };
         let calls = self.calls.get_or_create(&OfCall { outcome });
-        calls.observe(took.as_secs_f64());
+        calls.observe(elapsed.as_secs_f64());
     }
 }

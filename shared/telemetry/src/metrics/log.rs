@@ -16,12 +16,13 @@ labels!(
 labels!(OfEvent { event: &'static str });
 labels!(OfCode { code: &'static str });
 
-/// Buckets that range from the fastest append on an idle broker to one that times out.
+/// Histogram buckets for appends, in seconds. They range from the fastest append on an idle broker to one that
+/// times out.
 const APPEND_SECONDS: [f64; 14] = [
     0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
 ];
 
-/// Buckets that range from the smallest group to the largest.
+/// Histogram buckets for the number of events in a group commit.
 const GROUP_EVENTS: [f64; 7] = [8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
 
 /// The incident codes. Each series is initialized to zero, so that the first incident appears as an increase.
@@ -87,23 +88,23 @@ impl Log {
         }
     }
 
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.duration_family(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.duration_family(
             "append",
             "Duration of event appends by outcome: `stored`, `conflict` (another event has that version, so \
              the decision is repeated), `refused` (requires operator action), `unknown` (no usable response \
              in time)",
             &self.appends,
         );
-        described.family(
+        registry.family(
             "append_group_events",
             "Number of events per group commit, used when every append is fsynced, by outcome: `stored`, \
              `refused` (an event conflicts, or the broker has no capacity for another group) or `unknown`. \
              In the last two cases, the events are resent individually",
             &self.groups,
         );
-        described.family("events", "Events stored in the log", &self.events);
-        described.family(
+        registry.family("events", "Events stored in the log", &self.events);
+        registry.family(
             "incidents_raised",
             "Incidents raised, which require an operator's attention",
             &self.incidents,
@@ -111,15 +112,15 @@ impl Log {
     }
 
     /// Counts a stored event.
-    pub(super) fn record_stored(&self, event: EventName, took: Duration) {
-        self.cached.stored.observe(took.as_secs_f64());
+    pub(super) fn record_stored(&self, event: EventName, elapsed: Duration) {
+        self.cached.stored.observe(elapsed.as_secs_f64());
         if let Some(count) = self.cached.by_event.get(&event) {
             count.inc();
         }
     }
 
     /// Counts an event that was not stored, or whose outcome is unknown.
-    pub fn record_failure(&self, error: &AppendError, took: Duration) {
+    pub fn record_failure(&self, error: &AppendError, elapsed: Duration) {
         let outcome = match error {
             AppendError::Conflict { .. } => "conflict",
             AppendError::Unavailable { .. } => "unknown",
@@ -129,12 +130,12 @@ impl Log {
             | AppendError::Rejected { .. } => "refused",
         };
         let appends = self.appends.get_or_create(&OfOutcome { outcome });
-        appends.observe(took.as_secs_f64());
+        appends.observe(elapsed.as_secs_f64());
     }
 
     /// Counts a group of events that were appended together.
-    pub fn record_group(&self, events: u32, fate: CommitOutcome) {
-        let outcome = match fate {
+    pub fn record_group(&self, events: u32, result: CommitOutcome) {
+        let outcome = match result {
             CommitOutcome::Stored => "stored",
             CommitOutcome::Rejected => "refused",
             CommitOutcome::Unknown => "unknown",

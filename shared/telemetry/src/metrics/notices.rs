@@ -3,7 +3,7 @@
 use super::registry::{Counts, MetricRegistry, labels};
 
 labels!(
-    /// The operator defines the destination names.
+    /// The labels of a notification. `destination` is a name from the operator's configuration.
     OfNotice { destination: String, outcome: &'static str }
 );
 
@@ -25,8 +25,8 @@ pub struct Notices {
 }
 
 impl Notices {
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.family(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.family(
             "notices",
             "Notifications by destination and outcome: `sent`, `failed` (will be retried), `outdated` \
              (obsolete before delivery), `given_up` (dropped after a day)",
@@ -34,18 +34,18 @@ impl Notices {
         );
     }
 
-    pub fn record(&self, destination: &str, fate: NoticeOutcome) {
-        let outcome = match fate {
+    pub fn record(&self, destination: &str, result: NoticeOutcome) {
+        let outcome = match result {
             NoticeOutcome::Sent => "sent",
             NoticeOutcome::Failed => "failed",
             NoticeOutcome::Outdated => "outdated",
             NoticeOutcome::Dropped => "given_up",
         };
         let destination = destination.to_owned();
-        let of = OfNotice {
+        let labels = OfNotice {
             destination,
             outcome,
         };
-        self.outcomes.get_or_create(&of).inc();
+        self.outcomes.get_or_create(&labels).inc();
     }
 }

@@ -43,31 +43,31 @@ impl Default for ReadModelMetrics {
 }
 
 impl ReadModelMetrics {
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.family(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.family(
             "projection_position",
             "Last sequence number of each stream applied to the read model",
             &self.position,
         );
-        described.plain(
+        registry.plain(
             "projected_events",
             "Events applied to the read model",
             &self.events,
         );
-        described.duration(
+        registry.duration(
             "projection_delay",
             "Time from when the broker stored the oldest event of a batch until the batch was applied to \
              the read model, measured across the broker's clock and this process's clock",
             &self.delay,
         );
-        described.family(
+        registry.family(
             "executions_waiting",
             "Waiting executions by reason: a `draft`, a manual `start`, an `approval`, a `resume`, a step's \
              `retry`, a step's external `completion`, a point in `time`, or the lifting of a `hold`. Updated \
              a few seconds after a change",
             &self.waiting,
         );
-        described.plain(
+        registry.plain(
             "feed_readers",
             "Live feeds that are currently open",
             &self.readers,

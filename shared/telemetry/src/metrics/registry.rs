@@ -80,51 +80,47 @@ impl MetricRegistry {
     }
 
     /// Adds a metric without labels.
-    pub fn plain<M>(&mut self, name: &str, meaning: &'static str, metric: &M)
+    pub fn plain<M>(&mut self, name: &str, help: &'static str, metric: &M)
     where
         M: EncodeMetric + TypedMetric + Clone + Send + Sync + std::fmt::Debug + 'static,
     {
-        self.add_description(prefixed_name(name), M::TYPE, &[], meaning);
+        self.add_description(prefixed_name(name), M::TYPE, &[], help);
         self.registry
-            .register(prefixed_name(name), meaning, metric.clone());
+            .register(prefixed_name(name), help, metric.clone());
     }
 
     /// Adds a metric with labels.
-    pub fn family<L, M, C>(&mut self, name: &str, meaning: &'static str, family: &Family<L, M, C>)
+    pub fn family<L, M, C>(&mut self, name: &str, help: &'static str, family: &Family<L, M, C>)
     where
         L: Labels + EncodeLabelSet + Clone + std::hash::Hash + Eq + Send + Sync + 'static,
         L: std::fmt::Debug,
         M: EncodeMetric + TypedMetric + Send + Sync + std::fmt::Debug + 'static,
         C: MetricConstructor<M> + Clone + Send + Sync + 'static,
     {
-        self.add_description(prefixed_name(name), M::TYPE, L::NAMES, meaning);
+        self.add_description(prefixed_name(name), M::TYPE, L::NAMES, help);
         self.registry
-            .register(prefixed_name(name), meaning, family.clone());
+            .register(prefixed_name(name), help, family.clone());
     }
 
     /// Adds a histogram of seconds with labels. The unit is appended to the name.
-    pub fn duration_family<L>(&mut self, name: &str, meaning: &'static str, family: &Durations<L>)
+    pub fn duration_family<L>(&mut self, name: &str, help: &'static str, family: &Durations<L>)
     where
         L: Labels + EncodeLabelSet + Clone + std::hash::Hash + Eq + Send + Sync + 'static,
         L: std::fmt::Debug,
     {
         let full = format!("{}_seconds", prefixed_name(name));
-        self.add_description(full, MetricType::Histogram, L::NAMES, meaning);
-        self.registry.register_with_unit(
-            prefixed_name(name),
-            meaning,
-            Unit::Seconds,
-            family.clone(),
-        );
+        self.add_description(full, MetricType::Histogram, L::NAMES, help);
+        self.registry
+            .register_with_unit(prefixed_name(name), help, Unit::Seconds, family.clone());
     }
 
     /// Adds a histogram of seconds without labels.
-    pub fn duration(&mut self, name: &str, meaning: &'static str, histogram: &Histogram) {
+    pub fn duration(&mut self, name: &str, help: &'static str, histogram: &Histogram) {
         let full = format!("{}_seconds", prefixed_name(name));
-        self.add_description(full, MetricType::Histogram, &[], meaning);
+        self.add_description(full, MetricType::Histogram, &[], help);
         self.registry.register_with_unit(
             prefixed_name(name),
-            meaning,
+            help,
             Unit::Seconds,
             histogram.clone(),
         );
@@ -147,14 +143,9 @@ impl MetricRegistry {
     }
 
     /// Adds a metric with a standard name, without the prefix.
-    pub fn standard(
-        &mut self,
-        name: &str,
-        meaning: &'static str,
-        metric: impl Metric + TypedMetric,
-    ) {
-        self.add_description(name.to_owned(), MetricType::Gauge, &[], meaning);
-        self.registry.register(name, meaning, metric);
+    pub fn standard(&mut self, name: &str, help: &'static str, metric: impl Metric + TypedMetric) {
+        self.add_description(name.to_owned(), MetricType::Gauge, &[], help);
+        self.registry.register(name, help, metric);
     }
 
     fn add_description(

@@ -66,17 +66,17 @@ pub struct Requests {
 impl Default for Requests {
     /// Initializes the series for every reason to zero.
     fn default() -> Self {
-        let turned_away = Counts::<OfTurnedAway>::default();
+        let rejections = Counts::<OfTurnedAway>::default();
         for interface in [Interface::Http, Interface::Nats] {
-            for why in RejectionReason::ALL {
-                drop(turned_away.get_or_create(&OfTurnedAway {
+            for cause in RejectionReason::ALL {
+                drop(rejections.get_or_create(&OfTurnedAway {
                     interface: interface.as_str(),
-                    reason: why.as_str(),
+                    reason: cause.as_str(),
                 }));
             }
         }
         Self {
-            rejected: turned_away,
+            rejected: rejections,
             durations: Durations::new_with_constructor(
                 (|| Histogram::new(REQUEST_SECONDS)) as fn() -> Histogram,
             ),
@@ -86,19 +86,19 @@ impl Default for Requests {
 }
 
 impl Requests {
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.duration_family(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.duration_family(
             "request",
             "Duration of requests by operation, interface (`http`, `nats`) and HTTP status. For a feed, the \
              time to open it",
             &self.durations,
         );
-        described.family(
+        registry.family(
             "requests_in_flight",
             "Requests currently being processed",
             &self.in_flight,
         );
-        described.family(
+        registry.family(
             "requests_turned_away",
             "Requests that were not admitted, by interface and reason: `unauthenticated`, `limited` \
              (concurrency limit exceeded), `not_served` (unknown path or method), `failed` (the caller could \
@@ -107,10 +107,10 @@ impl Requests {
         );
     }
 
-    pub fn record_rejection(&self, interface: Interface, why: RejectionReason) {
+    pub fn record_rejection(&self, interface: Interface, cause: RejectionReason) {
         let label = OfTurnedAway {
             interface: interface.as_str(),
-            reason: why.as_str(),
+            reason: cause.as_str(),
         };
         self.rejected.get_or_create(&label).inc();
     }
@@ -126,19 +126,19 @@ impl Requests {
 
     pub fn record_response(
         &self,
-        asked: RequestTarget,
+        target: RequestTarget,
         interface: Interface,
         status: StatusCode,
-        took: Duration,
+        elapsed: Duration,
     ) {
         let label = OfRequest {
-            operation: asked.as_str(),
+            operation: target.as_str(),
             interface: interface.as_str(),
             status: status_label(status),
         };
         self.durations
             .get_or_create(&label)
-            .observe(took.as_secs_f64());
+            .observe(elapsed.as_secs_f64());
     }
 }
 

@@ -27,12 +27,12 @@ impl Default for Spans {
     /// Initializes the series for every reason to zero.
     fn default() -> Self {
         let dropped = Counts::<OfReason>::default();
-        for why in [
+        for cause in [
             DropReason::QueueFull,
             DropReason::Unreachable,
             DropReason::Rejected,
         ] {
-            let reason = why.as_str();
+            let reason = cause.as_str();
             drop(dropped.get_or_create(&OfReason { reason }));
         }
         Self {
@@ -53,13 +53,13 @@ impl DropReason {
 }
 
 impl Spans {
-    pub(super) fn register(&self, described: &mut MetricRegistry) {
-        described.plain(
+    pub(super) fn register(&self, registry: &mut MetricRegistry) {
+        registry.plain(
             "spans_exported",
             "Spans accepted by the collector",
             &self.exported,
         );
-        described.family(
+        registry.family(
             "spans_dropped",
             "Spans dropped, by reason: `queue_full`, `unreachable` or `refused`",
             &self.dropped,
@@ -70,8 +70,8 @@ impl Spans {
         self.exported.inc_by(spans as u64);
     }
 
-    pub fn record_dropped(&self, why: DropReason, spans: usize) {
-        let reason = why.as_str();
+    pub fn record_dropped(&self, cause: DropReason, spans: usize) {
+        let reason = cause.as_str();
         let count = self.dropped.get_or_create(&OfReason { reason });
         count.inc_by(spans as u64);
     }

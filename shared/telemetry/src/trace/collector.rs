@@ -31,7 +31,7 @@ pub struct LastReport(Arc<Mutex<Option<ExportReport>>>);
 
 #[derive(Debug)]
 enum ExportReport {
-    /// The batch was accepted, except for `without` spans.
+    /// The batch was accepted. `without` is the number of its spans that the collector rejected.
     Accepted {
         without: usize,
         reason: String,
@@ -63,16 +63,23 @@ pub struct Http {
 }
 
 impl Http {
-    pub fn open(to: &Collector, runtime: Handle, reported: LastReport) -> Result<Self, StartError> {
-        let url = Url::parse(&to.endpoint).map_err(|_| StartError::Address)?;
-        let (certificate_file, key_file) = to.client.clone().unzip();
+    pub fn open(
+        collector: &Collector,
+        runtime: Handle,
+        reported: LastReport,
+    ) -> Result<Self, StartError> {
+        let url = Url::parse(&collector.endpoint).map_err(|_| StartError::Address)?;
+        let (certificate_file, key_file) = collector.client.clone().unzip();
         let options = Options::unguarded(Tls {
-            ca_file: to.ca_file.clone().filter(|_| url.scheme() == "https"),
+            ca_file: collector
+                .ca_file
+                .clone()
+                .filter(|_| url.scheme() == "https"),
             certificate_file,
             key_file,
         });
         let mut builder = options.builder(&url)?;
-        if let Some(timeout) = to.timeout {
+        if let Some(timeout) = collector.timeout {
             builder = builder.timeout(timeout);
         }
         Ok(Self {
@@ -87,46 +94,46 @@ impl Http {
 impl HttpClient for Http {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let sending = self.runtime.spawn(send(self.client.clone(), request));
-        let answered = match sending.await {
-            Ok(Ok(answer)) => Ok(answer),
-            // The collector's address may contain a password.
+        let result = match sending.await {
+            Ok(Ok(reply)) => Ok(reply),
+            // Remove the URL from the error, because it may contain a password.
             Ok(Err(error)) => Err(error.without_url().into()),
             Err(ended) => Err(HttpError::from(ended)),
         };
-        self.last_report.put(match &answered {
-            Ok(answer) => parse_report(answer),
+        self.last_report.put(match &result {
+            Ok(reply) => parse_report(reply),
             Err(error) => ExportReport::Failed {
                 why: DropReason::Unreachable,
                 reason: cause(error.as_ref()),
             },
         });
-        answered
+        result
     }
 }
 
 async fn send(client: Client, request: Request<Bytes>) -> reqwest::Result<Response<Bytes>> {
     let (parts, body) = request.into_parts();
-    let asked = client.post(parts.uri.to_string()).headers(parts.headers);
-    let mut answer = asked.body(body).send().await?;
-    let mut said = Vec::new();
-    while let Some(part) = answer.chunk().await? {
-        if said.len() + part.len() > RESPONSE_BYTES_MAX {
-            said.clear();
+    let builder = client.post(parts.uri.to_string()).headers(parts.headers);
+    let mut reply = builder.body(body).send().await?;
+    let mut content = Vec::new();
+    while let Some(part) = reply.chunk().await? {
+        if content.len() + part.len() > RESPONSE_BYTES_MAX {
+            content.clear();
             break;
         }
-        said.extend_from_slice(&part);
+        content.extend_from_slice(&part);
     }
-    let mut response = Response::new(Bytes::from(said));
-    *response.status_mut() = answer.status();
-    *response.headers_mut() = std::mem::take(answer.headers_mut());
+    let mut response = Response::new(Bytes::from(content));
+    *response.status_mut() = reply.status();
+    *response.headers_mut() = std::mem::take(reply.headers_mut());
     Ok(response)
 }
 
-fn parse_report(answer: &Response<Bytes>) -> ExportReport {
-    let status = answer.status();
+fn parse_report(reply: &Response<Bytes>) -> ExportReport {
+    let status = reply.status();
     if status.is_success() {
-        let said = ExportTraceServiceResponse::decode(answer.body().clone());
-        let partial = said.ok().and_then(|said| said.partial_success);
+        let content = ExportTraceServiceResponse::decode(reply.body().clone());
+        let partial = content.ok().and_then(|content| content.partial_success);
         let partial = partial.unwrap_or_default();
         return ExportReport::Accepted {
             without: usize::try_from(partial.rejected_spans).unwrap_or(0),
@@ -136,14 +143,14 @@ fn parse_report(answer: &Response<Bytes>) -> ExportReport {
             ),
         };
     }
-    let passing = [
+    let transient_statuses = [
         StatusCode::TOO_MANY_REQUESTS,
         StatusCode::BAD_GATEWAY,
         StatusCode::SERVICE_UNAVAILABLE,
         StatusCode::GATEWAY_TIMEOUT,
     ];
     ExportReport::Failed {
-        why: if passing.contains(&status) {
+        why: if transient_statuses.contains(&status) {
             DropReason::Unreachable
         } else {
             DropReason::Rejected
@@ -181,8 +188,8 @@ impl SpanExporter for CountingExporter {
                 }
             }
             (Ok(()), _) => self.drops.record_exported(spans),
-            (Err(_), Some(ExportReport::Failed { why, reason })) => {
-                self.drops.record_dropped(why, spans, &reason)
+            (Err(_), Some(ExportReport::Failed { why: cause, reason })) => {
+                self.drops.record_dropped(cause, spans, &reason)
             }
             // An error without a response means that the batch was never sent.
             (Err(error), _) => {

@@ -18,7 +18,7 @@ pub struct DropReporter {
     unreported: Mutex<UnreportedDrops>,
 }
 
-/// Losses that have not been logged yet.
+/// Dropped spans that have not been logged yet.
 #[derive(Debug, Default)]
 struct UnreportedDrops {
     last_logged: Option<Instant>,
@@ -34,31 +34,31 @@ impl DropReporter {
     }
 
     /// Counts dropped spans and logs at most one line per minute, however many are dropped.
-    pub fn record_dropped(&self, why: DropReason, spans: usize, reason: &str) {
-        self.counts.record_dropped(why, spans);
-        let mut untold = self.lock_unreported();
-        untold.spans += spans;
-        if untold
+    pub fn record_dropped(&self, cause: DropReason, spans: usize, reason: &str) {
+        self.counts.record_dropped(cause, spans);
+        let mut unreported = self.lock_unreported();
+        unreported.spans += spans;
+        if unreported
             .last_logged
-            .is_some_and(|said| said.elapsed() < LOG_INTERVAL)
+            .is_some_and(|logged_at| logged_at.elapsed() < LOG_INTERVAL)
         {
             return;
         }
-        let spans = std::mem::take(&mut untold.spans);
-        untold.last_logged = Some(Instant::now());
-        drop(untold);
+        let spans = std::mem::take(&mut unreported.spans);
+        unreported.last_logged = Some(Instant::now());
+        drop(unreported);
         tracing::warn!(reason, spans, "failed to export spans to the collector");
     }
 
     pub fn record_exported(&self, spans: usize) {
         self.counts.record_exported(spans);
-        let mut untold = self.lock_unreported();
-        if untold
+        let mut unreported = self.lock_unreported();
+        if unreported
             .last_logged
-            .is_some_and(|said| said.elapsed() >= LOG_INTERVAL)
+            .is_some_and(|logged_at| logged_at.elapsed() >= LOG_INTERVAL)
         {
-            let lost = std::mem::take(&mut *untold).spans;
-            drop(untold);
+            let lost = std::mem::take(&mut *unreported).spans;
+            drop(unreported);
             tracing::info!(spans_lost = lost, "the collector is accepting spans again");
         }
     }

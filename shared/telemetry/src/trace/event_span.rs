@@ -50,19 +50,19 @@ pub fn span(
         return None;
     }
     let own = span::context_in_trace(&own, own.span_id());
-    let named = || {
+    let trace_parent = || {
         Some(ParentSpan::remote(
             span::context(cause.traceparent.as_deref()?, None)?.span_id(),
         ))
     };
-    let led_to = |id| ParentSpan::remote(span::event_span_id(id));
+    let event_parent = |id| ParentSpan::remote(span::event_span_id(id));
     let ended = recorded.time();
-    let began = before.map_or(ended, |head| head.time);
-    let (parent, began) = match parent {
-        Parent::Cause => (cause.id.map(led_to).or_else(named), began),
-        Parent::Trace => (named(), began),
-        Parent::Root => (None, began),
-        Parent::Span { id, ended } => (Some(ParentSpan::local(id)), began.max(ended)),
+    let start = before.map_or(ended, |head| head.time);
+    let (parent, start) = match parent {
+        Parent::Cause => (cause.id.map(event_parent).or_else(trace_parent), start),
+        Parent::Trace => (trace_parent(), start),
+        Parent::Root => (None, start),
+        Parent::Span { id, ended } => (Some(ParentSpan::local(id)), start.max(ended)),
     };
     let (mut attributes, error) = event_attributes(&recorded.event);
     let aggregate = &recorded.subject.aggregate;
@@ -87,7 +87,7 @@ pub fn span(
         parent,
         name: Cow::Borrowed(recorded.event.name().as_str()),
         kind: SpanKind::Internal,
-        started: began.min(ended),
+        started: start.min(ended),
         ended,
         attributes,
         error,
