@@ -27,7 +27,7 @@ use contracts::{operations::bounds::LIMIT_MAX, plan::Finding, problem::Problem};
 /// The default page size.
 const DEFAULT_LIMIT: u32 = 50;
 
-/// The validation errors of an input that is structurally valid.
+/// Collects validation errors for an input that has already been deserialized.
 #[derive(Default)]
 struct Findings(Vec<Finding>);
 
@@ -36,8 +36,8 @@ impl Findings {
         self.0.push(finding(path.to_owned(), code, message.into()));
     }
 
-    fn limit(&mut self, asked: Option<u32>) -> u32 {
-        let limit = asked.unwrap_or(DEFAULT_LIMIT);
+    fn limit(&mut self, requested: Option<u32>) -> u32 {
+        let limit = requested.unwrap_or(DEFAULT_LIMIT);
         if !(1..=LIMIT_MAX).contains(&limit) {
             let message =
                 format!("use a value from 1 to {LIMIT_MAX}, and `cursor` to get more results");

@@ -17,7 +17,8 @@ use crate::history::{HistoryBreak, POISON};
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Builds the incident for a message that this binary cannot decode. The other services raise the same incident.
+/// Builds the incident for a message that this binary cannot decode. Other services raise an identical incident for
+/// the same message.
 pub fn unreadable_incident(subject: &str, error: &Unreadable) -> Incident {
     let workspace = subject
         .split('.')
@@ -33,7 +34,7 @@ pub fn unreadable_incident(subject: &str, error: &Unreadable) -> Incident {
     }
 }
 
-/// Builds the incident for a history that breaks at an event.
+/// Builds the incident for an event that makes its aggregate's history invalid.
 pub fn break_incident(recorded: &RecordedEvent, broken: &HistoryBreak) -> Incident {
     let aggregate = &recorded.subject.aggregate;
     Incident {
@@ -46,8 +47,9 @@ pub fn break_incident(recorded: &RecordedEvent, broken: &HistoryBreak) -> Incide
     }
 }
 
-/// Stores an incident before the faulty event is skipped. Blocks while the broker is unreachable, since nothing
-/// else could be read then either. A permanent failure to store the incident does not block the projection.
+/// Stores an incident before the invalid event is skipped. Retries while the broker is unreachable, since no other
+/// events could be read then either. A permanent failure to store the incident is logged and does not block the
+/// projection.
 pub async fn raise(host: &Host, incident: &Incident) -> StoreOutcome {
     loop {
         let raised = incident::raise(host, incident).await;
@@ -69,8 +71,8 @@ pub async fn raise(host: &Host, incident: &Incident) -> StoreOutcome {
             about = incident.about,
             "failed to store an incident, will retry"
         );
-        let why = UnreadyReason::new("cannot store an incident: see the process logs");
-        host.health.unready("incidents", why);
+        let unready_reason = UnreadyReason::new("cannot store an incident: see the process logs");
+        host.health.unready("incidents", unready_reason);
         tokio::select! {
             () = tokio::time::sleep(RETRY_AFTER) => {}
             () = host.shutdown.cancelled() => return StoreOutcome::Stopped,

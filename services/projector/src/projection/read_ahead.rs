@@ -1,5 +1,5 @@
-//! A read-ahead buffer of events that have not been stored yet. The next batch is read while the current one is
-//! stored.
+//! A read-ahead buffer of events that have not been written to the read model yet. The next batch is read while the
+//! current one is written.
 
 use std::{convert::Infallible, future::pending, mem, time::Duration};
 
@@ -17,20 +17,20 @@ const EVENTS_MAX: usize = 2048;
 /// journal's own read buffer.
 const BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// The number of events in one read which indicates that reading is outpacing storage, so that more events are
-/// already available.
+/// If one read returns at least this many events, more are probably available, so the next read starts without
+/// waiting for [`READ_EVERY`].
 const CONTINUE_READING_THRESHOLD: usize = 128;
 
 /// The interval between reads while a transaction is delayed. The journal buffers a few hundred events, and taking
 /// them in bulk is cheaper than taking them one at a time.
 const READ_EVERY: Duration = Duration::from_millis(5);
 
-/// The time at which the next transaction starts.
+/// The times at which the next read model transaction may start.
 #[derive(Debug, Clone, Copy)]
 pub struct TransactionSchedule {
     /// The start time if no request is waiting for the events.
     pub due: Instant,
-    /// The start time if a request is waiting for them.
+    /// The start time if a request is waiting for the events.
     pub due_if_awaited: Instant,
 }
 
@@ -49,7 +49,7 @@ impl ReadAhead {
         }
     }
 
-    /// Reads until the buffer is full, and never returns. Cancel-safe.
+    /// Reads until the buffer is full, then stays pending forever, for use in `select!`. Cancel-safe.
     pub async fn fill(&mut self) -> Infallible {
         while !self.is_full() {
             self.read().await;
@@ -60,37 +60,37 @@ impl ReadAhead {
     /// Reads until a transaction is due and there is something to store. Cancel-safe.
     pub async fn until_due(
         &mut self,
-        pace: TransactionSchedule,
-        waits: &Waiters,
+        schedule: TransactionSchedule,
+        waiters: &Waiters,
         is_watched: impl Fn() -> bool,
     ) {
         if self.buffered.is_empty() {
             self.read().await;
         }
-        let mut came = self.read_available();
+        let mut read_count = self.read_available();
         loop {
-            let is_awaited = is_watched() || waits.has_waiters();
+            let is_awaited = is_watched() || waiters.has_waiters();
             let due = if is_awaited {
-                pace.due_if_awaited
+                schedule.due_if_awaited
             } else {
-                pace.due
+                schedule.due
             };
             let now = Instant::now();
-            let is_much = is_awaited && self.buffered.len() >= CONTINUE_READING_THRESHOLD;
-            if now >= due || is_much || self.is_full() {
+            let has_large_batch = is_awaited && self.buffered.len() >= CONTINUE_READING_THRESHOLD;
+            if now >= due || has_large_batch || self.is_full() {
                 return;
             }
-            if came >= CONTINUE_READING_THRESHOLD {
+            if read_count >= CONTINUE_READING_THRESHOLD {
                 tokio::select! {
-                    read = self.read() => came = read,
+                    read = self.read() => read_count = read,
                     () = sleep_until(due) => {}
                 }
             } else {
                 tokio::select! {
                     () = sleep_until(due.min(now + READ_EVERY)) => {}
-                    () = waits.changed(), if !is_awaited => {}
+                    () = waiters.changed(), if !is_awaited => {}
                 }
-                came = self.read_available();
+                read_count = self.read_available();
             }
         }
     }
@@ -109,7 +109,7 @@ impl ReadAhead {
         self.buffered.len() >= EVENTS_MAX || self.bytes >= BYTES_MAX
     }
 
-    /// Waits for at least one event.
+    /// Waits for at least one event, and returns the number of events added to the buffer.
     async fn read(&mut self) -> usize {
         let entries = self.tail.next_batch(self.remaining_capacity()).await;
         self.add(entries)

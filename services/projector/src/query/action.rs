@@ -32,17 +32,17 @@ struct AvailableAction<'c> {
     definition: &'c ActionDefinition,
 }
 
-/// Lists the actions of the skills that plans currently compile against.
+/// Lists the actions that a plan compiled now could use.
 pub async fn list(
     api: &Api,
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
     let workspace = &principal.workspace;
-    let pages = ListId::of(OperationName::ActionList, workspace, &input);
+    let list_id = ListId::of(OperationName::ActionList, workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let after = pages.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     if let Some(text) = &input.text
         && !(1..=SEARCH_CHARS_MAX).contains(&text.chars().count())
     {
@@ -58,27 +58,27 @@ pub async fn list(
     let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
     let _turn = api.limiter.acquire(principal).await?;
     let text = input.text.map(|text| text.to_lowercase());
-    let is_wanted = |offered: &AvailableAction<'_>| {
-        let key = &offered.skill.pin.key;
+    let matches_filter = |available: &AvailableAction<'_>| {
+        let key = &available.skill.pin.key;
         input.skill_key.as_ref().is_none_or(|wanted| wanted == key)
             && text
                 .as_deref()
-                .is_none_or(|text| offered.contains_text(text))
+                .is_none_or(|text| available.contains_text(text))
     };
     let mut found = available_actions(&catalogue, workspace);
-    found.retain(is_wanted);
+    found.retain(matches_filter);
     let total = found.len() as u64;
     if let Some(after) = after {
-        found.retain(|offered| offered.sort_key() > (&after.0, &after.1));
+        found.retain(|available| available.sort_key() > (&after.0, &after.1));
     }
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let more = found.len() > limit;
     found.truncate(limit);
     let last = found.last().filter(|_| more);
     let next_cursor =
-        last.map(|last| pages.cursor_after(&format!("{} {}", last.skill.pin.key, last.name)));
-    let served = check_workers(api, workspace, &found).await;
-    let summary = |offered: &AvailableAction<'_>| offered.summary(&served);
+        last.map(|last| list_id.cursor_after(&format!("{} {}", last.skill.pin.key, last.name)));
+    let connected = check_workers(api, workspace, &found).await;
+    let summary = |available: &AvailableAction<'_>| available.summary(&connected);
     let skills: BTreeMap<_, _> = found
         .iter()
         .map(|it| (&it.skill.pin.key, it.skill))
@@ -123,23 +123,23 @@ fn available_actions<'c>(
 async fn check_workers<'c>(
     api: &Api,
     workspace: &WorkspaceId,
-    offered: &[AvailableAction<'c>],
+    available: &[AvailableAction<'c>],
 ) -> BTreeMap<&'c str, Option<bool>> {
-    let names: BTreeSet<&str> = offered
+    let names: BTreeSet<&str> = available
         .iter()
-        .filter_map(|offered| match &offered.skill.entry_point {
+        .filter_map(|available| match &available.skill.entry_point {
             EntryPoint::Nats(name) => Some(name.as_str()),
             EntryPoint::Builtin(_) => None,
         })
         .collect();
-    let asked = names.into_iter().map(async |name| {
+    let checks = names.into_iter().map(async |name| {
         let journal = api.host.journal.as_ref();
         (
             name,
             api.workers.is_connected(journal, workspace, name).await,
         )
     });
-    join_all(asked).await.into_iter().collect()
+    join_all(checks).await.into_iter().collect()
 }
 
 impl AvailableAction<'_> {
@@ -165,7 +165,7 @@ impl AvailableAction<'_> {
                 .any(|words| words.to_lowercase().contains(text))
     }
 
-    fn summary(&self, served: &BTreeMap<&str, Option<bool>>) -> ActionSummary {
+    fn summary(&self, connected: &BTreeMap<&str, Option<bool>>) -> ActionSummary {
         let action = self.definition;
         ActionSummary {
             uses: self.qualified_name(),
@@ -182,7 +182,7 @@ impl AvailableAction<'_> {
             visible: (!action.visible.is_empty()).then(|| action.visible.keys().cloned().collect()),
             is_served: match &self.skill.entry_point {
                 EntryPoint::Builtin(_) => Some(true),
-                EntryPoint::Nats(name) => served.get(name.as_str()).copied().flatten(),
+                EntryPoint::Nats(name) => connected.get(name.as_str()).copied().flatten(),
             },
         }
     }

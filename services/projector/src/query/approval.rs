@@ -15,36 +15,40 @@ use crate::{
     payload_access::PayloadAccess,
 };
 
-/// Lists pending approvals. A caller who may not vote at all sees them only with `all`.
+/// Lists pending approvals. A caller without the `execution.approve` grant sees them only if the request sets
+/// `all`.
 pub async fn list(
     api: &Api,
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = ListId::of(OperationName::ApprovalList, &principal.workspace, &input);
+    let list_id = ListId::of(OperationName::ApprovalList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let after = pages.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     findings.finish()?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
-    let votes = Grant::ExecutionApprove.is_held_by(&principal.actor);
-    let wanted = ApprovalFilter {
+    let may_vote = Grant::ExecutionApprove.is_held_by(&principal.actor);
+    let approval_filter = ApprovalFilter {
         workspace: principal.workspace.clone(),
         execution: input.execution_id,
-        voter: votes.then(|| principal.actor.clone()),
+        voter: may_vote.then(|| principal.actor.clone()),
         all: input.all == Some(true),
         now: api.host.now(),
     };
-    let found = api.reader.approvals(&wanted, after.as_ref(), limit).await;
+    let found = api
+        .reader
+        .approvals(&approval_filter, after.as_ref(), limit)
+        .await;
     let page = found.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
-    let sight = PayloadAccess::of(principal);
+    let access = PayloadAccess::of(principal);
     Ok(ListOutput {
-        next_cursor: last.map(|last| pages.cursor_after(&key(&last.summary))),
+        next_cursor: last.map(|last| list_id.cursor_after(&key(&last.summary))),
         items: page
             .items
             .into_iter()
-            .map(|it| redact_for_caller(&sight, it))
+            .map(|it| redact_for_caller(&access, it))
             .collect(),
         total: page.total,
         position: Some(page.position),
@@ -52,12 +56,12 @@ pub async fn list(
 }
 
 /// Returns the entry as shown to the caller, omitting the inputs if the caller may not see them.
-fn redact_for_caller(sight: &PayloadAccess, item: PendingApproval) -> ApprovalSummary {
+fn redact_for_caller(access: &PayloadAccess, item: PendingApproval) -> ApprovalSummary {
     let PendingApproval {
         mut summary,
         requester,
     } = item;
-    if !sight.allows(requester.as_ref()) {
+    if !access.allows(requester.as_ref()) {
         summary.inputs = None;
         summary.inputs_are_cut = None;
         for change in summary.changes.iter_mut().flatten() {

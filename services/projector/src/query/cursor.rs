@@ -1,5 +1,5 @@
-//! Cursors: opaque strings that identify a list and the item after which it continues. A cursor grants no access,
-//! because the list contains only what the caller may see.
+//! Pagination cursors: opaque strings that identify a list and the last item of the previous page. A cursor grants
+//! no access, because the list contains only what the caller may see.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use compiler::schema::findings::INVALID_VALUE;
@@ -21,17 +21,17 @@ const LIST_BYTES: usize = 8;
 /// The input fields that select a page without changing which list it belongs to.
 const PAGINATION_FIELDS: [&str; 4] = ["limit", "offset", "cursor", "atLeast"];
 
-/// A list, identified by its operation, workspace and filters.
+/// The identity of a paginated list: a truncated digest of its operation, workspace and filters.
 pub struct ListId([u8; LIST_BYTES]);
 
 impl ListId {
     pub fn of(operation: OperationName, workspace: &WorkspaceId, input: &impl Serialize) -> Self {
         let mut filters = serde_json::to_value(input).unwrap_or_default();
-        if let Value::Object(members) = &mut filters {
-            members.retain(|member, _| !PAGINATION_FIELDS.contains(&member.as_str()));
+        if let Value::Object(fields) = &mut filters {
+            fields.retain(|field, _| !PAGINATION_FIELDS.contains(&field.as_str()));
         }
-        let named = format!("{}\n{workspace}\n{filters}", operation.entry().key);
-        let digest = Digest::of(named.as_bytes());
+        let identity = format!("{}\n{workspace}\n{filters}", operation.entry().key);
+        let digest = Digest::of(identity.as_bytes());
         let mut list = [0; LIST_BYTES];
         for (byte, digested) in list.iter_mut().zip(digest.bytes()) {
             *byte = *digested;
@@ -54,7 +54,8 @@ impl ListId {
         Some((list == self.0, std::str::from_utf8(key).ok()?.to_owned()))
     }
 
-    /// Returns the key of the item after which the list continues, parsed with `parse`.
+    /// Decodes a cursor and returns the key of the previous page's last item, parsed with `parse`. If the cursor is
+    /// invalid, adds an error to `findings`.
     pub(super) fn read<T>(
         &self,
         cursor: Option<&str>,

@@ -45,45 +45,45 @@ pub async fn checkpoint(
     principal: &Principal,
     input: CheckpointInput,
 ) -> Result<CheckpointOutput, Problem> {
-    let signatory = require_signer(api)?;
+    let checkpoint_signer = require_signer(api)?;
     wait_until_current(api, input.at_least.as_ref()).await?;
     let _turn = api.limiter.acquire(principal).await?;
-    let mut moment = api
+    let mut snapshot = api
         .reader
         .log_snapshot()
         .await
         .map_err(|it| read_model_error(&it))?;
-    let checkpoint = moment.checkpoint(api.host.now()).await;
+    let checkpoint = snapshot.checkpoint(api.host.now()).await;
     let checkpoint = checkpoint.map_err(|error| read_model_error(&error))?;
     Ok(CheckpointOutput {
-        checkpoint: signatory.sign(&checkpoint),
-        verifier: signatory.verifier().to_string(),
-        consistency: consistency(&mut moment, input.since.as_ref()).await?,
-        position: Some(moment.position().clone()),
+        checkpoint: checkpoint_signer.sign(&checkpoint),
+        verifier: checkpoint_signer.verifier().to_string(),
+        consistency: consistency(&mut snapshot, input.since.as_ref()).await?,
+        position: Some(snapshot.position().clone()),
     })
 }
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    let signatory = require_signer(api)?;
+    let checkpoint_signer = require_signer(api)?;
     wait_until_current(api, input.at_least.as_ref()).await?;
     let _turn = api.limiter.acquire(principal).await?;
-    let mut moment = api
+    let mut snapshot = api
         .reader
         .log_snapshot()
         .await
         .map_err(|it| read_model_error(&it))?;
     let (workspace, execution) = (principal.workspace.clone(), input.execution_id);
-    let found = collect_events(&mut moment, &workspace, execution).await?;
+    let found = collect_events(&mut snapshot, &workspace, execution).await?;
     let (mut entries, mut hashes) = (Vec::new(), Vec::new());
     for found in found {
         hashes.push(found.hash);
-        let proof = moment.inclusion_proof(found.position).await;
+        let proof = snapshot.inclusion_proof(found.position).await;
         entries.push(attach_proof(
             found,
             proof.map_err(|error| read_model_error(&error))?,
         ));
     }
-    let checkpoint = moment.checkpoint(api.host.now()).await;
+    let checkpoint = snapshot.checkpoint(api.host.now()).await;
     let checkpoint = Checkpoint {
         claim: Some(CompletenessClaim::new(
             workspace.clone(),
@@ -95,11 +95,11 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     Ok(GetOutput {
         workspace_id: workspace,
         execution_id: execution,
-        checkpoint: signatory.sign(&checkpoint),
-        verifier: signatory.verifier().to_string(),
+        checkpoint: checkpoint_signer.sign(&checkpoint),
+        verifier: checkpoint_signer.verifier().to_string(),
         entries,
-        consistency: consistency(&mut moment, input.since.as_ref()).await?,
-        position: Some(moment.position().clone()),
+        consistency: consistency(&mut snapshot, input.since.as_ref()).await?,
+        position: Some(snapshot.position().clone()),
     })
 }
 
@@ -111,10 +111,10 @@ async fn wait_until_current(api: &Api, at_least: Option<&Positions>) -> Result<(
     api.read_position.wait_for(Some(&end)).await
 }
 
-/// Returns a consistency proof for each stream that is at least as long as in `since`. A shorter stream needs no
-/// proof, because its size already shows that events are missing.
+/// Returns a Merkle consistency proof for each stream that has reached its position in `since`. A shorter stream
+/// needs no proof, because its size already shows that events are missing.
 async fn consistency(
-    moment: &mut LogSnapshot,
+    snapshot: &mut LogSnapshot,
     since: Option<&Positions>,
 ) -> Result<Option<Proofs>, Problem> {
     let Some(since) = since else {
@@ -122,8 +122,8 @@ async fn consistency(
     };
     let mut proofs = Proofs::new();
     for position in since.iter() {
-        if moment.position().get(position.stream) >= position.sequence {
-            let proof = moment.consistency_proof(position).await;
+        if snapshot.position().get(position.stream) >= position.sequence {
+            let proof = snapshot.consistency_proof(position).await;
             let proof = proof.map_err(|error| read_model_error(&error))?;
             proofs.insert(position.stream.name(), proof);
         }
@@ -133,23 +133,23 @@ async fn consistency(
 
 /// Returns the skill and policy events that an execution's decisions were based on, followed by its own events.
 async fn collect_events(
-    moment: &mut LogSnapshot,
+    snapshot: &mut LogSnapshot,
     workspace: &WorkspaceId,
     execution: ExecutionId,
 ) -> Result<Vec<EvidenceEvent>, Problem> {
     let aggregate = AggregateId::execution(workspace.clone(), execution);
     let mut bytes_max = BYTES_MAX;
-    let execution = moment.execution(&aggregate, &mut bytes_max).await;
+    let execution = snapshot.execution(&aggregate, &mut bytes_max).await;
     let execution = require_within_limit(execution.map_err(|error| read_model_error(&error))?)?;
     if execution.is_empty() {
-        let position = moment.position().clone();
+        let position = snapshot.position().clone();
         return Err(Problem::of(Code::ExecutionNotFound).with_position(position));
     }
     let mut decided_on = CatalogueBound::empty();
     for recorded in execution.iter().flat_map(|it| it.raw.decode()) {
         decided_on.add(&recorded);
     }
-    let catalogue = moment
+    let catalogue = snapshot
         .catalogue(workspace, decided_on, &mut bytes_max)
         .await;
     let mut found = require_within_limit(catalogue.map_err(|error| read_model_error(&error))?)?;
@@ -176,8 +176,8 @@ fn attach_proof(found: EvidenceEvent, proof: Vec<Digest>) -> Proved {
 }
 
 fn require_signer(api: &Api) -> Result<&CheckpointSigner, Problem> {
-    let signatory = api.signer.as_ref();
-    signatory.ok_or_else(|| Problem::of(Code::NotSigned))
+    let checkpoint_signer = api.signer.as_ref();
+    checkpoint_signer.ok_or_else(|| Problem::of(Code::NotSigned))
 }
 
 fn require_within_limit(found: Option<Vec<EvidenceEvent>>) -> Result<Vec<EvidenceEvent>, Problem> {

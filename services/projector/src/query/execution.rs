@@ -36,7 +36,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         return Ok(found);
     }
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
-    // Without a valid first event there is nothing to show.
+    // `from_events` fails if the first event is invalid, so report the execution as corrupt.
     let mut execution =
         record::from_events(&history.events).ok_or_else(|| Problem::of(Code::ExecutionCorrupt))?;
     Progress::of(&history.events).annotate(&mut execution);
@@ -46,7 +46,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         let state = Execution::fold(&history.events);
         state
             .valid_state()
-            .map(|known| values::of(known, &history.events))
+            .map(|valid| values::of(valid, &history.events))
     } else {
         None
     };
@@ -58,8 +58,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     })
 }
 
-/// Responds from the read model's record of a long history, once that record has caught up with the log. Returns
-/// `None` if the history is short or corrupt, in which case it is read from the log.
+/// Responds from the execution record that the read model stores for long histories, once that record has caught up
+/// with the log. Returns `None` if the history is short or corrupt, in which case the caller reads it from the log.
 async fn get_from_record(
     api: &Api,
     principal: &Principal,
@@ -93,8 +93,8 @@ async fn get_from_record(
             None => return Ok(None),
         }
     }
-    let is_other = found.head.version == head.version && found.head.hash != head.hash;
-    if found.head.version < head.version || is_other {
+    let has_diverged = found.head.version == head.version && found.head.hash != head.hash;
+    if found.head.version < head.version || has_diverged {
         return Ok(None);
     }
     position.advance(Position {
@@ -117,14 +117,14 @@ pub async fn list(
     if input
         .workspace_id
         .as_ref()
-        .is_some_and(|named| *named != principal.workspace)
+        .is_some_and(|requested| *named != principal.workspace)
     {
         return Err(Problem::of(Code::WorkspaceMismatch));
     }
-    let pages = ListId::of(OperationName::ExecutionList, &principal.workspace, &input);
+    let list_id = ListId::of(OperationName::ExecutionList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let from = parse_page_start(&pages, &input, &mut findings);
+    let from = parse_page_start(&list_id, &input, &mut findings);
     if let Some(text) = &input.text
         && !(1..=SEARCH_CHARS_MAX).contains(&text.chars().count())
     {
@@ -134,15 +134,17 @@ pub async fn list(
     findings.finish()?;
     let at_least = input.at_least.clone();
     let is_counted = input.count_by_status == Some(true);
-    let wanted = build_filter(principal, input);
+    let execution_filter = build_filter(principal, input);
     api.read_position.wait_for(at_least.as_ref()).await?;
     let _turn = api.limiter.acquire(principal).await?;
-    let found = api.reader.executions(&wanted, from, limit, is_counted);
+    let found = api
+        .reader
+        .executions(&execution_filter, from, limit, is_counted);
     let (page, counts) = found.await.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
-    let last = last.and_then(|last| key(last, wanted.sort));
+    let last = last.and_then(|last| key(last, execution_filter.sort));
     Ok(ListOutput {
-        next_cursor: last.map(|key| pages.cursor_after(&key)),
+        next_cursor: last.map(|key| list_id.cursor_after(&key)),
         counts,
         items: page.items,
         total: page.total,

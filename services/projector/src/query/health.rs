@@ -24,7 +24,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         .await
         .map_err(|error| read_model_error(&error))?;
     let journal = &api.host.journal;
-    let (told, behind, fault) = futures::join!(
+    let (presence, behind, log_error) = futures::join!(
         journal.service_status(),
         read_model_lag(api, &read),
         journal.health_error()
@@ -35,21 +35,21 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
             "cannot determine the read model's lag"
         );
     });
-    let is_told = has_notification_rules(api, principal).await;
+    let has_rules = has_notification_rules(api, principal).await;
     let services = Service::ALL.into_iter().filter_map(|service| {
-        let told = told.get(&service).copied().unwrap_or_default();
-        // The notifier is optional.
-        if service == Service::Notifier && !is_told && told.connections == Some(0) {
+        let presence = presence.get(&service).copied().unwrap_or_default();
+        // The notifier is optional, so omit it if it is not connected and the workspace has no notification rules.
+        if service == Service::Notifier && !has_rules && presence.connections == Some(0) {
             return None;
         }
-        let health = service_health(service, told);
+        let health = service_health(service, presence);
         if service != api.host.service {
             return Some(health);
         }
         Some(ServiceHealth {
             state: ServiceState::Running,
             behind: behind.as_ref().ok().copied(),
-            reasons: Some(unready_reasons(api, fault)),
+            reasons: Some(unready_reasons(api, log_error)),
             ..health
         })
     });
@@ -70,11 +70,16 @@ async fn has_notification_rules(api: &Api, principal: &Principal) -> bool {
 }
 
 /// Returns the reasons this process is not ready, as reported by its `/readyz`.
-fn unready_reasons(api: &Api, fault: Option<HealthError>) -> BTreeMap<String, String> {
-    let fault = fault.map(|fault| ("log", UnreadyReason::from(fault)));
-    let reasons = api.host.health.current_reasons().into_iter().chain(fault);
+fn unready_reasons(api: &Api, log_error: Option<HealthError>) -> BTreeMap<String, String> {
+    let log_error = log_error.map(|log_error| ("log", UnreadyReason::from(log_error)));
+    let reasons = api
+        .host
+        .health
+        .current_reasons()
+        .into_iter()
+        .chain(log_error);
     reasons
-        .map(|(topic, why)| (topic.to_owned(), why.to_string()))
+        .map(|(topic, reason)| (topic.to_owned(), reason.to_string()))
         .collect()
 }
 
@@ -88,17 +93,17 @@ async fn read_model_lag(api: &Api, read: &Positions) -> Result<u64, Unavailable>
     Ok(behind)
 }
 
-fn service_health(service: Service, told: Presence) -> ServiceHealth {
+fn service_health(service: Service, presence: Presence) -> ServiceHealth {
     ServiceHealth {
         service: service.to_string(),
-        state: match told.connections {
+        state: match presence.connections {
             Some(0) => ServiceState::Away,
             Some(_) => ServiceState::Running,
             None => ServiceState::Unknown,
         },
-        connections: told.connections,
-        waiting: told.pending,
-        under_way: told.in_flight,
+        connections: presence.connections,
+        waiting: presence.pending,
+        under_way: presence.in_flight,
         behind: None,
         reasons: None,
     }

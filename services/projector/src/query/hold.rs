@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::skill::catalogue_error;
 use crate::api::Api;
 
-/// Returns the active holds, as confirmed by the catalog's leader.
+/// Returns the active holds, after confirming with the catalog stream's leader that the catalog is current.
 pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<ListOutput, Problem> {
     let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
     let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;

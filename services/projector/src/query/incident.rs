@@ -23,23 +23,26 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = ListId::of(OperationName::IncidentList, &principal.workspace, &input);
+    let list_id = ListId::of(OperationName::IncidentList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let after = pages.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     findings.finish()?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
-    let wanted = IncidentFilter {
+    let incident_filter = IncidentFilter {
         workspace: principal.workspace.clone(),
         status: input.status,
         execution: input.execution_id,
         codes: input.code.iter().flat_map(Several::iter).cloned().collect(),
     };
-    let found = api.reader.incidents(&wanted, after.as_ref(), limit).await;
+    let found = api
+        .reader
+        .incidents(&incident_filter, after.as_ref(), limit)
+        .await;
     let (page, open) = found.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
     Ok(ListOutput {
-        next_cursor: last.map(|last| pages.cursor_after(&key(last))),
+        next_cursor: last.map(|last| list_id.cursor_after(&key(last))),
         items: page.items,
         total: page.total,
         open,

@@ -11,7 +11,8 @@ use tokio::time::Instant;
 use super::skill::catalogue_error;
 use crate::api::Api;
 
-/// Returns the notification rules and their destinations, as confirmed by the catalog's leader.
+/// Returns the notification rules and their destinations, after confirming with the catalog stream's leader that
+/// the catalog is current.
 pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<ListOutput, Problem> {
     let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
     let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;

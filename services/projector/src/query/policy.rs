@@ -46,7 +46,7 @@ pub async fn explain(
     input: ExplainInput,
 ) -> Result<ExplainOutput, Problem> {
     let at_least = input.at_least.as_ref();
-    let turn = api.engines.acquire_for_explanation(principal).await?;
+    let evaluation_permit = api.engines.acquire_for_explanation(principal).await?;
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
     let VerdictSource { hash, catalogue } =
         find_verdict_source(&history.events, input.step_id.as_ref())?;
@@ -59,13 +59,16 @@ pub async fn explain(
         position,
         permit: _turn,
     } = history;
-    let judge = move |engine: Option<&Engine>| {
+    let explain_with = move |engine: Option<&Engine>| {
         let basis = Basis::of(hash, engine);
         build_explanation(&events, input.step_id, engine, &basis)
     };
     Ok(ExplainOutput {
         position: Some(position),
-        ..api.engines.evaluate(turn, bundle, judge).await??
+        ..api
+            .engines
+            .evaluate(evaluation_permit, bundle, explain_with)
+            .await??
     })
 }
 
@@ -81,9 +84,9 @@ fn find_verdict_source(
     step: Option<&StepId>,
 ) -> Result<VerdictSource, Problem> {
     let verified = last_verdict(events).ok_or_else(|| Problem::of(Code::NotVerified))?;
-    let judged = step.and_then(|step| latest_reevaluations(events).remove(step));
-    let (hash, catalogue) = match judged {
-        Some(judged) => (judged.policy_version, judged.catalogue),
+    let step_evaluation = step.and_then(|step| latest_reevaluations(events).remove(step));
+    let (hash, catalogue) = match step_evaluation {
+        Some(step_evaluation) => (step_evaluation.policy_version, step_evaluation.catalogue),
         None => (verified.policy_version, verified.catalogue),
     };
     Ok(VerdictSource { hash, catalogue })
@@ -103,9 +106,9 @@ fn build_explanation(
             ..build_plan_explanation(engine, verified)
         });
     };
-    let judged = latest_reevaluations(events).remove(&step);
-    let reevaluation = reevaluate::step(basis, plan, verified, judged, &step);
-    let explained = build_step_explanation(engine, verified, judged, step);
+    let step_evaluation = latest_reevaluations(events).remove(&step);
+    let reevaluation = reevaluate::step(basis, plan, verified, step_evaluation, &step);
+    let explained = build_step_explanation(engine, verified, step_evaluation, step);
     Ok(ExplainOutput {
         reevaluation: Some(reevaluation),
         ..explained.ok_or_else(|| Problem::of(Code::StepNotFound))?
@@ -127,27 +130,28 @@ fn latest_reevaluations(events: &[RecordedEvent]) -> BTreeMap<&StepId, &StepJudg
     for recorded in events {
         if let Event::PlanVerified(_) = &recorded.event {
             last.clear();
-        } else if let Event::StepJudged(judged) = &recorded.event
+        } else if let Event::StepJudged(step_evaluation) = &recorded.event
             && last
-                .get(&judged.step_id)
-                .is_none_or(|before| before.answers < judged.answers)
+                .get(&step_evaluation.step_id)
+                .is_none_or(|before| before.answers < step_evaluation.answers)
         {
-            last.insert(&judged.step_id, judged);
+            last.insert(&step_evaluation.step_id, step_evaluation);
         }
     }
     last
 }
 
-/// Returns the time at which a bundle with budgets or time conditions would last have evaluated a step. This is
-/// just before the step started, unless the recorded verdict was already such an evaluation.
+/// Returns the time at which a bundle with budgets or time conditions would last have evaluated a step. That is the
+/// step's start time. If the step never started, or its recorded facts already depend on the time, it is the time
+/// of the recorded verdict.
 fn evaluated_at(
     facts: &StepFacts,
-    judged_at: Timestamp,
+    verdict_time: Timestamp,
     started_at: Option<Timestamp>,
 ) -> Timestamp {
     started_at
         .filter(|_| !facts.are_time_dependent())
-        .unwrap_or(judged_at)
+        .unwrap_or(verdict_time)
 }
 
 /// Returns the time each step first started since the plan was verified.
@@ -180,7 +184,8 @@ fn build_plan_explanation(engine: Option<&Engine>, verified: &PlanVerified) -> E
             deciding.steps.get_or_insert_default().push(id.clone());
         }
     }
-    // A step without facts was rejected before policy evaluation.
+    // A step without facts was rejected before policy evaluation and has no explanation, so use its recorded
+    // reasons.
     for (id, verdict) in &verified.steps {
         if !explanation.steps.contains_key(id) {
             reasons.extend(
@@ -212,24 +217,24 @@ fn build_plan_explanation(engine: Option<&Engine>, verified: &PlanVerified) -> E
 fn build_step_explanation(
     engine: Option<&Engine>,
     verified: &PlanVerified,
-    judged: Option<&StepJudged>,
+    step_evaluation: Option<&StepJudged>,
     id: StepId,
 ) -> Option<ExplainOutput> {
-    let verdict = judged
-        .map(|judged| &judged.verdict)
+    let verdict = step_evaluation
+        .map(|step_evaluation| &step_evaluation.verdict)
         .or_else(|| verified.steps.get(&id))?;
-    let facts = judged
-        .map(|judged| &judged.facts)
+    let facts = step_evaluation
+        .map(|step_evaluation| &step_evaluation.facts)
         .or_else(|| verified.facts.steps.get(&id));
     let explanation = facts.map(|facts| explain_step(engine, &verified.facts, facts, verdict));
-    let seen = Facts {
+    let step_facts = Facts {
         steps: facts
             .map(|facts| (id.clone(), facts.clone()))
             .into_iter()
             .collect(),
         ..verified.facts.clone()
     };
-    let (policy, engine_version, catalogue) = match judged {
+    let (policy, engine_version, catalogue) = match step_evaluation {
         Some(it) => (it.policy_version, &it.engine_version, it.catalogue),
         None => (
             verified.policy_version,
@@ -247,7 +252,7 @@ fn build_step_explanation(
             None => verdict.reasons.clone(),
         }),
         policies: explanation.map(|it| it.policies.iter().map(deciding_policy).collect()),
-        facts: Some(fact_fields(&seen)),
+        facts: Some(fact_fields(&step_facts)),
         approvals: not_empty(rule.map(|rule| (id.clone(), rule)).into_iter().collect()),
         step_id: Some(id),
         reevaluation: None,
@@ -281,21 +286,21 @@ fn deciding_policy(policy: &PolicyExplanation) -> DecidingPolicy {
 }
 
 /// Formats the annotations as they are written in Cedar.
-fn annotations(said: &Annotations) -> BTreeMap<String, String> {
+fn annotations(parsed: &Annotations) -> BTreeMap<String, String> {
     fn list(items: &BTreeSet<impl ToString>) -> String {
         let items: Vec<String> = items.iter().map(ToString::to_string).collect();
         items.join(", ")
     }
     [
-        ("reason", said.reason.clone()),
-        ("risk", said.risk.map(|tier| tier.as_str().to_owned())),
-        ("quorum", said.quorum.map(|quorum| quorum.to_string())),
-        ("approvers", said.approvers.as_ref().map(list)),
-        ("deputies", said.deputies.as_ref().map(list)),
-        ("escalate", said.escalate.as_ref().map(list)),
+        ("reason", parsed.reason.clone()),
+        ("risk", parsed.risk.map(|tier| tier.as_str().to_owned())),
+        ("quorum", parsed.quorum.map(|quorum| quorum.to_string())),
+        ("approvers", parsed.approvers.as_ref().map(list)),
+        ("deputies", parsed.deputies.as_ref().map(list)),
+        ("escalate", parsed.escalate.as_ref().map(list)),
         (
             "expires",
-            said.expires_after_ms.map(|ms| format!("{}s", ms / 1000)),
+            parsed.expires_after_ms.map(|ms| format!("{}s", ms / 1000)),
         ),
     ]
     .into_iter()
@@ -309,7 +314,7 @@ fn version(policy: Option<Digest>) -> String {
 
 fn fact_fields(facts: &Facts) -> Map<String, Value> {
     match serde_json::to_value(facts) {
-        Ok(Value::Object(members)) => members,
+        Ok(Value::Object(fields)) => fields,
         // Unreachable: the facts are a struct of integers, strings and enums.
         Ok(_) | Err(_) => Map::new(),
     }
@@ -325,7 +330,7 @@ async fn bundle(
     if let Some(engine) = api.engines.cached(&hash) {
         return Ok(Bundle::Loaded(engine));
     }
-    // The read model keeps every bundle, but may not have read this one yet.
+    // The read model stores every bundle, but may not have reached this one yet, so wait for it.
     let activated = Positions::from(Position {
         stream: StreamId::Catalogue,
         sequence: catalogue,

@@ -22,26 +22,29 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = ListId::of(OperationName::ScheduleList, &principal.workspace, &input);
+    let list_id = ListId::of(OperationName::ScheduleList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     let parse = |key: &str| key.parse::<ScheduleId>().ok();
-    let after = pages.read(input.cursor.as_deref(), parse, &mut findings);
+    let after = list_id.read(input.cursor.as_deref(), parse, &mut findings);
     findings.finish()?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
-    let wanted = ScheduleFilter {
+    let schedule_filter = ScheduleFilter {
         workspace: principal.workspace.clone(),
         id: input.schedule_id,
         with_disabled: input.include_disabled == Some(true),
     };
-    let found = api.reader.schedules(&wanted, after.as_ref(), limit).await;
+    let found = api
+        .reader
+        .schedules(&schedule_filter, after.as_ref(), limit)
+        .await;
     let page = found.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
-    let next_cursor = last.map(|last| pages.cursor_after(last.created.schedule_id.as_str()));
-    let sight = (input.include_payloads == Some(true)).then(|| PayloadAccess::of(principal));
+    let next_cursor = last.map(|last| list_id.cursor_after(last.created.schedule_id.as_str()));
+    let access = (input.include_payloads == Some(true)).then(|| PayloadAccess::of(principal));
     let now = api.host.now();
     let items = page.items.into_iter();
-    let items = items.map(|found| build_summary(found, sight.as_ref(), now));
+    let items = items.map(|found| build_summary(found, access.as_ref(), now));
     Ok(ListOutput {
         next_cursor,
         items: items.collect::<Result<_, _>>()?,
@@ -53,7 +56,7 @@ pub async fn list(
 /// Builds a schedule's summary, including its draft and metadata if the caller requested them.
 fn build_summary(
     found: StoredSchedule,
-    sight: Option<&PayloadAccess>,
+    access: Option<&PayloadAccess>,
     now: Timestamp,
 ) -> Result<ScheduleSummary, Problem> {
     let StoredSchedule {
@@ -63,8 +66,8 @@ fn build_summary(
     } = found;
     let mut shown = summary(&created, disabled.as_ref(), now);
     shown.last_run = last_run;
-    if let Some(sight) = sight {
-        sight.require(Some(&created.by))?;
+    if let Some(access) = access {
+        access.require(Some(&created.by))?;
         (shown.draft, shown.metadata) = (created.draft, created.metadata);
     }
     Ok(shown)

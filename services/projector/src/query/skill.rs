@@ -34,7 +34,7 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = ListId::of(OperationName::SkillList, &principal.workspace, &input);
+    let list_id = ListId::of(OperationName::SkillList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     if input.cursor.is_some() && input.offset.is_some() {
@@ -44,7 +44,7 @@ pub async fn list(
             "specify either `cursor` or `offset`, not both",
         );
     }
-    let after = pages.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     findings.finish()?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
     let found = api.reader.skills(&principal.workspace).await;
@@ -63,7 +63,7 @@ pub async fn list(
     let items: Vec<_> = following.by_ref().take(limit).collect();
     let last = items.last().filter(|_| following.next().is_some());
     Ok(ListOutput {
-        next_cursor: last.map(|last| pages.cursor_after(&key(last))),
+        next_cursor: last.map(|last| list_id.cursor_after(&key(last))),
         items: items.into_iter().map(|listed| listed.skill).collect(),
         total,
         position: Some(position),
@@ -85,8 +85,8 @@ fn build_sort_key(key: &str, version: &str, is_shared: bool) -> SortKey {
 }
 
 fn key(ListedSkill { skill, is_shared }: &ListedSkill) -> String {
-    let whose = if *is_shared { SHARED } else { OWN };
-    format!("{} {} {whose}", skill.skill_key, skill.version)
+    let owner = if *is_shared { SHARED } else { OWN };
+    format!("{} {} {owner}", skill.skill_key, skill.version)
 }
 
 const OWN: &str = "own";
@@ -94,8 +94,8 @@ const SHARED: &str = "shared";
 
 fn parse_cursor(text: &str) -> Option<SortKey> {
     let mut parts = text.split(' ');
-    let (key, version, whose) = (parts.next()?, parts.next()?, parts.next()?);
-    let is_shared = match whose {
+    let (key, version, owner) = (parts.next()?, parts.next()?, parts.next()?);
+    let is_shared = match owner {
         OWN => false,
         SHARED => true,
         _ => return None,
@@ -119,9 +119,9 @@ pub async fn verify(
     let loaded = load_confirmed::<Skill>(&*api.host.journal, &aggregate).await;
     let skill = loaded.map_err(load_error)?;
     let (now, workspace) = (api.host.now(), workspace.clone());
-    let turn = api.limiter.acquire(principal).await?;
-    // The check compiles the skill's schemas, which can be slow.
-    let checking = turn.run_blocking(move || {
+    let permit = api.limiter.acquire(principal).await?;
+    // Use a blocking thread, because the check compiles the skill's schemas, which can be slow.
+    let checking = permit.run_blocking(move || {
         let request = Request {
             skill_key: &input.skill_key,
             version: &input.version,
@@ -129,7 +129,7 @@ pub async fn verify(
             manifest: &input.manifest,
         };
         let mut checked = check_skill(&workspace, &skill, &request, RULES_VERSION, &catalogue, now);
-        // An installed version may be reinstalled unchanged, so it is not reviewed.
+        // Skip the review for a version that is already installed, because it may always be reinstalled unchanged.
         if !skill.installed.contains_key(request.version.as_str()) {
             let issues = skills::review::issues(request.manifest);
             checked.report.verified &= issues.is_empty();

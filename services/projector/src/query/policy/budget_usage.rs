@@ -38,7 +38,8 @@ const EXECUTIONS_MAX: usize = 20_000;
 /// The number of executions to read at a time.
 const PAGE: u32 = 500;
 
-/// How long before a budget window an execution may have been created for its steps to still count in that window.
+/// How far before the start of a budget window to search for executions. An execution created earlier may still
+/// have steps that count in the window.
 const LOOKBACK_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// The cached result of the last simulation that had budgets.
@@ -76,15 +77,15 @@ impl BudgetData {
         workspace: &WorkspaceId,
         executions: &[RecordedExecution],
     ) -> Result<Self, Problem> {
-        let places = || executions.iter().map(|it| it.cursor.at);
-        let (Some(from), Some(to)) = (places().min(), places().max()) else {
+        let creation_times = || executions.iter().map(|it| it.cursor.at);
+        let (Some(from), Some(to)) = (creation_times().min(), creation_times().max()) else {
             return Ok(Self::NoBudgets);
         };
         let Some(span) = required_time_range(bundle, from, to) else {
             return Ok(Self::NoBudgets);
         };
-        if let Some(standings) = api.engines.budget_cache.get(hash, workspace, span) {
-            return Ok(Self::Cached(standings));
+        if let Some(step_usage) = api.engines.budget_cache.get(hash, workspace, span) {
+            return Ok(Self::Cached(step_usage));
         }
         let (begin, end) = span;
         let of = ExecutionFilter {
@@ -111,7 +112,7 @@ impl BudgetData {
                     .await;
                 let found = found.map_err(|error| read_model_error(&error))?;
                 after = found.executions.last().map(|last| last.cursor);
-                // An execution may use several of the skills.
+                // Skip duplicates, because an execution that uses several of the skills is returned once for each.
                 let new = found.executions.into_iter();
                 let new: Vec<_> = new.filter(|it| seen.insert(it.cursor.id)).collect();
                 if seen.len() > EXECUTIONS_MAX {
@@ -137,24 +138,24 @@ impl BudgetData {
         self,
         engine: &Engine,
         hash: Digest,
-        kept: &UsageCache,
+        cached: &UsageCache,
     ) -> Option<Arc<UsageByStep>> {
         match self {
             Self::NoBudgets => Some(Arc::default()),
-            Self::Cached(standings) => Some(standings),
+            Self::Cached(step_usage) => Some(step_usage),
             Self::Steps {
                 workspace,
                 span,
                 steps,
             } => {
-                let standings = Arc::new(simulate_usage(engine, steps));
-                kept.store(CachedUsage {
+                let step_usage = Arc::new(simulate_usage(engine, steps));
+                cached.store(CachedUsage {
                     bundle: hash,
                     workspace,
                     span,
-                    usage: Arc::clone(&standings),
+                    usage: Arc::clone(&step_usage),
                 });
-                Some(standings)
+                Some(step_usage)
             }
             Self::TooMany => None,
         }
@@ -168,15 +169,15 @@ impl UsageCache {
         workspace: &WorkspaceId,
         (from, to): (Timestamp, Timestamp),
     ) -> Option<Arc<UsageByStep>> {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let kept = kept.as_ref()?;
-        let is_same = kept.bundle == hash && kept.workspace == *workspace;
-        let is_within = kept.span.0 <= from && to <= kept.span.1;
-        (is_same && is_within).then(|| Arc::clone(&kept.usage))
+        let cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let cached = cached.as_ref()?;
+        let is_same = cached.bundle == hash && cached.workspace == *workspace;
+        let is_within = cached.span.0 <= from && to <= cached.span.1;
+        (is_same && is_within).then(|| Arc::clone(&cached.usage))
     }
 
-    fn store(&self, walked: CachedUsage) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(walked);
+    fn store(&self, entry: CachedUsage) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(entry);
     }
 }
 
@@ -186,12 +187,16 @@ fn steps_of(execution: &RecordedExecution) -> Vec<PastStep> {
     let Some(verified) = last_verdict(&events) else {
         return Vec::new();
     };
-    let (second, started) = (latest_reevaluations(&events), step_start_times(&events));
+    let (reevaluated, started) = (latest_reevaluations(&events), step_start_times(&events));
     let plan = Arc::new(verified.facts.clone());
     let steps = verified.facts.steps.iter().filter_map(|(id, facts)| {
         let first = verified.steps.get(id)?;
-        let (facts, at, was) = match second.get(id) {
-            Some(second) => (&second.facts, second.judged_at, &second.verdict),
+        let (facts, at, recorded) = match reevaluated.get(id) {
+            Some(reevaluated) => (
+                &reevaluated.facts,
+                reevaluated.judged_at,
+                &reevaluated.verdict,
+            ),
             None => (facts, verified.verified_at, first),
         };
         let start = started.get(id).copied();
@@ -201,9 +206,9 @@ fn steps_of(execution: &RecordedExecution) -> Vec<PastStep> {
             plan: Arc::clone(&plan),
             facts: facts.clone(),
             at: evaluated_at(facts, at, start),
-            recorded_verdict: was.verdict,
+            recorded_verdict: recorded.verdict,
             has_started: start.is_some(),
-            reserved_budgets: second
+            reserved_budgets: reevaluated
                 .get(id)
                 .map(|it| it.counts.clone())
                 .unwrap_or_default(),

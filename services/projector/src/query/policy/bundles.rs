@@ -18,11 +18,11 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let pages = ListId::of(OperationName::PolicyList, &principal.workspace, &input);
+    let list_id = ListId::of(OperationName::PolicyList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     let before = |key: &str| key.parse().ok();
-    let before = pages.read(input.cursor.as_deref(), before, &mut findings);
+    let before = list_id.read(input.cursor.as_deref(), before, &mut findings);
     findings.finish()?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
     let found = api
@@ -32,7 +32,7 @@ pub async fn list(
     let page = found.map_err(|error| read_model_error(&error))?;
     let last = page.items.last().filter(|_| page.more);
     Ok(ListOutput {
-        next_cursor: last.map(|(version, _)| pages.cursor_after(&version.to_string())),
+        next_cursor: last.map(|(version, _)| list_id.cursor_after(&version.to_string())),
         items: page.items.into_iter().map(|(_, item)| item).collect(),
         total: page.total,
         position: Some(page.position),

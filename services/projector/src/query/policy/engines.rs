@@ -30,8 +30,8 @@ const LIMITS: Limits = Limits {
     description: "policy explanations",
 };
 
-/// The limits on simulations, which evaluate all recorded verdicts against a bundle and are slow. They have
-/// separate limits, so that they do not delay requests about a single verdict.
+/// The concurrency limits for simulations, which evaluate all recorded verdicts against a bundle and are slow. The
+/// limits are separate from [`LIMITS`], so that simulations do not delay requests about a single verdict.
 const SIMULATION_LIMITS: Limits = Limits {
     total: 1,
     per_principal: 1,
@@ -95,7 +95,7 @@ impl Engines {
         lock(&self.cache).touch(hash)
     }
 
-    /// Acquires a turn for an explanation. Call this before reading any data for it.
+    /// Acquires a concurrency permit for an explanation. Call this before reading any data for the explanation.
     pub async fn acquire_for_explanation(
         &self,
         principal: &Principal,
@@ -103,7 +103,7 @@ impl Engines {
         self.explanations.acquire(principal).await
     }
 
-    /// Acquires a turn for a simulation. Call this before reading any data for it.
+    /// Acquires a concurrency permit for a simulation. Call this before reading any data for the simulation.
     pub async fn acquire_for_simulation(
         &self,
         principal: &Principal,
@@ -111,41 +111,43 @@ impl Engines {
         self.simulations.acquire(principal).await
     }
 
-    /// Runs `judge` with a bundle, or with `None` if the bundle is not recorded or fails to load.
+    /// Runs the callback on a blocking thread with the loaded bundle, or with `None` if the bundle is not recorded
+    /// or fails to load.
     pub async fn evaluate<T: Send + 'static>(
         &self,
-        turn: QueryPermit,
+        permit: QueryPermit,
         bundle: Option<Bundle>,
-        judge: impl FnOnce(Option<&Engine>) -> T + Send + 'static,
+        callback: impl FnOnce(Option<&Engine>) -> T + Send + 'static,
     ) -> Result<T, Problem> {
         let loaded = Arc::clone(&self.cache);
-        let judging = turn.run_blocking(move || {
+        let evaluation = permit.run_blocking(move || {
             let engine = bundle.and_then(|bundle| engine(&loaded, bundle));
-            judge(engine.as_deref())
+            callback(engine.as_deref())
         });
-        judging.await
+        evaluation.await
     }
 
-    /// Runs `judge` with a bundle that does not have to be recorded, or returns all of the bundle's validation
-    /// errors.
+    /// Loads a candidate bundle, which need not be in the log, and runs the callback with it on a blocking thread.
+    /// Returns all validation errors if the bundle is invalid.
     pub async fn evaluate_candidate<T: Send + 'static>(
         &self,
-        turn: QueryPermit,
+        permit: QueryPermit,
         hash: Digest,
         bundle: bundle::Bundle,
-        judge: impl FnOnce(&Engine) -> T + Send + 'static,
+        callback: impl FnOnce(&Engine) -> T + Send + 'static,
     ) -> Result<Result<T, Vec<BundleFinding>>, Problem> {
         let loaded = Arc::clone(&self.cache);
-        let judging = turn.run_blocking(move || {
-            // Check cached bundles too, because a rejection must not depend on the cache's contents.
-            let too_much = bounds::findings(&bundle);
-            if !too_much.is_empty() {
-                return Err(too_much);
+        let evaluation = permit.run_blocking(move || {
+            // Check the size limits even if the bundle is cached, because a rejection must not depend on the
+            // cache's contents.
+            let violations = bounds::findings(&bundle);
+            if !violations.is_empty() {
+                return Err(violations);
             }
             let engine = load(&loaded, hash, &bundle)?;
-            Ok(judge(&engine))
+            Ok(callback(&engine))
         });
-        judging.await
+        evaluation.await
     }
 }
 
@@ -166,7 +168,7 @@ fn load(
     hash: Digest,
     bundle: &bundle::Bundle,
 ) -> Result<Arc<Engine>, Vec<BundleFinding>> {
-    // Another request may have loaded it in the meantime.
+    // Check the cache again, because another request may have loaded the bundle in the meantime.
     if let Some(engine) = lock(loaded).touch(&hash) {
         return Ok(engine);
     }
@@ -178,38 +180,38 @@ fn load(
 }
 
 fn lock(loaded: &Mutex<EngineCache>) -> MutexGuard<'_, EngineCache> {
-    // The cache cannot be left in an inconsistent state, because nothing panics while holding this lock.
+    // Ignore lock poisoning: nothing panics while holding this lock, so the cache is always consistent.
     loaded.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl EngineCache {
     fn touch(&mut self, hash: &Digest) -> Option<Arc<Engine>> {
         self.uses += 1;
-        let kept = self.by_hash.get_mut(hash)?;
-        kept.last_used = self.uses;
-        Some(Arc::clone(&kept.engine))
+        let entry = self.by_hash.get_mut(hash)?;
+        entry.last_used = self.uses;
+        Some(Arc::clone(&entry.engine))
     }
 
     /// Caches a bundle and evicts the least recently used ones.
     fn insert(&mut self, hash: Digest, engine: Arc<Engine>, bytes: usize) {
         self.uses += 1;
         let used = self.uses;
-        let kept = CachedEngine {
+        let entry = CachedEngine {
             engine,
             last_used: used,
             bytes,
         };
         self.bytes += bytes;
-        if let Some(before) = self.by_hash.insert(hash, kept) {
+        if let Some(before) = self.by_hash.insert(hash, entry) {
             self.bytes -= before.bytes;
         }
         while self.by_hash.len() > ENGINES_MAX || self.bytes > TEXT_BYTES_MAX {
-            let oldest = self.by_hash.iter().min_by_key(|(_, kept)| kept.last_used);
+            let oldest = self.by_hash.iter().min_by_key(|(_, entry)| entry.last_used);
             let Some(oldest) = oldest.map(|(hash, _)| *hash) else {
                 break;
             };
-            if let Some(kept) = self.by_hash.remove(&oldest) {
-                self.bytes -= kept.bytes;
+            if let Some(entry) = self.by_hash.remove(&oldest) {
+                self.bytes -= entry.bytes;
             }
         }
     }

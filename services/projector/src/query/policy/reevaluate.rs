@@ -54,19 +54,19 @@ pub fn plan(basis: &Basis<'_>, plan: Option<&Plan>, verified: &PlanVerified) -> 
     let Some(plan) = plan_with_facts(plan, verified) else {
         return unknown("the plan was rejected before policy evaluation");
     };
-    let now = evaluate_plan(engine, &verified.facts, plan);
-    let differs = |id: &&StepId| !is_same(verified.steps.get(*id), now.steps.get(*id));
-    let all = now.steps.keys().chain(verified.steps.keys());
+    let current = evaluate_plan(engine, &verified.facts, plan);
+    let differs = |id: &&StepId| !is_same(verified.steps.get(*id), current.steps.get(*id));
+    let all = current.steps.keys().chain(verified.steps.keys());
     let mut steps: Vec<StepId> = all.filter(differs).cloned().collect();
     steps.sort();
     steps.dedup();
     let same = steps.is_empty()
-        && (now.verdict, now.risk_tier) == (verified.verdict, verified.risk_tier)
-        && now.requires_approval == verified.requires_approval;
+        && (current.verdict, current.risk_tier) == (verified.verdict, verified.risk_tier)
+        && current.requires_approval == verified.requires_approval;
     Reevaluation {
         same: Some(same),
-        verdict: (!same).then_some(now.verdict),
-        risk_tier: (!same).then_some(now.risk_tier),
+        verdict: (!same).then_some(current.verdict),
+        risk_tier: (!same).then_some(current.risk_tier),
         steps: (!steps.is_empty()).then_some(steps),
         engine_version: Some(ENGINE_VERSION.to_owned()),
         reason: None,
@@ -78,36 +78,42 @@ pub fn step(
     basis: &Basis<'_>,
     compiled: Option<&Plan>,
     verified: &PlanVerified,
-    judged: Option<&StepJudged>,
+    step_evaluation: Option<&StepJudged>,
     id: &StepId,
 ) -> Reevaluation {
     let engine = match basis.engine() {
         Ok(engine) => engine,
         Err(unknown) => return unknown,
     };
-    let (recorded, now) = if let Some(judged) = judged {
+    let (recorded, current) = if let Some(step_evaluation) = step_evaluation {
         let Some(provisional) = verified.steps.get(id) else {
             return unknown("the step has no initial verdict");
         };
-        let now = evaluate_step(engine, &verified.facts, id, &judged.facts, provisional);
-        (Some(&judged.verdict), Some(now))
+        let current = evaluate_step(
+            engine,
+            &verified.facts,
+            id,
+            &step_evaluation.facts,
+            provisional,
+        );
+        (Some(&step_evaluation.verdict), Some(current))
     } else {
         let Some(plan) = plan_with_facts(compiled, verified) else {
             return unknown("the plan was rejected before policy evaluation");
         };
-        let mut now = evaluate_plan(engine, &verified.facts, plan);
-        (verified.steps.get(id), now.steps.remove(id))
+        let mut current = evaluate_plan(engine, &verified.facts, plan);
+        (verified.steps.get(id), current.steps.remove(id))
     };
-    compare_verdicts(recorded, now.as_ref())
+    compare_verdicts(recorded, current.as_ref())
 }
 
-fn compare_verdicts(recorded: Option<&StepVerdict>, now: Option<&StepVerdict>) -> Reevaluation {
-    let same = is_same(recorded, now);
-    let changed = now.filter(|_| !same);
+fn compare_verdicts(recorded: Option<&StepVerdict>, current: Option<&StepVerdict>) -> Reevaluation {
+    let same = is_same(recorded, current);
+    let changed = current.filter(|_| !same);
     Reevaluation {
         same: Some(same),
-        verdict: changed.map(|now| now.verdict),
-        risk_tier: changed.map(|now| now.tier),
+        verdict: changed.map(|current| current.verdict),
+        risk_tier: changed.map(|current| current.tier),
         steps: None,
         engine_version: Some(ENGINE_VERSION.to_owned()),
         reason: None,
@@ -140,10 +146,10 @@ pub fn plan_of<'a>(events: &'a [RecordedEvent], verified: &PlanVerified) -> Opti
     })
 }
 
-fn is_same(recorded: Option<&StepVerdict>, now: Option<&StepVerdict>) -> bool {
+fn is_same(recorded: Option<&StepVerdict>, current: Option<&StepVerdict>) -> bool {
     recorded
-        .zip(now)
-        .map_or(recorded == now, |(recorded, now)| {
-            recorded.is_same_decision(now)
+        .zip(current)
+        .map_or(recorded == current, |(recorded, current)| {
+            recorded.is_same_decision(current)
         })
 }

@@ -57,9 +57,9 @@ pub async fn simulate(
         let path = format!("/bundle{}", error.path);
         findings.add(&path, INVALID_VALUE, error.to_string());
     }
-    let pages = ListId::of(OperationName::PolicySimulate, &principal.workspace, &input);
+    let list_id = ListId::of(OperationName::PolicySimulate, &principal.workspace, &input);
     let limit = findings.limit(input.limit);
-    let after = pages.read(
+    let after = list_id.read(
         input.cursor.as_deref(),
         execution::parse_cursor,
         &mut findings,
@@ -67,7 +67,7 @@ pub async fn simulate(
     findings.finish()?;
     let hash = hash.map_err(|_| Problem::of(Code::Internal))?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
-    let wanted = ExecutionFilter {
+    let execution_filter = ExecutionFilter {
         ids: input.execution_id.into_iter().collect(),
         skill: input.skill_key,
         created: TimeRange {
@@ -76,33 +76,38 @@ pub async fn simulate(
         },
         ..ExecutionFilter::all(principal.workspace.clone())
     };
-    let turn = api.engines.acquire_for_simulation(principal).await?;
+    let permit = api.engines.acquire_for_simulation(principal).await?;
     let found = api
         .reader
-        .verdicts(REEVALUATION_EVENTS, &wanted, after, limit)
+        .verdicts(REEVALUATION_EVENTS, &execution_filter, after, limit)
         .await;
     let found = found.map_err(|error| read_model_error(&error))?;
-    let is_filtered = wanted.skill.is_some() || wanted.created != TimeRange::default();
-    if found.executions.is_empty() && !wanted.ids.is_empty() && !is_filtered && after.is_none() {
+    let is_filtered =
+        execution_filter.skill.is_some() || execution_filter.created != TimeRange::default();
+    if found.executions.is_empty()
+        && !execution_filter.ids.is_empty()
+        && !is_filtered
+        && after.is_none()
+    {
         return Err(Problem::of(Code::ExecutionNotFound).with_position(found.position));
     }
     let (executions, more) = (found.executions, found.more);
     let workspace = &principal.workspace;
-    let limited = BudgetData::load(api, hash, &input.bundle, workspace, &executions).await?;
-    let kept = Arc::clone(&api.engines.budget_cache);
-    let judge = move |engine: &Engine| {
-        let trial = CandidateBundle {
+    let budget_data = BudgetData::load(api, hash, &input.bundle, workspace, &executions).await?;
+    let usage_cache = Arc::clone(&api.engines.budget_cache);
+    let evaluate_page = move |engine: &Engine| {
+        let candidate = CandidateBundle {
             engine,
             hash,
-            budget_usage: limited.usage(engine, hash, &kept),
+            budget_usage: budget_data.usage(engine, hash, &usage_cache),
         };
-        Page::evaluate(&trial, &executions, more)
+        Page::evaluate(&candidate, &executions, more)
     };
-    let judged = api
+    let result = api
         .engines
-        .evaluate_candidate(turn, hash, input.bundle, judge)
+        .evaluate_candidate(permit, hash, input.bundle, evaluate_page)
         .await?;
-    let page = judged.map_err(invalid_bundle_error)?;
+    let page = result.map_err(invalid_bundle_error)?;
     Ok(SimulateOutput {
         hash,
         judged: page.evaluated,
@@ -111,7 +116,7 @@ pub async fn simulate(
         not_judged: page.not_evaluated,
         next_cursor: page
             .next_after
-            .map(|place| pages.cursor_after(&execution::key_of(place))),
+            .map(|execution_cursor| list_id.cursor_after(&execution::key_of(execution_cursor))),
         position: Some(found.position),
     })
 }
@@ -125,8 +130,8 @@ fn invalid_bundle_error(findings: Vec<BundleFinding>) -> Problem {
 struct CandidateBundle<'a> {
     engine: &'a Engine,
     hash: Digest,
-    /// The usage of its budgets at the time of each past step, or `None` if there was too much activity to compute
-    /// it.
+    /// The usage of the bundle's budgets at the time of each past step, or `None` if there were too many executions
+    /// to compute it.
     budget_usage: Option<Arc<UsageByStep>>,
 }
 
@@ -141,37 +146,41 @@ struct Page {
 }
 
 impl Page {
-    fn evaluate(trial: &CandidateBundle<'_>, executions: &[RecordedExecution], more: bool) -> Self {
-        let (began, mut bytes) = (Instant::now(), 0);
+    fn evaluate(
+        candidate: &CandidateBundle<'_>,
+        executions: &[RecordedExecution],
+        more: bool,
+    ) -> Self {
+        let (started, mut bytes) = (Instant::now(), 0);
         let mut page = Self::default();
         for (
             at,
             RecordedExecution {
-                cursor: place,
+                cursor: execution_cursor,
                 events,
             },
         ) in executions.iter().enumerate()
         {
             // Unreadable events are skipped.
             let events: Vec<_> = events.iter().flat_map(Raw::decode).collect();
-            match trial.reevaluate(place.id, &events) {
+            match candidate.reevaluate(execution_cursor.id, &events) {
                 None => {}
                 Some(Err(reason)) => page.not_evaluated.push(NotJudged {
-                    execution_id: place.id,
+                    execution_id: execution_cursor.id,
                     reason: reason.to_owned(),
                 }),
                 Some(Ok(steps)) => {
                     page.evaluated += 1;
                     page.provisional += u32::from(steps.values().any(|step| step.now.dynamic));
-                    if let Some(changed) = find_changes(*place, steps) {
+                    if let Some(changed) = find_changes(*execution_cursor, steps) {
                         bytes += serde_json::to_vec(&changed).map_or(0, |json| json.len());
                         page.changed.push(changed);
                     }
                 }
             }
             let is_last = at + 1 == executions.len();
-            if !is_last && (began.elapsed() > PAGE_TIME_LIMIT || bytes > BYTES_MAX) {
-                page.next_after = Some(*place);
+            if !is_last && (started.elapsed() > PAGE_TIME_LIMIT || bytes > BYTES_MAX) {
+                page.next_after = Some(*execution_cursor);
                 return page;
             }
         }
@@ -204,12 +213,16 @@ impl CandidateBundle<'_> {
                 "the recorded facts have a different version than this build uses",
             ));
         }
-        let (second, started) = (latest_reevaluations(events), step_start_times(events));
+        let (reevaluated, started) = (latest_reevaluations(events), step_start_times(events));
         let mut facts = verified.facts.clone();
         let mut last = BTreeMap::new();
         for (id, first) in &mut facts.steps {
-            let (step, at, policy) = match second.get(id) {
-                Some(second) => (&second.facts, second.judged_at, second.policy_version),
+            let (step, at, policy) = match reevaluated.get(id) {
+                Some(reevaluated) => (
+                    &reevaluated.facts,
+                    reevaluated.judged_at,
+                    reevaluated.policy_version,
+                ),
                 None => (&*first, verified.verified_at, verified.policy_version),
             };
             let at = evaluated_at(step, at, started.get(id).copied());
@@ -226,13 +239,17 @@ impl CandidateBundle<'_> {
         let steps = evaluate_plan(Some(self.engine), &facts, plan).steps;
         let steps = steps.into_iter().filter_map(|(id, first)| {
             let recorded = verified.steps.get(&id)?;
-            let second = second.get(&id);
-            let was = second.map_or(recorded, |second| &second.verdict).clone();
-            // This bundle would have reevaluated the step before it started.
-            let is_other = verified.policy_version != Some(self.hash);
-            let is_again = |step: &StepFacts| step.inputs_known && first.dynamic && is_other;
+            let reevaluated = reevaluated.get(&id);
+            let was = reevaluated
+                .map_or(recorded, |reevaluated| &reevaluated.verdict)
+                .clone();
+            // If the candidate is a different bundle and its initial verdict is provisional (`dynamic`), it would
+            // have reevaluated the step once the inputs were known.
+            let is_other_bundle = verified.policy_version != Some(self.hash);
+            let would_reevaluate =
+                |step: &StepFacts| step.inputs_known && first.dynamic && is_other_bundle;
             let step = last.get(&id);
-            let now = match step.filter(|step| second.is_some() || is_again(step)) {
+            let now = match step.filter(|step| reevaluated.is_some() || would_reevaluate(step)) {
                 Some(step) => evaluate_step(Some(self.engine), &facts, &id, step, &first),
                 None => first,
             };
@@ -253,22 +270,22 @@ impl CandidateBundle<'_> {
         if policy == Some(self.hash) {
             return Some(step);
         }
-        let standings = self.budget_usage.clone().unwrap_or_default();
-        self.engine.historical_facts(id, step, at, &standings)
+        let step_usage = self.budget_usage.clone().unwrap_or_default();
+        self.engine.historical_facts(id, step, at, &step_usage)
     }
 }
 
 /// Returns the changes, or `None` if every verdict is unchanged.
-fn find_changes(place: ExecutionCursor, mut steps: Steps) -> Option<ChangedVerdict> {
+fn find_changes(execution_cursor: ExecutionCursor, mut steps: Steps) -> Option<ChangedVerdict> {
     let was = strictest(steps.values().map(|step| &step.was));
     let now = strictest(steps.values().map(|step| &step.now));
     steps.retain(|_, step| classify_change(step).is_some());
     let changes = steps.values().filter_map(classify_change);
     Some(ChangedVerdict {
-        // A looser verdict on one step is not offset by a stricter verdict on another.
+        // Report `Looser` if any step's verdict is looser, even if another step's is stricter.
         change: changes.min()?,
-        execution_id: place.id,
-        created_at: place.at,
+        execution_id: execution_cursor.id,
+        created_at: execution_cursor.at,
         was,
         now,
         steps,
@@ -293,7 +310,7 @@ fn classify_change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
 
 /// Returns true if every set of votes that satisfies the new rule would also have satisfied the old one.
 fn is_as_strict(now: &ApprovalRule, was: &ApprovalRule) -> bool {
-    // The same percentage of a shorter expiry elapses sooner.
+    // Compare escalation delays as durations, because the same percentage of a shorter expiry elapses sooner.
     let wait = |deputy: &Deputy, rule: &ApprovalRule| {
         let percent = u64::from(deputy.after_percent.unwrap_or(0));
         rule.expires_after_ms.saturating_mul(percent)
