@@ -1,6 +1,6 @@
 //! Service configuration, read from the environment once at startup.
 //!
-//! * [`archive`]: the live window of the log and the archiver's credential
+//! * [`archive`]: which events are archived, and the archiver's credential
 //! * [`origins`]: the origins allowed to call the API from a browser
 //! * [`settings`]: a short description of each setting
 
@@ -69,7 +69,7 @@ pub struct Config {
     pub database_url: Option<String>,
     /// The maximum number of executions queued to start before intake rejects new ones.
     pub queued_max: u64,
-    /// The live window of the log, and the projector's credential for archiving older events.
+    /// How many recent events stay unarchived, and the projector's credential for archiving older ones.
     pub archive: Archive,
     pub checkpoints: Checkpoints,
     /// The path of the notifier's destinations file.
@@ -160,8 +160,9 @@ pub mod names {
     pub const WAITING_MAX: &str = "CONTROL_PLANE_WAITING_MAX";
     /// A file that contains the password of the broker user `archiver`. Only the projector uses it.
     pub const ARCHIVER_PASSWORD_FILE: &str = "CONTROL_PLANE_ARCHIVER_PASSWORD_FILE";
-    /// The number of most recent events per stream that stay live (default 100,000), and how long every event stays
-    /// live at a minimum, such as `90m`, `1h` (the default) or `2d`. The duration must be at least `10m`.
+    /// `LIVE_EVENTS` is the number of most recent events per stream that are not archived (default 100,000).
+    /// `LIVE_AGE` is the minimum age of an event before it can be archived, such as `90m`, `1h` (the default) or
+    /// `2d`. It must be at least `10m`.
     pub const LIVE_EVENTS: &str = "CONTROL_PLANE_LIVE_EVENTS";
     pub const LIVE_AGE: &str = "CONTROL_PLANE_LIVE_AGE";
     /// The Ed25519 key (PKCS #8, PEM) that the projector signs log checkpoints with, and the signer name (default
@@ -191,7 +192,7 @@ impl Config {
             |text| text.parse().ok(),
         )?
         .unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], 0)));
-        let usual_stop = if listen.ip().is_loopback() {
+        let default_shutdown_delay = if listen.ip().is_loopback() {
             Duration::ZERO
         } else {
             SHUTDOWN_DELAY
@@ -233,7 +234,7 @@ impl Config {
                 "use a duration such as `5s`, at most `5m`",
                 |text| archive::parse_duration(text).filter(|time| *time <= Duration::from_mins(5)),
             )?
-            .unwrap_or(usual_stop),
+            .unwrap_or(default_shutdown_delay),
             tls: tls_files()?,
             plaintext: parse_var(names::PLAINTEXT, "use `allow`, or leave it unset", |text| {
                 (text == "allow").then_some(true)

@@ -83,7 +83,7 @@ impl HttpRejection {
 
 impl From<Problem> for HttpRejection {
     fn from(problem: Problem) -> Self {
-        let passing = matches!(
+        let is_transient = matches!(
             problem.code,
             Code::LogUnavailable
                 | Code::ServiceUnavailable
@@ -91,7 +91,7 @@ impl From<Problem> for HttpRejection {
                 | Code::RateLimited
         );
         Self {
-            retry_after: passing.then_some(Duration::from_secs(1)),
+            retry_after: is_transient.then_some(Duration::from_secs(1)),
             problem: Box::new(problem),
             allow: None,
             invalid_token: None,
@@ -121,7 +121,8 @@ impl IntoResponse for HttpRejection {
             StatusCode::from_u16(self.problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let unauthenticated = self.problem.code == Code::Unauthenticated;
         let mut response = (status, Json(&self.problem)).into_response();
-        // Middleware adds the request details to the problem. See `refusal`.
+        // Store the problem so that `RejectionContext::annotate_response` can add the request's trace ID and path
+        // to it.
         response.extensions_mut().insert(*self.problem);
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE));
@@ -176,10 +177,10 @@ fn unmatched_route(method: &Method, path: &str) -> HttpRejection {
     if let Some(other) = other.filter(|other| method != *other) {
         return HttpRejection::method_not_allowed(other);
     }
-    let shown: String = path.chars().take(100).collect();
+    let truncated_path: String = path.chars().take(100).collect();
     Problem::new(
         Code::NotFound,
-        format!("this service has no endpoint at `{shown}`: operations are served at `{PREFIX}<operation>`"),
+        format!("this service has no endpoint at `{truncated_path}`: operations are served at `{PREFIX}<operation>`"),
     )
     .into()
 }

@@ -80,14 +80,15 @@ const FORWARDED_HEADERS: [HeaderName; 4] = [
     header::RETRY_AFTER,
 ];
 
-/// Serves either the commands or the queries until shutdown. If `options` is `None`, only waits for shutdown.
+/// Serves the operations of one `kind`, commands or queries, until shutdown. If `options` is `None`, only waits for
+/// shutdown.
 ///
-/// Uses a separate connection from the log's. If a caller's input breaks the NATS client, the process keeps its
-/// access to the log and reopens this connection.
+/// Uses its own broker connection. If a caller's input breaks the NATS client, the connection to the event log is
+/// unaffected and this one is reopened.
 pub async fn run(
     options: Option<ConnectOptions>,
     host: Arc<Host>,
-    door: Arc<Authenticator>,
+    authenticator: Arc<Authenticator>,
     routes: Router,
     kind: Kind,
 ) -> anyhow::Result<()> {
@@ -96,7 +97,7 @@ pub async fn run(
         return Ok(());
     };
     loop {
-        match serve(&options, &host, &door, &routes, kind).await {
+        match serve(&options, &host, &authenticator, &routes, kind).await {
             Ok(()) if host.shutdown.is_cancelled() => return Ok(()),
             Ok(()) => tracing::error!("the NATS API connection was closed"),
             Err(error) => tracing::error!("cannot serve operations over NATS: {error:#}"),
@@ -111,7 +112,7 @@ pub async fn run(
 async fn serve(
     options: &ConnectOptions,
     host: &Arc<Host>,
-    door: &Arc<Authenticator>,
+    authenticator: &Arc<Authenticator>,
     routes: &Router,
     kind: Kind,
 ) -> anyhow::Result<()> {
@@ -124,7 +125,7 @@ async fn serve(
     let serving = open(
         Arc::clone(host),
         Arc::clone(&journal),
-        Arc::clone(door),
+        Arc::clone(authenticator),
         routes.clone(),
         kind,
     );
@@ -160,12 +161,12 @@ pub async fn open(
         let requests = journal.serve(&endpoint.subject, queue).await?;
         serving.push(Arc::clone(&api).handle_requests(number, requests));
     }
-    let answering = discovery::serve_discovery(&host, journal.as_ref(), &statistics).await?;
+    let handlers = discovery::serve_discovery(&host, journal.as_ref(), &statistics).await?;
     tracing::info!(endpoints = serving.len(), "serving operations over NATS");
     Ok(async move {
         tokio::select! {
             _ = join_all(serving) => {}
-            () = answering => {}
+            () = handlers => {}
         }
     })
 }
@@ -181,26 +182,26 @@ impl Api {
     /// Handles requests until shutdown or until the connection closes. Admission control limits the number of
     /// concurrent requests.
     async fn handle_requests(self: Arc<Self>, endpoint: usize, mut requests: Box<dyn Requests>) {
-        let mut answering = JoinSet::new();
+        let mut handlers = JoinSet::new();
         loop {
             let request = tokio::select! {
                 biased;
                 () = self.host.shutdown.cancelled() => break,
-                Some(_) = answering.join_next() => continue,
+                Some(_) = handlers.join_next() => continue,
                 request = requests.next() => request,
             };
             let Some(request) = request else { break };
             let api = Arc::clone(&self);
-            answering.spawn(async move { api.handle_request(endpoint, request).await });
+            handlers.spawn(async move { api.handle_request(endpoint, request).await });
         }
         // Also handle requests that have already arrived, because no other process received them.
         requests.drain().await;
         let ended = async {
             while let Some(request) = requests.next().await {
                 let api = Arc::clone(&self);
-                answering.spawn(async move { api.handle_request(endpoint, request).await });
+                handlers.spawn(async move { api.handle_request(endpoint, request).await });
             }
-            while answering.join_next().await.is_some() {}
+            while handlers.join_next().await.is_some() {}
         };
         if timeout(DRAIN_TIMEOUT, ended).await.is_err() {
             tracing::info!("aborting requests that did not finish within the grace period");
@@ -208,11 +209,10 @@ impl Api {
     }
 
     async fn handle_request(&self, endpoint: usize, mut request: Incoming) {
-        let began = Instant::now();
-        // INVARIANT: only callers in a separate NATS account are served. The broker authenticates that account and
-        // routes the response across to it. A request from within the services' account could specify any reply
-        // subject, so the broker's own responses could reach other services as requests, and responses sent here
-        // could be stored in the log.
+        let started_at = Instant::now();
+        // INVARIANT: serve only callers in a separate NATS account. For those, the broker authenticates the
+        // account and sets the reply subject. A request from the services' own account could specify any reply
+        // subject, so a response could be delivered to another service as a request, or be stored in the log.
         let to = request.reply.as_deref().unwrap_or_default();
         if !to.starts_with(CROSS_ACCOUNT_PREFIX) {
             tracing::warn!(
@@ -222,11 +222,11 @@ impl Api {
             );
             return;
         }
-        let answer = match self.build_http_request(&mut request) {
-            Ok(asked) => {
-                let refusing = RejectionContext::of(&asked);
-                match self.routes.clone().oneshot(asked).await {
-                    Ok(response) => reply(response, &refusing).await,
+        let outgoing = match self.build_http_request(&mut request) {
+            Ok(http_request) => {
+                let rejection_context = RejectionContext::of(&http_request);
+                match self.routes.clone().oneshot(http_request).await {
+                    Ok(response) => reply(response, &rejection_context).await,
                     Err(never) => match never {},
                 }
             }
@@ -238,9 +238,10 @@ impl Api {
                 rejection_reply(&problem)
             }
         };
-        let error = answer.header(ERROR).map(str::to_owned);
-        self.statistics.record(endpoint, began.elapsed(), error);
-        if let Err(error) = request.respond(answer).await {
+        let error = outgoing.header(ERROR).map(str::to_owned);
+        self.statistics
+            .record(endpoint, started_at.elapsed(), error);
+        if let Err(error) = request.respond(outgoing).await {
             tracing::debug!(
                 reason = format_error_chain(&error),
                 "cannot send the response"
@@ -250,24 +251,26 @@ impl Api {
 
     /// Converts a message to an HTTP request from the principal named in its subject.
     fn build_http_request(&self, request: &mut Incoming) -> Result<Request<Body>, Problem> {
-        let nothing = || Problem::new(Code::NotFound, "the subject does not match any operation");
+        let not_found = || Problem::new(Code::NotFound, "the subject does not match any operation");
         let (workspace, principal, operation) =
-            split_subject(&request.subject).ok_or_else(nothing)?;
-        let mut asked = Request::post(format!("{PREFIX}{operation}"))
+            split_subject(&request.subject).ok_or_else(not_found)?;
+        let mut http_request = Request::post(format!("{PREFIX}{operation}"))
             .body(Body::empty())
-            .map_err(|_| nothing())?;
+            .map_err(|_| not_found())?;
         let read = headers(request);
-        *asked.headers_mut() =
-            read.map_err(|problem| RejectionContext::of(&asked).annotate_problem(problem))?;
-        *asked.body_mut() = Body::from(mem::take(&mut request.payload));
-        let vouched = self.authenticator.find_by_identity(&workspace, &principal).ok_or_else(|| {
+        *http_request.headers_mut() =
+            read.map_err(|problem| RejectionContext::of(&http_request).annotate_problem(problem))?;
+        *http_request.body_mut() = Body::from(mem::take(&mut request.payload));
+        let authenticated = self.authenticator.find_by_identity(&workspace, &principal).ok_or_else(|| {
             let detail = format!(
                 "`{principal}` has no valid credential in workspace `{workspace}`: contact your administrator"
             );
-            RejectionContext::of(&asked).annotate_problem(Problem::new(Code::Unauthenticated, detail))
+            RejectionContext::of(&http_request).annotate_problem(Problem::new(Code::Unauthenticated, detail))
         })?;
-        asked.extensions_mut().insert(Preauthenticated(vouched));
-        Ok(asked)
+        http_request
+            .extensions_mut()
+            .insert(Preauthenticated(authenticated));
+        Ok(http_request)
     }
 }
 
@@ -282,20 +285,20 @@ fn split_subject(subject: &str) -> Option<(WorkspaceId, PrincipalId, &str)> {
 
 /// Reads the recognized request headers. The content type defaults to JSON.
 fn headers(request: &mut Incoming) -> Result<HeaderMap, Problem> {
-    let refused = |why: &str| Problem::new(Code::InvalidInput, why);
+    let invalid = |reason: &str| Problem::new(Code::InvalidInput, reason);
     if request.too_many_headers {
-        return Err(refused("the request exceeds the limit of 64 headers"));
+        return Err(invalid("the request exceeds the limit of 64 headers"));
     }
     let mut headers = HeaderMap::new();
     for (name, value) in mem::take(&mut request.headers) {
-        let kept = REQUEST_HEADERS
+        let allowed = REQUEST_HEADERS
             .iter()
-            .find(|kept| name.eq_ignore_ascii_case(kept.as_str()));
-        let Some(kept) = kept else { continue };
+            .find(|allowed| name.eq_ignore_ascii_case(allowed.as_str()));
+        let Some(allowed) = allowed else { continue };
         let value = HeaderValue::try_from(value).map_err(|_| {
-            refused("a header value contains characters that are not valid in HTTP")
+            invalid("a header value contains characters that are not valid in HTTP")
         })?;
-        headers.append(kept.clone(), value);
+        headers.append(allowed.clone(), value);
     }
     headers.insert(header::CONTENT_LENGTH, request.payload.len().into());
     headers
@@ -304,11 +307,13 @@ fn headers(request: &mut Incoming) -> Result<HeaderMap, Problem> {
     Ok(headers)
 }
 
-async fn reply(response: Response<Body>, refusing: &RejectionContext) -> Reply {
+async fn reply(response: Response<Body>, rejection_context: &RejectionContext) -> Reply {
     let (parts, body) = response.into_parts();
-    let room = MESSAGE_BYTES_MAX - HEADERS_BYTES_MAX;
-    let Ok(payload) = to_bytes(body, room).await else {
-        return rejection_reply(&refusing.annotate_problem(Problem::of(Code::AnswerTooLarge)));
+    let payload_max = MESSAGE_BYTES_MAX - HEADERS_BYTES_MAX;
+    let Ok(payload) = to_bytes(body, payload_max).await else {
+        return rejection_reply(
+            &rejection_context.annotate_problem(Problem::of(Code::AnswerTooLarge)),
+        );
     };
     let mut headers = vec![(STATUS.to_owned(), parts.status.as_u16().to_string())];
     for name in FORWARDED_HEADERS {

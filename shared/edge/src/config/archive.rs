@@ -1,4 +1,5 @@
-//! The live window of the log, and the credential for archiving older events.
+//! Archive settings: the live window, which is the range of recent events that are not archived, and the credential
+//! for archiving older events.
 
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ impl Default for Archive {
 
 impl Archive {
     pub(super) fn from_env() -> Result<Self, ConfigError> {
-        let usual = LiveWindow::DEFAULT;
+        let defaults = LiveWindow::DEFAULT;
         let events = parse_var(
             names::LIVE_EVENTS,
             "use a number of events, at least 1",
@@ -39,15 +40,17 @@ impl Archive {
             "use a duration such as `90m`, `1h` or `2d`, at least `10m`",
             |text| {
                 let age = parse_duration(text)?;
-                LiveWindow::try_new(usual.events(), age).ok().map(|_| age)
+                LiveWindow::try_new(defaults.events(), age)
+                    .ok()
+                    .map(|_| age)
             },
         )?;
-        let events = events.unwrap_or(usual.events());
-        let live = LiveWindow::try_new(events, age.unwrap_or(usual.age()));
+        let events = events.unwrap_or(defaults.events());
+        let live = LiveWindow::try_new(events, age.unwrap_or(defaults.age()));
         Ok(Self {
             password: secret_file(names::ARCHIVER_PASSWORD_FILE)?,
             // Each value was validated above against the other's default, so the combination is also valid.
-            live: live.unwrap_or(usual),
+            live: live.unwrap_or(defaults),
         })
     }
 }

@@ -34,7 +34,7 @@ use tokio::{
 use super::{HttpRejection, body};
 use crate::session::csrf;
 
-/// Request limits.
+/// The concurrency, body size and rate limits for requests.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// Concurrent requests across all callers.
@@ -52,7 +52,7 @@ pub struct Limits {
 }
 
 impl Default for Limits {
-    /// Returns limits far above the capacity of one log, so that only runaway callers are rejected.
+    /// Returns limits far above the throughput of one event log, so that only runaway callers are rejected.
     fn default() -> Self {
         Self {
             in_flight_max: 512,
@@ -85,8 +85,9 @@ struct UsageTable {
     sweep_threshold: usize,
 }
 
-/// The maximum number of large bodies in memory at once. Further bodies wait unread. Each one also reserves the
-/// capacity of the largest normal body, so one principal cannot occupy all slots with slow uploads.
+/// The maximum number of large request bodies in memory at once. Further requests wait before their bodies are
+/// read. Each large body also counts as `body::BYTES_MAX` against its principal's limit, so one principal cannot
+/// occupy all slots with slow uploads.
 const LARGE_BODIES_MAX: usize = 12;
 
 type Key = (WorkspaceId, PrincipalId);
@@ -100,8 +101,9 @@ impl UsageTable {
     /// same as that of a new principal.
     fn sweep(&mut self, now: Instant) {
         if self.by_principal.len() >= self.sweep_threshold.max(SWEEP_THRESHOLD_MIN) {
-            let is_used = |used: &PrincipalUsage| used.in_flight > 0 || used.replenished_at > now;
-            self.by_principal.retain(|_, used| is_used(used));
+            let is_used =
+                |usage: &PrincipalUsage| usage.in_flight > 0 || usage.replenished_at > now;
+            self.by_principal.retain(|_, usage| is_used(usage));
             self.sweep_threshold = self.by_principal.len() * 2;
         }
     }
@@ -114,7 +116,7 @@ struct PrincipalUsage {
     replenished_at: Instant,
 }
 
-/// The caller as presented by the request, before admission.
+/// The request's method, headers and any preauthenticated principal, before admission control has checked them.
 pub struct Caller {
     pub headers: HeaderMap,
     method: Method,
@@ -239,7 +241,8 @@ impl Authenticator {
             .find_by_identity(workspace, id, self.ambient.now())
     }
 
-    /// Returns the workspaces that currently have principals who may have a broker identity.
+    /// Returns the workspaces of the principals in the principals file. Only these principals can connect through
+    /// the broker.
     pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
         self.principals.workspaces()
     }
@@ -268,19 +271,19 @@ impl Authenticator {
             in_flight_per_principal_max: in_flight_of_one_max,
             per_second_max,
             burst_max,
-            // These two are checked when a body is read.
+            // The body size limits are checked later, when the body is read.
             bodies_kib_max: _,
             bodies_kib_per_principal_max: _,
         } = self.limits;
         let now = Instant::now();
-        let mut taken = self.usage();
-        if taken.in_flight >= in_flight_max {
+        let mut table = self.usage();
+        if table.in_flight >= in_flight_max {
             return Err(busy(&format!(
                 "{in_flight_max} concurrent requests across all callers"
             )));
         }
-        taken.sweep(now);
-        let used = taken
+        table.sweep(now);
+        let usage = table
             .by_principal
             .entry(key.clone())
             .or_insert(PrincipalUsage {
@@ -288,23 +291,23 @@ impl Authenticator {
                 bodies_kib: 0,
                 replenished_at: now,
             });
-        if used.in_flight >= in_flight_of_one_max {
+        if usage.in_flight >= in_flight_of_one_max {
             return Err(busy(&format!(
                 "{in_flight_of_one_max} concurrent requests per principal"
             )));
         }
-        let each = Duration::from_secs(1) / per_second_max.max(1);
-        let whole_at = used.replenished_at.max(now) + each;
-        let ahead = whole_at
+        let interval = Duration::from_secs(1) / per_second_max.max(1);
+        let whole_at = usage.replenished_at.max(now) + interval;
+        let wait = whole_at
             .duration_since(now)
-            .saturating_sub(each * burst_max.max(1));
-        if !ahead.is_zero() {
+            .saturating_sub(interval * burst_max.max(1));
+        if !wait.is_zero() {
             let limit = format!("{per_second_max} requests per second per principal");
-            return Err(busy(&limit).retry_after(ahead));
+            return Err(busy(&limit).retry_after(wait));
         }
-        used.replenished_at = whole_at;
-        used.in_flight += 1;
-        taken.in_flight += 1;
+        usage.replenished_at = whole_at;
+        usage.in_flight += 1;
+        table.in_flight += 1;
         Ok(())
     }
 
@@ -356,29 +359,29 @@ impl AdmittedCaller {
         let kib = body::size_upper_bound(headers).div_ceil(1024);
         let kib = u32::try_from(kib).unwrap_or(u32::MAX);
         self.reserve_capacity(kib)?;
-        let Ok(room) = Arc::clone(&self.authenticator.body_capacity).try_acquire_many_owned(kib)
+        let Ok(permit) = Arc::clone(&self.authenticator.body_capacity).try_acquire_many_owned(kib)
         else {
             let limit = self.authenticator.limits.bodies_kib_max;
             return Err(busy(&format!(
                 "{limit} KiB of concurrent request bodies across all callers"
             )));
         };
-        self.body_permit = Some(room);
+        self.body_permit = Some(permit);
         Ok(())
     }
 
     /// Reserves capacity from the principal's share, so that a slow sender cannot exhaust the global capacity.
     fn reserve_capacity(&mut self, kib: u32) -> Result<(), HttpRejection> {
-        let most = self.authenticator.limits.bodies_kib_per_principal_max;
-        let mut taken = self.authenticator.usage();
-        if let Some(used) = taken.by_principal.get_mut(&key(&self.principal)) {
-            let all = used.bodies_kib.saturating_add(kib);
-            if all > most {
+        let limit = self.authenticator.limits.bodies_kib_per_principal_max;
+        let mut table = self.authenticator.usage();
+        if let Some(usage) = table.by_principal.get_mut(&key(&self.principal)) {
+            let total = usage.bodies_kib.saturating_add(kib);
+            if total > limit {
                 return Err(busy(&format!(
-                    "{most} KiB of concurrent request bodies per principal"
+                    "{limit} KiB of concurrent request bodies per principal"
                 )));
             }
-            used.bodies_kib = all;
+            usage.bodies_kib = total;
             self.body_kib += kib;
         }
         Ok(())
@@ -387,11 +390,11 @@ impl AdmittedCaller {
 
 impl Drop for AdmittedCaller {
     fn drop(&mut self) {
-        let mut taken = self.authenticator.usage();
-        taken.in_flight = taken.in_flight.saturating_sub(1);
-        if let Some(used) = taken.by_principal.get_mut(&key(&self.principal)) {
-            used.in_flight = used.in_flight.saturating_sub(1);
-            used.bodies_kib = used.bodies_kib.saturating_sub(self.body_kib);
+        let mut table = self.authenticator.usage();
+        table.in_flight = table.in_flight.saturating_sub(1);
+        if let Some(usage) = table.by_principal.get_mut(&key(&self.principal)) {
+            usage.in_flight = usage.in_flight.saturating_sub(1);
+            usage.bodies_kib = usage.bodies_kib.saturating_sub(self.body_kib);
         }
     }
 }

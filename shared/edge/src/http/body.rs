@@ -52,8 +52,8 @@ pub(super) async fn json(
     Ok((kind, read(Reader::INPUT, &bytes)?))
 }
 
-/// Reads JSON that may exceed the normal limits. If it does, or if its length is unknown, first acquires one of
-/// `slots` and returns the permit with the value.
+/// Reads a JSON body that may exceed `BYTES_MAX` or `VALUES_MAX`. If it does, or if its length is unknown, first
+/// acquires a permit from `slots` and returns it with the value.
 pub(super) async fn large_json(
     headers: &HeaderMap,
     body: Body,
@@ -91,13 +91,13 @@ pub async fn read_unauthenticated(
     parse_object(&bytes(headers, body, UNAUTHENTICATED_BYTES_MAX).await?)
 }
 
-pub async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u8>, Problem> {
-    let announced = content_length(headers);
-    if announced.is_some_and(|length| length > most) {
-        return Err(too_large(most));
+pub async fn bytes(headers: &HeaderMap, body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
+    let declared_length = content_length(headers);
+    if declared_length.is_some_and(|length| length > limit) {
+        return Err(too_large(limit));
     }
     let reading = async {
-        let mut whole = Vec::with_capacity(announced.unwrap_or(0));
+        let mut buffer = Vec::with_capacity(declared_length.unwrap_or(0));
         let mut parts = body.into_data_stream();
         while let Some(part) = parts.next().await {
             let part: Bytes = part.map_err(|error| {
@@ -107,22 +107,22 @@ pub async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u
                     "the request body was interrupted; send the request again",
                 )
             })?;
-            if whole.len() + part.len() > most {
-                return Err(too_large(most));
+            if buffer.len() + part.len() > limit {
+                return Err(too_large(limit));
             }
-            whole.extend_from_slice(&part);
+            buffer.extend_from_slice(&part);
         }
-        Ok(whole)
+        Ok(buffer)
     };
-    let extra = announced.unwrap_or(0).saturating_sub(BYTES_MAX) / BYTES_PER_SECOND_MIN;
-    let within = RECEIVE_TIMEOUT + Duration::from_secs(extra as u64);
-    match tokio::time::timeout(within, reading).await {
+    let extra = declared_length.unwrap_or(0).saturating_sub(BYTES_MAX) / BYTES_PER_SECOND_MIN;
+    let time_limit = RECEIVE_TIMEOUT + Duration::from_secs(extra as u64);
+    match tokio::time::timeout(time_limit, reading).await {
         Ok(read) => read,
         Err(_) => Err(Problem::new(
             Code::InvalidJson,
             format!(
                 "the request body was not received within {} seconds",
-                within.as_secs()
+                time_limit.as_secs()
             ),
         )),
     }
@@ -137,10 +137,12 @@ pub(super) fn size_upper_bound(headers: &HeaderMap) -> usize {
     content_length(headers).unwrap_or(BYTES_MAX).min(BYTES_MAX)
 }
 
-fn too_large(most: usize) -> Problem {
+fn too_large(limit: usize) -> Problem {
     Problem::new(
         Code::BodyTooLarge,
-        format!("the request body exceeds the limit of {most} bytes; send large data by reference"),
+        format!(
+            "the request body exceeds the limit of {limit} bytes; send large data by reference"
+        ),
     )
 }
 

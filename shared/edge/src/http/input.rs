@@ -72,30 +72,33 @@ pub fn from_query(operation: &Operation, uri: &Uri) -> Result<Map<String, Value>
         .map_err(|_| Problem::new(Code::InvalidInput, "malformed query string"))?;
     let schema = operation.input().to_value();
     let mut input: Map<String, Value> = Map::new();
-    let mut twice = Vec::new();
+    let mut duplicates = Vec::new();
     for (name, text) in pairs {
-        let described = schema.pointer("/properties").and_then(|all| all.get(&name));
-        if described.is_some_and(is_list) {
+        let field_schema = schema.pointer("/properties").and_then(|all| all.get(&name));
+        if field_schema.is_some_and(is_list) {
             let values = text.split(',').map(|value| value.trim().into());
-            let member = input.entry(name).or_insert(Value::Array(Vec::new()));
-            if let Value::Array(all) = member {
+            let field = input.entry(name).or_insert(Value::Array(Vec::new()));
+            if let Value::Array(all) = field {
                 all.extend(values);
             }
             continue;
         }
         let path = schema::join("", &name);
-        if input.insert(name, coerce_value(described, text)).is_some() {
-            twice.push(finding(
+        if input
+            .insert(name, coerce_value(field_schema, text))
+            .is_some()
+        {
+            duplicates.push(finding(
                 path,
                 DUPLICATE_MEMBER,
                 "duplicate query parameter".to_owned(),
             ));
         }
     }
-    if twice.is_empty() {
+    if duplicates.is_empty() {
         Ok(input)
     } else {
-        Err(invalid(twice))
+        Err(invalid(duplicates))
     }
 }
 

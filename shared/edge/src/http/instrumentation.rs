@@ -77,8 +77,8 @@ async fn instrument_request(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let (began_at, began) = (host.now(), Instant::now());
-    let asked = request_target(&request);
+    let (started_at, start) = (host.now(), Instant::now());
+    let target = request_target(&request);
     let interface = if is_preauthenticated(request.extensions()) {
         Interface::Nats
     } else {
@@ -92,46 +92,46 @@ async fn instrument_request(
     if let Some(own) = &own {
         request.extensions_mut().insert(RequestSpan(own.clone()));
     }
-    let let_in = AdmissionFlag::default();
-    request.extensions_mut().insert(let_in.clone());
+    let admitted = AdmissionFlag::default();
+    request.extensions_mut().insert(admitted.clone());
     let requests = &host.metrics.requests;
     let in_flight = requests.track_request(interface);
-    let refusing = RejectionContext::of(&request);
-    let response = refusing.annotate_response(next.run(request).await);
+    let rejection_context = RejectionContext::of(&request);
+    let response = rejection_context.annotate_response(next.run(request).await);
     drop(in_flight);
-    if !let_in.is_set() {
-        // Published documents require no authentication, so this response is not necessarily a rejection.
+    if !admitted.is_set() {
+        // A request that was not admitted can still succeed, because the API documents require no authentication.
         match RejectionReason::of(response.status()) {
-            Some(why) => requests.record_rejection(interface, why),
+            Some(reason) => requests.record_rejection(interface, reason),
             None => requests.record_response(
                 RequestTarget::Other,
                 interface,
                 response.status(),
-                began.elapsed(),
+                start.elapsed(),
             ),
         }
         return response;
     }
-    requests.record_response(asked, interface, response.status(), began.elapsed());
-    let about = response.extensions().get::<ExecutionTrace>();
-    let context = own.or_else(|| about?.root_span.clone());
+    requests.record_response(target, interface, response.status(), start.elapsed());
+    let execution_trace = response.extensions().get::<ExecutionTrace>();
+    let context = own.or_else(|| execution_trace?.root_span.clone());
     if let (Some(tracer), Some(context)) = (&host.tracer, context.filter(SpanContext::is_sampled)) {
         let status = response.status();
         let code = i64::from(status.as_u16());
         let mut attributes = vec![KeyValue::new("http.response.status_code", code)];
-        if let Some(about) = about {
+        if let Some(execution_trace) = execution_trace {
             attributes.push(KeyValue::new(
                 event_span::EXECUTION,
-                about.execution.to_string(),
+                execution_trace.execution.to_string(),
             ));
         }
         tracer.record(Span {
             context,
             parent: caller.map(|caller| ParentSpan::remote(caller.span_id())),
-            name: asked.as_str().into(),
+            name: target.as_str().into(),
             kind: SpanKind::Server,
-            started: began_at,
-            ended: host.now().max(began_at),
+            started: started_at,
+            ended: host.now().max(started_at),
             attributes,
             error: status.is_server_error().then(|| status.to_string()),
         });
@@ -155,7 +155,7 @@ fn request_target(request: &Request) -> RequestTarget {
     match matched.as_str() {
         OPERATION_ROUTE => operation(request.method(), request.uri().path())
             .map_or(RequestTarget::Other, RequestTarget::Operation),
-        // Attribute the request to its operation, regardless of the envelope format.
+        // Count a CloudEvents request as the operation that it invokes.
         cloud_events::PATH => RequestTarget::Operation(cloud_events::OPERATION),
         path => {
             let feed = || {

@@ -53,7 +53,8 @@ pub struct ConnectionLimits {
 impl Default for ConnectionLimits {
     /// Returns the default limits. The connection limit covers both feeds and requests, and stays below the usual
     /// limit of 1,024 open files per process. A request head of a few kilobytes arrives in one packet, so the
-    /// timeouts accommodate even very poor networks. Shutdown takes no longer than other processes wait for it.
+    /// timeouts accommodate even very poor networks. The drain timeout does not exceed the time that other
+    /// processes wait for this one to stop.
     fn default() -> Self {
         Self {
             connections_max: 960,
@@ -71,18 +72,18 @@ pub async fn serve(
     tls: Option<Arc<Tls>>,
     routes: Router,
     shutdown: CancellationToken,
-    bounds: ConnectionLimits,
+    limits: ConnectionLimits,
 ) {
-    let places = Arc::new(Semaphore::new(bounds.connections_max));
+    let permits = Arc::new(Semaphore::new(limits.connections_max));
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
-            accepted = accept(&listener, &places) => accepted,
+            accepted = accept(&listener, &permits) => accepted,
             // Reap connections as they finish.
             Some(_) = connections.join_next() => continue,
             () = shutdown.cancelled() => break,
         };
-        let (stream, place) = match accepted {
+        let (stream, permit) = match accepted {
             Ok(accepted) => accepted,
             Err(error) if is_connection_error(&error) => continue,
             Err(error) => {
@@ -93,25 +94,26 @@ pub async fn serve(
                 }
             }
         };
-        // A response is a single write, so delaying it to coalesce packets gains nothing.
+        // Disable Nagle's algorithm: a response is a single write, so delaying it to coalesce packets gains
+        // nothing.
         let _ = stream.set_nodelay(true);
         let (routes, shutdown, tls) = (routes.clone(), shutdown.clone(), tls.clone());
         connections.spawn(async move {
-            let stream = WriteTimeoutStream::new(stream, bounds.write_timeout);
+            let stream = WriteTimeoutStream::new(stream, limits.write_timeout);
             match tls {
-                None => serve_connection(stream, routes, shutdown, bounds).await,
+                None => serve_connection(stream, routes, shutdown, limits).await,
                 Some(tls) => {
-                    if let Some(stream) = tls_handshake(stream, &tls, &shutdown, bounds).await {
-                        serve_connection(stream, routes, shutdown, bounds).await;
+                    if let Some(stream) = tls_handshake(stream, &tls, &shutdown, limits).await {
+                        serve_connection(stream, routes, shutdown, limits).await;
                     }
                 }
             }
-            drop(place);
+            drop(permit);
         });
     }
     drop(listener);
     let ended = async { while connections.join_next().await.is_some() {} };
-    if timeout(bounds.drain_timeout, ended).await.is_err() {
+    if timeout(limits.drain_timeout, ended).await.is_err() {
         tracing::info!("aborting requests that did not finish within the grace period");
     }
 }
@@ -120,12 +122,12 @@ type ConnectionPermit = tokio::sync::OwnedSemaphorePermit;
 
 async fn accept(
     listener: &TcpListener,
-    places: &Arc<Semaphore>,
+    permits: &Arc<Semaphore>,
 ) -> io::Result<(TcpStream, ConnectionPermit)> {
-    let place = Arc::clone(places).acquire_owned().await;
-    let place = place.map_err(io::Error::other)?;
+    let permit = Arc::clone(permits).acquire_owned().await;
+    let permit = permit.map_err(io::Error::other)?;
     let (stream, _) = listener.accept().await?;
-    Ok((stream, place))
+    Ok((stream, permit))
 }
 
 fn is_connection_error(error: &io::Error) -> bool {
@@ -142,15 +144,15 @@ async fn tls_handshake(
     stream: WriteTimeoutStream,
     tls: &Tls,
     shutdown: &CancellationToken,
-    bounds: ConnectionLimits,
+    limits: ConnectionLimits,
 ) -> Option<TlsStream<WriteTimeoutStream>> {
-    let greeting = timeout(bounds.handshake_timeout, tls.accept(stream));
-    let greeted = tokio::select! {
-        greeted = greeting => greeted,
-        // No request has arrived yet, so none is lost.
+    let handshake = timeout(limits.handshake_timeout, tls.accept(stream));
+    let result = tokio::select! {
+        result = handshake => result,
+        // Abandon the handshake at shutdown. No request has arrived yet, so none is lost.
         () = shutdown.cancelled() => return None,
     };
-    match greeted {
+    match result {
         Ok(Ok(stream)) => Some(stream),
         Ok(Err(error)) => {
             tracing::debug!(%error, "TLS handshake failed");
@@ -167,12 +169,12 @@ async fn serve_connection<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     routes: Router,
     shutdown: CancellationToken,
-    bounds: ConnectionLimits,
+    limits: ConnectionLimits,
 ) {
     let stream = TokioIo::new(stream);
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(bounds.head_timeout)
+        .header_read_timeout(limits.head_timeout)
         .max_buf_size(HEAD_BYTES_MAX)
         .serve_connection(stream, TowerToHyperService::new(routes));
     let mut connection = pin!(connection);
@@ -218,10 +220,10 @@ impl WriteTimeoutStream {
             return Poll::Ready(done);
         }
         let until = Instant::now() + self.write_timeout;
-        let patience = self
+        let timer = self
             .deadline
             .get_or_insert_with(|| Box::pin(sleep_until(until)));
-        ready!(patience.as_mut().poll(cx));
+        ready!(timer.as_mut().poll(cx));
         let error = io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading");
         Poll::Ready(Err(error))
     }

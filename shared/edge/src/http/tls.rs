@@ -74,9 +74,9 @@ impl Tls {
     pub fn load(files: Files) -> Result<Self, TlsError> {
         let mut paths = vec![files.cert.clone(), files.key.clone()];
         paths.extend(files.client_ca.clone());
-        let what = "the TLS certificate";
+        let description = "the TLS certificate";
         Ok(Self {
-            watched: Watched::load(what, paths, || read(&files))?,
+            watched: Watched::load(description, paths, || read(&files))?,
             files,
         })
     }
@@ -122,7 +122,7 @@ fn verifier(
     path: &Path,
     provider: Arc<rustls::crypto::CryptoProvider>,
 ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-    let refused = |source: Box<dyn Error + Send + Sync>| TlsError::ClientCa {
+    let ca_error = |source: Box<dyn Error + Send + Sync>| TlsError::ClientCa {
         path: path.display().to_string(),
         source,
     };
@@ -130,11 +130,11 @@ fn verifier(
     for authority in certificates(path)? {
         roots
             .add(authority)
-            .map_err(|error| refused(error.into()))?;
+            .map_err(|error| ca_error(error.into()))?;
     }
     WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
         .build()
-        .map_err(|error| refused(error.into()))
+        .map_err(|error| ca_error(error.into()))
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
@@ -154,10 +154,10 @@ fn bytes(path: &Path) -> Result<Vec<u8>, TlsError> {
     })
 }
 
-fn malformed(path: &Path, what: &'static str, source: pem::Error) -> TlsError {
+fn malformed(path: &Path, description: &'static str, source: pem::Error) -> TlsError {
     TlsError::Malformed {
         path: path.display().to_string(),
-        what,
+        what: description,
         source,
     }
 }
