@@ -8,7 +8,7 @@ use contracts::{
 };
 
 pub const TIMERS: &str = "CONTROL_PLANE_TIMERS";
-/// The stream with the sealed history of executions.
+/// The stream that stores the archived events of executions.
 pub const ARCHIVE: &str = "CONTROL_PLANE_ARCHIVE";
 pub(crate) const OBJECTS: &str = "CONTROL_PLANE_OBJECTS";
 /// The common prefix of all inbox stream names. In older logs it is the name of the single shared inbox.
@@ -25,7 +25,7 @@ pub fn inbox(workspace: &WorkspaceId) -> String {
 }
 
 /// The number of streams that executions are partitioned across: a power of two from 1 to 64, fixed when the log is
-/// created. With more streams, fsyncs run in parallel and leaders are distributed across the servers.
+/// created. With more streams, fsyncs run in parallel and stream leaders are distributed across the servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StreamCount(u8);
 

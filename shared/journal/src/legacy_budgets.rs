@@ -1,7 +1,7 @@
 //! The budget totals that releases before rules version 3 stored outside the log.
 //!
 //! This release only reads them. The verifier copies a total into the log when a step needs it, and the broker
-//! deletes each total when its window ends.
+//! deletes each total when its budget period ends.
 
 use std::collections::BTreeMap;
 

@@ -7,13 +7,14 @@
 //!
 //! * [`append`], [`history`], [`stored`]: writing events, loading aggregates and reading the log
 //! * [`delivery`], [`tail`]: durable consumption with acknowledgments, and live tailing without them
-//! * [`archive`]: events purged from the streams, which are read the same way as live ones
+//! * [`archive`]: long-term storage for events purged from the streams, read through the same interface
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
-//! * [`turn`]: how a busy writer yields to another writer
+//! * [`turn`]: how a busy writer pauses so that another writer can append
 //! * [`inbox`]: messages queued in the broker for intake, and those that intake rejected
-//! * [`legacy_budget_totals`]: budget totals stored by earlier releases
+//! * [`legacy_budgets`]: budget totals stored by earlier releases
 //! * [`layout`]: which stream contains which events
-//! * [`health_error`]: failures that make the log unusable; [`service_status`]: service status according to the broker
+//! * [`health`]: failures that make the log unusable
+//! * [`presence`]: service status according to the broker
 //! * [`jetstream`], [`memory`]: the two implementations
 //! * [`permissions`], [`broker`]: each user's permissions, and a server configuration that grants them
 
@@ -73,14 +74,15 @@ pub trait Journal: Connection + Aggregates + Streams + Timers + Objects + Messag
 
 impl<T: Connection + Aggregates + Streams + Timers + Objects + Messaging> Journal for T {}
 
-/// The state of the connection to the broker, and of the services behind it.
+/// The state of the broker connection, and the status of the services as reported by the broker.
 #[async_trait]
 pub trait Connection: Send + Sync {
-    /// Returns the connection epoch, which changes on every reconnection. If it has changed, a caller that caches
-    /// the head of an aggregate must confirm the head before its next append.
+    /// Returns the connection epoch, a counter that changes on every reconnection. After it changes, a caller that
+    /// caches an aggregate's last event must check that event with the stream leader before appending, because the
+    /// broker may have lost it.
     fn epoch(&self) -> u64;
 
-    /// Waits until the epoch differs from `epoch`. Cancel-safe.
+    /// Waits until the connection has been reestablished since `epoch`. Cancel-safe.
     async fn reconnected(&self, epoch: u64);
 
     /// Returns `true` if the broker is believed to be reachable. Use this for readiness, never for a decision.
@@ -92,7 +94,7 @@ pub trait Connection: Send + Sync {
     }
 
     /// Returns the size of the backlog: events that start new work ([`delivery::Purpose::Drive`]) and have not yet
-    /// been delivered to any process. Events for a service that has never consumed are not counted.
+    /// been delivered to any process. Events for a service that has never started are not counted.
     async fn backlog(&self) -> Result<u64, Unavailable>;
 
     /// Returns the status of each service without querying the services. Empty if the implementation does not
@@ -112,15 +114,16 @@ pub trait Aggregates: Send + Sync {
     /// are already stored, so a caller may retry until it gets a response.
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError>;
 
-    /// Returns `true` if [`Self::append_all`] can store several events as a batch. In that case it is worth
-    /// deciding further events before the first is stored.
+    /// Returns `true` if [`Self::append_all`] can store several events as a batch. If so, callers benefit from
+    /// collecting several events before appending.
     fn supports_batches(&self) -> bool {
         false
     }
 
     /// Appends the events in order and stops at the first failure. An event is appended only if its predecessor is
-    /// stored. After `until`, only the first event is still attempted, because the others are based on stale state
-    /// by then. Returns the number of events known to be stored. More may have been.
+    /// stored. The first event is always attempted. The others are skipped once `until` has passed, because the
+    /// state that they were decided from is then stale. Returns the number of events known to be stored, which may
+    /// be fewer than were actually stored.
     async fn append_all(
         &self,
         envelopes: &[Envelope],
@@ -137,8 +140,8 @@ pub trait Aggregates: Send + Sync {
         read: ReadConsistency,
     ) -> Result<Vec<(Position, RecordedEvent)>, LoadError>;
 
-    /// Loads the events of an aggregate that precede a version that the caller already has, using
-    /// [`ReadConsistency::Nearest`]. Some may be missing if a replica lags or if they may have left the live window.
+    /// Loads the events of an aggregate that precede `version`, using [`ReadConsistency::Nearest`]. The result may
+    /// be incomplete if a replica lags or if events may have been purged.
     async fn load_before(
         &self,
         aggregate: &AggregateId,
@@ -149,13 +152,13 @@ pub trait Aggregates: Send + Sync {
         Ok(events)
     }
 
-    /// Loads the events of an aggregate that follow `after`, up to the leader's head or until the page is full.
-    /// This lets readers of a long history keep only one page in memory. The events are verified against each other
-    /// and against `after`.
+    /// Loads the events of an aggregate that follow `after`, up to the stream leader's last event or until the page
+    /// is full. This lets readers of a long history keep only one page in memory. The hash chain is verified,
+    /// starting from `after`.
     async fn page(&self, aggregate: &AggregateId, after: Option<&Head>) -> Result<Page, LoadError>;
 
-    /// Loads at most `count` consecutive events ending with the leader's head, without reading the whole history.
-    /// Archived events other than the head may be omitted.
+    /// Loads the last `count` events of an aggregate from the stream leader, without reading the whole history.
+    /// Archived events may be omitted, except for the very last event.
     async fn latest(
         &self,
         aggregate: &AggregateId,
@@ -169,14 +172,14 @@ pub trait Aggregates: Send + Sync {
     /// Returns the last event of an aggregate, according to the leader of its stream.
     async fn head(&self, aggregate: &AggregateId) -> Result<Option<(Position, Head)>, LoadError>;
 
-    /// Returns `true` if the leaders' indexes list any event of the aggregate, live or archived. A writer that has
-    /// not loaded an aggregate must call this before appending version 1 if the aggregate may exist. The broker's
-    /// optimistic concurrency check alone is not enough: it succeeds again once all events are archived, and also
-    /// when the broker cannot read its own data.
+    /// Returns `true` if the stream or the archive contains any event of the aggregate, according to their leaders'
+    /// subject indexes. A writer that has not loaded an aggregate must call this before appending version 1 if the
+    /// aggregate may exist. The broker's optimistic concurrency check alone is not enough: it succeeds again once
+    /// all events are archived, and also when the broker cannot read its own data.
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable>;
 
     /// Reads the budget totals that an earlier release stored outside the log. Totals that were never stored, or
-    /// whose window has ended, are omitted.
+    /// whose budget period has ended, are omitted.
     async fn legacy_budget_totals(
         &self,
         _workspace: &WorkspaceId,
@@ -265,16 +268,17 @@ pub trait Messaging: Send + Sync {
     /// queue group.
     async fn serve(&self, subject: &str, queue: &str) -> Result<Box<dyn Requests>, Unavailable>;
 
-    /// Announces a turn to the process that is writing to the aggregate. The message is neither stored nor
-    /// acknowledged.
+    /// Notifies the process that is writing to an aggregate that another writer needs it to pause, or has finished.
+    /// The message is neither stored nor acknowledged.
     async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable>;
 
-    /// Subscribes to future turn announcements. Every subscriber receives all of them.
+    /// Subscribes to the messages sent by [`Self::announce_turn`] from now on. Every subscriber receives all of
+    /// them.
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable>;
 }
 
-/// The broker did not complete a request in time. It may still do so: an append that fails with this error may
-/// still be stored.
+/// The broker did not complete a request in time. The outcome is unknown: for example, an append that fails with
+/// this error may still be stored.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation}: no usable response from the broker")]
 pub struct Unavailable {
@@ -295,9 +299,9 @@ impl Unavailable {
 
     /// Marks the error as permanent: the broker will return the same response until an operator intervenes.
     #[must_use]
-    pub fn permanent(self, refused: bool) -> Self {
+    pub fn permanent(self, is_permanent: bool) -> Self {
         Self {
-            permanent: refused,
+            permanent: is_permanent,
             ..self
         }
     }

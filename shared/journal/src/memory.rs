@@ -71,7 +71,7 @@ impl Shared {
     /// Calls `attempt` after each change until it returns a value.
     async fn wait_until<T>(&self, mut attempt: impl FnMut(&mut State) -> Option<T>) -> T {
         loop {
-            // Created before the check, so that no later change is missed.
+            // Register for notifications before the check, so that no later change is missed.
             let changed = self.changes.notified();
             if let Some(found) = attempt(&mut self.lock()) {
                 return found;
@@ -100,13 +100,14 @@ impl MemoryJournal {
 
     /// Advances the time, firing timers and redelivering unacknowledged messages.
     pub fn advance(&self, to: Timestamp) {
-        let something_happened = self.shared.lock().advance(to);
-        if something_happened {
+        let has_changed = self.shared.lock().advance(to);
+        if has_changed {
             self.shared.changed();
         }
     }
 
-    /// Keeps the time synchronized with `clock`. Never returns. `until` sleeps until a time on that clock.
+    /// Keeps the journal's time synchronized with `clock`. Never returns. `until` must return a future that sleeps
+    /// until the given time on that clock.
     pub async fn sync_time<F: Future<Output = ()>>(
         &self,
         clock: impl Fn() -> Timestamp,
@@ -159,9 +160,9 @@ impl MemoryJournal {
     /// Makes all unacknowledged messages immediately available for redelivery, as if the broker had lost its
     /// consumer state. Returns `true` if there were any.
     pub fn redeliver_unacknowledged(&self) -> bool {
-        let some = self.shared.lock().redeliver_unacknowledged();
+        let has_any = self.shared.lock().redeliver_unacknowledged();
         self.shared.changed();
-        some
+        has_any
     }
 
     /// Returns the next time at which a timer fires or a message is redelivered.
@@ -169,18 +170,19 @@ impl MemoryJournal {
         self.shared.lock().next_deadline()
     }
 
-    /// Hides the last `events` of each stream from unconfirmed reads, like a lagging replica.
+    /// Hides the last `events` events of each stream from [`ReadConsistency::Nearest`] reads, like a lagging
+    /// replica.
     pub fn lag(&self, events: usize) {
         self.shared.lock().lag = events;
     }
 
     /// Simulates a broker that cannot read its disk. Reads and concurrency checks on executions find nothing, but
     /// the broker's index still lists the events.
-    pub fn fail_reads(&self, is_lost: bool) {
-        self.shared.lock().reads_fail = is_lost;
+    pub fn fail_reads(&self, should_fail: bool) {
+        self.shared.lock().reads_fail = should_fail;
     }
 
-    /// Stores the next `appends` appends but drops the responses.
+    /// Makes the next `appends` appends store their event but return an error, as if the response had been lost.
     pub fn lose_responses(&self, appends: u32) {
         self.shared.lock().lost_responses = appends;
     }
@@ -208,9 +210,9 @@ impl MemoryJournal {
         position
     }
 
-    /// Archives and purges events up to a sequence, but only those that consumers have acknowledged. Readers still
-    /// see these events, but concurrency checks do not. The last event of a stream stays live. Returns the last
-    /// purged sequence.
+    /// Archives and purges events up to sequence `through`, but only those that consumers have acknowledged.
+    /// Readers still see these events, but concurrency checks do not. The last event of a stream is never purged.
+    /// Returns the last purged sequence.
     pub fn archive(&self, stream: StreamId, through: u64) -> u64 {
         self.shared.lock().archive(stream, through)
     }
@@ -245,10 +247,10 @@ fn belongs_to(raw: &Raw, aggregate: &AggregateId) -> bool {
         .is_some_and(|rest| rest.starts_with('.'))
 }
 
-fn unavailable_error(subject: &str, why: &'static str) -> AppendError {
+fn unavailable_error(subject: &str, reason: &'static str) -> AppendError {
     AppendError::Unavailable {
         subject: subject.to_owned(),
-        source: Unavailable::new("append an event", why),
+        source: Unavailable::new("append an event", reason),
     }
 }
 
@@ -262,12 +264,12 @@ impl Connection for MemoryJournal {
 
     async fn reconnected(&self, epoch: u64) {
         loop {
-            // Created before the check, so that no reconnection is missed.
-            let again = self.shared.reconnections.notified();
+            // Register for notifications before the check, so that no reconnection is missed.
+            let notified = self.shared.reconnections.notified();
             if self.epoch() != epoch {
                 return;
             }
-            again.await;
+            notified.await;
         }
     }
 
@@ -284,7 +286,7 @@ impl Connection for MemoryJournal {
 #[async_trait]
 impl Aggregates for MemoryJournal {
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError> {
-        // Give other writers a chance to reach the same point.
+        // Yield so that concurrent appends can interleave, as they would on a real broker.
         tokio::task::yield_now().await;
         let subject = envelope.subject.to_string();
         let digest = claim_check_digest(envelope)?;
@@ -314,11 +316,11 @@ impl Aggregates for MemoryJournal {
             state.objects.insert(digest, envelope.payload.clone());
         }
         let position = state.store(stream, raw);
-        let answer_is_lost = state.lost_responses > 0;
+        let is_response_lost = state.lost_responses > 0;
         state.lost_responses = state.lost_responses.saturating_sub(1);
         drop(state);
         self.shared.changed();
-        if answer_is_lost {
+        if is_response_lost {
             Err(unavailable_error(&subject, "injected loss of the response"))
         } else {
             Ok(position)
@@ -354,13 +356,14 @@ impl Aggregates for MemoryJournal {
             let known = entries.iter().take_while(|entry| is_known(entry)).count();
             let last = entries.drain(..known).next_back();
             if entries.is_empty() {
-                // There is no later event whose chained hash would reveal a fork.
+                // Compare the hashes directly, because there is no later event whose chained hash would reveal a
+                // fork.
                 let last = last.and_then(|entry| entry.recorded.ok());
                 check_head(after, last.as_ref()).map_err(corrupt)?;
             }
         }
         let mut bytes = 0;
-        let fit = entries
+        let page_len = entries
             .iter()
             .take(PAGE_EVENTS_MAX)
             .take_while(|entry| {
@@ -369,8 +372,8 @@ impl Aggregates for MemoryJournal {
                 has_room
             })
             .count();
-        let is_last = fit == entries.len();
-        entries.truncate(fit);
+        let is_last = page_len == entries.len();
+        entries.truncate(page_len);
         let events = decode_entries(entries)?;
         let checked = check_after(after, events.iter().map(|(_, event)| event));
         checked.map_err(corrupt)?;
@@ -407,7 +410,8 @@ impl Streams for MemoryJournal {
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
         let state = self.shared.lock();
-        // The leader supplies the first event if the replica does not have it.
+        // Return at least one event even if the simulated replica lags, because the real journal falls back to the
+        // leader.
         let end = state
             .visible_end(stream, ReadConsistency::Nearest)
             .max(after + 1);

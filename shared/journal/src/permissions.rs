@@ -107,17 +107,17 @@ pub fn for_service(
 ) -> Permissions {
     let mut publish: Vec<String> = service.writable_events().map(event_filter).collect();
     publish.extend(read_subjects(streams));
-    let mut never_publish = Vec::new();
+    let mut denied = Vec::new();
     if follows_log(service) {
         publish.extend(follow_subjects(streams));
-        never_publish = denied_consumer_subjects(Some(service));
+        denied = denied_consumer_subjects(Some(service));
     }
     for (stream, consumer) in consumers(service, streams, inboxes) {
         publish.extend([
             format!("$JS.API.CONSUMER.CREATE.{stream}.{consumer}"),
             format!("$JS.API.CONSUMER.MSG.NEXT.{stream}.{consumer}"),
             format!("$JS.ACK.{stream}.{consumer}.>"),
-            // The longer form, with domain and account before the stream.
+            // The broker may also use this longer subject, which has the domain and account before the stream.
             format!("$JS.ACK.*.*.{stream}.{consumer}.>"),
         ]);
     }
@@ -133,9 +133,9 @@ pub fn for_service(
             publish.push("cp.timer.arm.executor.*.execution.*.*.deadline".to_owned());
         }
         Service::Verifier | Service::Executor | Service::Notifier => {}
-        // API requests and `nats micro` queries. The reply subjects are listed explicitly instead of using
-        // `allow_responses`, which would make the broker store the reply subject of every delivery and scan them
-        // all on each later delivery.
+        // These services receive API requests and `nats micro` queries. The reply subjects are listed explicitly
+        // instead of using `allow_responses`, which would make the broker store the reply subject of every
+        // delivery and scan them all on each later delivery.
         Service::Intake | Service::Projector => {
             subscribe.extend(["cp.api.>".to_owned(), "$SRV.>".to_owned()]);
             publish.extend([
@@ -193,7 +193,7 @@ pub fn for_service(
             publish.push("cp.skill.>".to_owned());
             subscribe.push(format!("{TURNS_ROOT}.>"));
         }
-        // These services write to executions alongside the executor.
+        // These services also write to executions, so they may request that the executor pause its appends.
         Service::Intake | Service::Planner | Service::Verifier => {
             publish.push(format!("{TURNS_ROOT}.>"));
         }
@@ -201,7 +201,7 @@ pub fn for_service(
     }
     Permissions {
         publish,
-        deny_publish: never_publish,
+        deny_publish: denied,
         subscribe,
         allow_responses: false,
     }
@@ -213,7 +213,7 @@ fn consumers(
     streams: StreamCount,
     inboxes: &BTreeSet<WorkspaceId>,
 ) -> Vec<(String, String)> {
-    let woken = triggering_events(service)
+    let event_consumers = triggering_events(service)
         .iter()
         .flat_map(|(purpose, events)| {
             events.iter().flat_map(move |event| {
@@ -222,22 +222,25 @@ fn consumers(
             })
         });
     let timers = || (TIMERS.to_owned(), name(service, Purpose::Timers));
-    let letters = |workspace| (inbox(workspace), name(service, Purpose::Inbox));
+    let inbox_consumer = |workspace| (inbox(workspace), name(service, Purpose::Inbox));
     match service {
         Service::Planner | Service::Verifier | Service::Executor | Service::Notifier => {
-            woken.chain([timers()]).collect()
+            event_consumers.chain([timers()]).collect()
         }
         Service::Intake => {
-            let letters = inboxes.iter().map(letters);
-            woken.chain([timers()]).chain(letters).collect()
+            let inbox_consumer = inboxes.iter().map(inbox_consumer);
+            event_consumers
+                .chain([timers()])
+                .chain(inbox_consumer)
+                .collect()
         }
         Service::Projector => Vec::new(),
     }
 }
 
 /// Returns the permissions of a principal: call operations and publish intents in its own name, and receive the
-/// responses. Other messages would have no effect inside its account anyway, but rejecting them makes the mistake
-/// visible.
+/// responses. Publishing to any other subject would have no effect inside the principal's account, but is denied so
+/// that the mistake is visible.
 pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId) -> Permissions {
     Permissions {
         publish: vec![
@@ -341,8 +344,8 @@ pub fn reader(streams: StreamCount) -> Permissions {
     }
 }
 
-/// Returns the permissions of the archiver: read the log, write archive parts and seals, check consumer progress,
-/// and purge. No other user may purge.
+/// Returns the permissions of the archiver: read the log, write to the archive, check consumer progress, and purge.
+/// No other user may purge.
 pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     let mut publish = read_subjects(streams);
     publish.extend(follow_subjects(streams));
@@ -383,8 +386,8 @@ pub fn events_reader(workspace: Option<&WorkspaceId>) -> Permissions {
 
 fn read_subjects(streams: StreamCount) -> Vec<String> {
     let mut publish = Vec::new();
-    let kept = [ARCHIVE, OBJECTS].map(str::to_owned);
-    for stream in log_streams(streams).chain(kept) {
+    let storage_streams = [ARCHIVE, OBJECTS].map(str::to_owned);
+    for stream in log_streams(streams).chain(storage_streams) {
         publish.extend([
             format!("$JS.API.STREAM.INFO.{stream}"),
             format!("$JS.API.STREAM.MSG.GET.{stream}"),
@@ -414,7 +417,7 @@ fn follow_subjects(streams: StreamCount) -> Vec<String> {
             [
                 format!("$JS.API.CONSUMER.CREATE.{stream}.*"),
                 format!("$JS.FC.{stream}.>"),
-                // The longer form, with domain and account before the stream.
+                // The broker may also use this longer subject, which has the domain and account before the stream.
                 format!("$JS.FC.*.*.{stream}.>"),
             ]
         })
@@ -442,7 +445,7 @@ fn log_streams(streams: StreamCount) -> impl Iterator<Item = String> {
 }
 
 fn writes_large_payloads(service: Service) -> bool {
-    // Every other event may carry a document of any size.
+    // These two events are always small. Any other event may carry a document of any size.
     service.writable_events().any(|event| {
         !matches!(
             event,

@@ -31,11 +31,11 @@ impl MemoryJournal {
             subject,
             headers,
             payload,
-            timeout: patience,
-            // An in-memory response cannot break a connection.
+            timeout: time_limit,
+            // Ignored, because an in-memory response cannot break a connection.
             dedicated_connection: _,
         } = request;
-        let (responder, answer) = oneshot::channel();
+        let (responder, response) = oneshot::channel();
         let incoming = Incoming {
             subject: subject.clone(),
             too_many_headers: headers.len() > HEADERS_MAX,
@@ -61,11 +61,11 @@ impl MemoryJournal {
             state.servers.push(server);
             sent
         };
-        match timeout(patience, answer).await {
+        match timeout(time_limit, response).await {
             Ok(Ok(reply)) if sent => Ok(reply),
             Ok(_) | Err(_) => Err(RequestError::Timeout {
                 subject,
-                timeout: patience,
+                timeout: time_limit,
             }),
         }
     }
@@ -73,11 +73,11 @@ impl MemoryJournal {
 
 fn matches(pattern: &str, subject: &str) -> bool {
     let mut tokens = subject.split('.');
-    for wanted in pattern.split('.') {
-        match (wanted, tokens.next()) {
+    for pattern_token in pattern.split('.') {
+        match (pattern_token, tokens.next()) {
             (">", Some(_)) => return true,
             ("*", Some(_)) => {}
-            (wanted, Some(token)) if wanted == token => {}
+            (pattern_token, Some(token)) if pattern_token == token => {}
             (_, Some(_) | None) => return false,
         }
     }

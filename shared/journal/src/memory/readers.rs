@@ -53,14 +53,14 @@ impl MemoryJournal {
                 });
             }
         }
-        let reached = streams
+        let cursor = streams
             .into_iter()
             .map(|stream| (stream, after.get(stream)))
             .collect();
         Ok(Box::new(Follower {
             shared: Arc::clone(&self.shared),
             scope,
-            cursors: reached,
+            cursors: cursor,
         }))
     }
 }
@@ -80,7 +80,7 @@ impl Deliveries for ConsumerMember {
             .shared
             .wait_until(|state| state.next_delivery(consumer, member, count))
             .await;
-        // The message now has a new redelivery deadline.
+        // Notify `sync_time`, because the message now has a new redelivery deadline.
         self.shared.deadlines.notify_one();
         Delivery {
             message: Arc::new(message),
@@ -123,12 +123,12 @@ impl Acknowledge for Handle {
 
     async fn in_progress(&self) -> Result<(), Unavailable> {
         self.shared.lock().postpone(&self.consumer, self.key, None);
-        // The redelivery deadline has moved later, so the earlier one may pass without effect.
+        // Notify `sync_time`, because the redelivery deadline has moved later.
         self.shared.deadlines.notify_one();
         Ok(())
     }
 
-    /// Does nothing, because another member receives the message after `ack_wait` anyway.
+    /// Does nothing, because another process receives the message after `ack_wait` anyway.
     fn release(&self) {}
 
     async fn retry_later(&self, delay: Duration) -> Result<(), Unavailable> {
@@ -151,11 +151,11 @@ impl Follower {
     fn next_entry(
         state: &State,
         scope: &Scope,
-        reached: &mut BTreeMap<StreamId, u64>,
+        cursor: &mut BTreeMap<StreamId, u64>,
     ) -> Option<Entry> {
-        for (&stream, reached) in reached {
-            for (sequence, stored) in state.after(stream, *reached) {
-                *reached = sequence;
+        for (&stream, cursor) in cursor {
+            for (sequence, stored) in state.after(stream, *cursor) {
+                *cursor = sequence;
                 if is_in_scope(scope, &stored.raw) {
                     return Some(stored.entry(Position { stream, sequence }));
                 }
@@ -179,9 +179,9 @@ fn is_in_scope(scope: &Scope, raw: &Raw) -> bool {
 #[async_trait]
 impl Tail for Follower {
     async fn next(&mut self) -> Entry {
-        let (scope, reached) = (&self.scope, &mut self.cursors);
+        let (scope, cursor) = (&self.scope, &mut self.cursors);
         self.shared
-            .wait_until(|state| Self::next_entry(state, scope, reached))
+            .wait_until(|state| Self::next_entry(state, scope, cursor))
             .await
     }
 

@@ -32,7 +32,7 @@ use crate::{
 /// The messages or timers that will trigger processing of an aggregate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PendingTriggers {
-    /// An unacknowledged message, or a timer that replaces one.
+    /// An unacknowledged message, or a timer that replaces a postponed message.
     Message,
     /// Only timers, listed by their keys.
     Timers(BTreeSet<String>),
@@ -41,7 +41,7 @@ pub enum PendingTriggers {
 pub(super) struct State {
     now: Timestamp,
     streams: BTreeMap<StreamId, Vec<StreamMessage>>,
-    /// The live messages by subject.
+    /// The unpurged messages by subject.
     subjects: BTreeMap<String, (StreamId, u64)>,
     /// Archived and purged messages, by subject and sequence. Concurrency checks do not see them, so a subject may
     /// occur twice.
@@ -50,7 +50,7 @@ pub(super) struct State {
     purged: BTreeMap<StreamId, u64>,
     pub objects: BTreeMap<Digest, Bytes>,
 
-    /// Scheduled timers by slot. Scheduling in an occupied slot replaces its timer.
+    /// Scheduled timers, keyed by [`Timer::slot`]. A new timer with the same key replaces the old one.
     armed: BTreeMap<String, ScheduledTimer>,
     /// Fired but unacknowledged timers, numbered in firing order.
     fired: BTreeMap<u64, Timer>,
@@ -61,7 +61,7 @@ pub(super) struct State {
     pub members: u64,
     pub epoch: u64,
     pub lag: usize,
-    /// Whether reads and concurrency checks on executions find nothing.
+    /// Whether to simulate an unreadable disk, so that reads and concurrency checks on executions find nothing.
     pub reads_fail: bool,
     pub lost_responses: u32,
     pub failing_appends: u32,
@@ -75,7 +75,7 @@ pub(super) struct Server {
     pub requests: mpsc::Sender<Incoming>,
 }
 
-/// A subscriber to turn announcements.
+/// A subscriber to [`Turn`] announcements.
 type Listener = mpsc::Sender<Turn>;
 
 /// A callback that receives each message as it is stored.
@@ -127,9 +127,9 @@ pub(super) type Key = (Option<StreamId>, u64);
 
 struct Unacknowledged {
     delivery_count: u64,
-    /// The member that holds the message, until it is returned.
+    /// The ID of the process that received the message, or `None` once the message is returned.
     member: Option<u64>,
-    /// When the message becomes available for redelivery to any member.
+    /// When the message becomes available for redelivery to any process.
     redeliver_at: Timestamp,
 }
 
@@ -178,12 +178,12 @@ impl State {
     pub fn advance(&mut self, to: Timestamp) -> bool {
         let before = self.now;
         self.now = self.now.max(to);
-        let again = self
+        let redelivery = self
             .consumers
             .values()
             .flat_map(|consumer| consumer.unacknowledged.values())
             .any(|message| before < message.redeliver_at && message.redeliver_at <= self.now);
-        self.fire() || again
+        self.fire() || redelivery
     }
 
     pub fn unacknowledged(&self) -> Vec<String> {
@@ -194,21 +194,22 @@ impl State {
                 .map(move |(key, message)| (name, *key, message))
         });
         all.map(|(name, key, message)| {
-            let what = match self.message(key) {
+            let description = match self.message(key) {
                 Some(Message::Event { recorded, .. }) => recorded.subject.to_string(),
                 Some(Message::Timer(timer)) => format!("timer `{}`", timer.key),
                 Some(Message::Inbox { raw, .. } | Message::Unreadable { raw, .. }) => raw.subject,
                 None => "a deleted message".to_owned(),
             };
             format!(
-                "{name} has {what}, delivered {} times, next redelivery at {}",
+                "{name} has {description}, delivered {} times, next redelivery at {}",
                 message.delivery_count, message.redeliver_at
             )
         })
         .collect()
     }
 
-    /// Returns the number of outstanding messages held by one member of a consumer.
+    /// Returns the number of unacknowledged messages that the process with ID `member` has received from
+    /// `consumer`.
     pub fn held_by(&self, consumer: &str, member: u64) -> usize {
         let messages = self
             .consumers
@@ -232,24 +233,24 @@ impl State {
 
     pub fn redeliver_unacknowledged(&mut self) -> bool {
         let now = self.now;
-        let mut some = false;
+        let mut has_any = false;
         for consumer in self.consumers.values_mut() {
             for message in consumer.unacknowledged.values_mut() {
                 message.redeliver_at = now;
-                some = true;
+                has_any = true;
             }
         }
-        some
+        has_any
     }
 
     pub fn pending_triggers(&self, aggregate: &AggregateId, count: StreamCount) -> PendingTriggers {
         let armed = self.armed.values().map(|armed| &armed.timer);
-        let (put_off, armed): (Vec<_>, Vec<_>) = armed
+        let (postponed, armed): (Vec<_>, Vec<_>) = armed
             .filter(|timer| timer.aggregate == *aggregate)
             .partition(|timer| timer.wake.is_some());
         let fired = self.fired.values();
         let mut fired = fired.filter(|timer| timer.aggregate == *aggregate);
-        if !put_off.is_empty() || fired.next().is_some() || self.is_pending(aggregate, count) {
+        if !postponed.is_empty() || fired.next().is_some() || self.is_pending(aggregate, count) {
             return PendingTriggers::Message;
         }
         PendingTriggers::Timers(armed.iter().map(|timer| timer.key.clone()).collect())
@@ -263,9 +264,9 @@ impl State {
             .iter()
             .any(|(sequence, stored)| {
                 self.consumers.values().any(|consumer| {
-                    let reached = consumer.cursors.get(&stream).copied().unwrap_or(0);
+                    let cursor = consumer.cursors.get(&stream).copied().unwrap_or(0);
                     consumer.wants(&stored.raw)
-                        && (*sequence > reached
+                        && (*sequence > cursor
                             || consumer
                                 .unacknowledged
                                 .contains_key(&(Some(stream), *sequence)))
@@ -278,9 +279,9 @@ impl State {
             && self.consumers.values().all(|consumer| {
                 let nothing_new = || {
                     count.streams().into_iter().all(|stream| {
-                        let reached = consumer.cursors.get(&stream).copied().unwrap_or(0);
+                        let cursor = consumer.cursors.get(&stream).copied().unwrap_or(0);
                         !self
-                            .after(stream, reached)
+                            .after(stream, cursor)
                             .any(|(_, stored)| consumer.wants(&stored.raw))
                     })
                 };
@@ -288,14 +289,14 @@ impl State {
             })
     }
 
-    /// Counts the events that start new work and have not yet been delivered to any member.
+    /// Counts the events that start new work and have not yet been delivered to any process.
     pub fn backlog(&self, streams: &[StreamId]) -> u64 {
         let consumers = self.consumers.values();
         let driving = consumers.filter(|consumer| consumer.spec.purpose == Purpose::Drive);
         let unseen = driving.flat_map(|consumer| {
             streams.iter().flat_map(|stream| {
-                let reached = consumer.cursors.get(stream).copied().unwrap_or(0);
-                let after = self.after(*stream, reached);
+                let cursor = consumer.cursors.get(stream).copied().unwrap_or(0);
+                let after = self.after(*stream, cursor);
                 after.filter(|(_, stored)| consumer.wants(&stored.raw))
             })
         });
@@ -309,7 +310,7 @@ impl State {
             .values()
             .flat_map(|consumer| consumer.unacknowledged.values())
             .map(|message| message.redeliver_at)
-            .filter(|again_at| *again_at > self.now);
+            .filter(|redeliver_at| *redeliver_at > self.now);
         timers.chain(deliveries).min()
     }
 
@@ -388,12 +389,12 @@ impl State {
             .extract_if(.., |_, armed| armed.fires_at <= now)
             .collect();
         due.sort_by(|(a_slot, a), (b_slot, b)| (a.fires_at, a_slot).cmp(&(b.fires_at, b_slot)));
-        let some = !due.is_empty();
+        let has_any = !due.is_empty();
         for (_, armed) in due {
             self.timers_fired += 1;
             self.fired.insert(self.timers_fired, armed.timer);
         }
-        some
+        has_any
     }
 
     pub fn join(&mut self, spec: ConsumerSpec) -> u64 {
@@ -410,7 +411,8 @@ impl State {
         self.members
     }
 
-    /// Returns the next message for a member of a consumer. Redeliveries take priority over new messages.
+    /// Returns the next message of `consumer` for the process with ID `member`. Redeliveries take priority over new
+    /// messages.
     pub fn next_delivery(
         &mut self,
         consumer: &str,
@@ -440,11 +442,11 @@ impl State {
 
     fn next_key(&mut self, name: &str, count: StreamCount) -> Option<Key> {
         let consumer = self.consumers.get_mut(name)?;
-        let again = consumer
+        let redelivery = consumer
             .unacknowledged
             .iter()
             .find(|(_, message)| message.redeliver_at <= self.now);
-        if let Some((key, _)) = again {
+        if let Some((key, _)) = redelivery {
             return Some(*key);
         }
         if consumer.spec.timers {
@@ -458,12 +460,12 @@ impl State {
         }
         for stream in count.streams() {
             let messages = self.streams.get(&stream).map_or(&[][..], Vec::as_slice);
-            let reached = consumer.cursors.entry(stream).or_default();
+            let cursor = consumer.cursors.entry(stream).or_default();
             // Purged messages are not delivered.
-            *reached = (*reached).max(self.purged.get(&stream).copied().unwrap_or(0));
-            let unseen = (1..).zip(messages).skip(usize::try_from(*reached).ok()?);
+            *cursor = (*cursor).max(self.purged.get(&stream).copied().unwrap_or(0));
+            let unseen = (1..).zip(messages).skip(usize::try_from(*cursor).ok()?);
             for (sequence, stored) in unseen {
-                *reached = sequence;
+                *cursor = sequence;
                 if wants(&consumer.spec, &stored.raw) {
                     return Some((Some(stream), sequence));
                 }
@@ -516,7 +518,7 @@ impl State {
         }
     }
 
-    /// Releases all messages held by a member for redelivery.
+    /// Makes all unacknowledged messages of the process with ID `member` available for redelivery.
     pub fn leave(&mut self, consumer: &str, member: u64) {
         let Some(consumer) = self.consumers.get_mut(consumer) else {
             return;

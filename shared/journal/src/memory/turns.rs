@@ -1,4 +1,4 @@
-//! Turn announcements, broadcast from one process to all others.
+//! In-memory broadcast of [`Turn`] announcements, with which one writer requests that another pause its appends.
 
 use async_trait::async_trait;
 use tokio::sync::mpsc;
@@ -6,7 +6,8 @@ use tokio::sync::mpsc;
 use super::MemoryJournal;
 use crate::turn::{Turn, Turns};
 
-/// The number of turns that can be queued for one listener. Further turns are dropped, as on a slow connection.
+/// The number of announcements that can be queued for one listener. Further ones are dropped, as on a slow
+/// connection.
 const QUEUE: usize = 1024;
 
 impl MemoryJournal {
@@ -14,15 +15,15 @@ impl MemoryJournal {
         let mut state = self.shared.lock();
         state.listeners.retain(|listener| !listener.is_closed());
         for listener in &state.listeners {
-            // A listener with a full queue misses this turn.
+            // A listener with a full queue misses this announcement.
             let _ = listener.try_send(turn.clone());
         }
     }
 
     pub(super) fn listen(&self) -> Box<dyn Turns> {
-        let (listener, told) = mpsc::channel(QUEUE);
+        let (listener, receiver) = mpsc::channel(QUEUE);
         self.shared.lock().listeners.push(listener);
-        Box::new(TurnListener(told))
+        Box::new(TurnListener(receiver))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Live and archived messages, as seen by readers and by concurrency checks.
+//! Simulates archiving. Readers see archived messages, but concurrency checks do not.
 
 use contracts::position::StreamId;
 
@@ -16,7 +16,7 @@ impl State {
         found
     }
 
-    /// Like [`Self::messages_with_prefix`], but returns only live messages, which are all that concurrency checks see.
+    /// Like [`Self::messages_with_prefix`], but excludes archived messages, as concurrency checks do.
     pub fn live_with_prefix(&self, prefix: &str) -> Vec<(u64, &StreamMessage)> {
         let live = self.subjects.range(prefix.to_owned()..);
         let live = live.take_while(|(subject, _)| subject.starts_with(prefix));
@@ -27,32 +27,33 @@ impl State {
 
     fn messages_at(
         &self,
-        places: impl Iterator<Item = (StreamId, u64)>,
+        positions: impl Iterator<Item = (StreamId, u64)>,
     ) -> Vec<(u64, &StreamMessage)> {
-        places
+        positions
             .filter_map(|(stream, sequence)| self.after(stream, sequence - 1).next())
             .collect()
     }
 
-    /// Archives messages up to a sequence, but only those that consumers have acknowledged. At least one message
-    /// stays live. Returns the last purged sequence.
+    /// Archives and purges messages up to sequence `through`, but only those that consumers have acknowledged. The
+    /// last message is never purged. Returns the last purged sequence.
     pub fn archive(&mut self, stream: StreamId, through: u64) -> u64 {
         let floors = self.consumers.values().filter_map(|consumer| {
             let held = consumer.unacknowledged.keys();
             let mut held = held.filter(|(of, _)| *of == Some(stream));
-            let reached = consumer.cursors.get(&stream).copied().unwrap_or(0);
-            let wanted = self.after(stream, reached);
+            let cursor = consumer.cursors.get(&stream).copied().unwrap_or(0);
+            let wanted = self.after(stream, cursor);
             let waiting = wanted.filter(|(_, stored)| consumer.wants(&stored.raw));
             let waiting = waiting.map(|(sequence, _)| sequence).next();
             held.next().map(|(_, sequence)| *sequence).or(waiting)
         });
-        let awaited = floors.min().unwrap_or(u64::MAX);
+        let first_unacknowledged = floors.min().unwrap_or(u64::MAX);
         let end = self.end(stream).saturating_sub(1);
-        let through = through.min(awaited - 1).min(end);
-        let gone = |at: &(StreamId, u64)| at.0 == stream && at.1 <= through;
-        let gone = self.subjects.extract_if(.., |_, at| gone(at));
-        let gone = gone.map(|(subject, (stream, sequence))| ((subject, sequence), stream));
-        self.archived.extend(gone);
+        let through = through.min(first_unacknowledged - 1).min(end);
+        let purgeable = |at: &(StreamId, u64)| at.0 == stream && at.1 <= through;
+        let purgeable = self.subjects.extract_if(.., |_, at| purgeable(at));
+        let purgeable =
+            purgeable.map(|(subject, (stream, sequence))| ((subject, sequence), stream));
+        self.archived.extend(purgeable);
         let purged = self.purged.entry(stream).or_default();
         *purged = (*purged).max(through);
         *purged
