@@ -228,10 +228,10 @@ fn consumers(
             event_consumers.chain([timers()]).collect()
         }
         Service::Intake => {
-            let inbox_consumer = inboxes.iter().map(inbox_consumer);
+            let inbox_consumers = inboxes.iter().map(inbox_consumer);
             event_consumers
                 .chain([timers()])
-                .chain(inbox_consumer)
+                .chain(inbox_consumers)
                 .collect()
         }
         Service::Projector => Vec::new(),

@@ -53,14 +53,14 @@ impl MemoryJournal {
                 });
             }
         }
-        let cursor = streams
+        let cursors = streams
             .into_iter()
             .map(|stream| (stream, after.get(stream)))
             .collect();
         Ok(Box::new(Follower {
             shared: Arc::clone(&self.shared),
             scope,
-            cursors: cursor,
+            cursors,
         }))
     }
 }
@@ -151,9 +151,9 @@ impl Follower {
     fn next_entry(
         state: &State,
         scope: &Scope,
-        cursor: &mut BTreeMap<StreamId, u64>,
+        cursors: &mut BTreeMap<StreamId, u64>,
     ) -> Option<Entry> {
-        for (&stream, cursor) in cursor {
+        for (&stream, cursor) in cursors {
             for (sequence, stored) in state.after(stream, *cursor) {
                 *cursor = sequence;
                 if is_in_scope(scope, &stored.raw) {
@@ -179,9 +179,9 @@ fn is_in_scope(scope: &Scope, raw: &Raw) -> bool {
 #[async_trait]
 impl Tail for Follower {
     async fn next(&mut self) -> Entry {
-        let (scope, cursor) = (&self.scope, &mut self.cursors);
+        let (scope, cursors) = (&self.scope, &mut self.cursors);
         self.shared
-            .wait_until(|state| Self::next_entry(state, scope, cursor))
+            .wait_until(|state| Self::next_entry(state, scope, cursors))
             .await
     }
 

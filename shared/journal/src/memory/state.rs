@@ -50,7 +50,7 @@ pub(super) struct State {
     purged: BTreeMap<StreamId, u64>,
     pub objects: BTreeMap<Digest, Bytes>,
 
-    /// Scheduled timers, keyed by [`Timer::slot`]. A new timer with the same key replaces the old one.
+    /// Scheduled timers, keyed by `Timer::slot`. A new timer with the same key replaces the old one.
     armed: BTreeMap<String, ScheduledTimer>,
     /// Fired but unacknowledged timers, numbered in firing order.
     fired: BTreeMap<u64, Timer>,
