@@ -380,7 +380,7 @@ impl Request {
                 Some((Item::Progress(progress), _)) => {
                     // A retried step restarts its progress, but the reported value must only increase.
                     let done = progress.progress.as_f64().unwrap_or_default();
-                    if patience != WaitPolicy::Plan && done > reported {
+                    if policy != WaitPolicy::Plan && done > reported {
                         reported = done;
                         self.forward_progress(done, progress).await;
                     }
@@ -415,7 +415,7 @@ impl Request {
                 _ if now < wait_until => wait_until,
                 Activity::ToolRunning if policy == WaitPolicy::Tool => now + WORK_WAIT,
                 Activity::ToolRunning | Activity::Processing
-                    if patience != WaitPolicy::Brief && now < work_until =>
+                    if policy != WaitPolicy::Brief && now < work_until =>
                 {
                     work_until
                 }

@@ -248,7 +248,7 @@ impl ArchivePass<'_> {
                 blocker = Wait::FOREVER;
             }
             let mut to_purge = stream_state.sealed.saturating_sub(oldest);
-            if held != Wait::FOREVER {
+            if blocker != Wait::FOREVER {
                 to_purge = 0;
             }
             let may_wait = to_purge < PURGE_BATCH_WINDOWS && Instant::now() < progress.purge_at;

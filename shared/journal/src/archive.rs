@@ -98,7 +98,7 @@ pub const EARLY_PURGE_EVENTS: u64 = 1_000_000;
 pub enum InvalidLiveWindow {
     #[error("at least one event must stay live")]
     Events,
-    #[error("events must stay live for at least {} s", LIVE_AGE_MIN.as_secs())]
+    #[error("the minimum age for archiving must be at least {} s", LIVE_AGE_MIN.as_secs())]
     Age,
 }
 

@@ -118,7 +118,7 @@ pub fn for_step(
         referenced_secrets(&planned.with),
         referenced_secrets(inputs),
     );
-    if asked != resolved_secrets {
+    if planned_secrets != resolved_secrets {
         facts.uses_secrets = true;
         facts.signals.insert(TextSignal::SecretRequest);
         let injected = resolved_secrets.difference(&planned_secrets).next();

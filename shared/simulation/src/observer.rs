@@ -355,7 +355,7 @@ impl Observer {
             return;
         };
         let first_accepted = *submission.accepted_other_body.get_or_insert(other_body);
-        if took_other != other_body {
+        if first_accepted != other_body {
             let id = submission.id;
             let detail = "two different bodies were accepted with one key".to_owned();
             observations.record_violation(Rule::KeyReused, id, detail, at);

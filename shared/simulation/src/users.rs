@@ -437,7 +437,7 @@ impl SimulatedUsers {
         let reply = self
             .command(Some((name, id)), Person::Ada, via, operation, body)
             .await;
-        if reply.is_some_and(|reply| reply.status.is_success()) && what != MessageKind::Comment {
+        if reply.is_some_and(|reply| reply.status.is_success()) && kind != MessageKind::Comment {
             self.observer
                 .on_confirmed(&Confirmation::Signalled { execution: id });
         }

@@ -35,7 +35,7 @@ impl InputText {
                 is_converted: false,
             });
         }
-        if given != "-" {
+        if argument != "-" {
             return Self::read_file(Path::new(argument));
         }
         let mut bytes = Vec::new();

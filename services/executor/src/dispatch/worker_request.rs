@@ -110,7 +110,7 @@ impl Call {
     /// Marks the outcome as unknown if an earlier reply was lost. That request may have succeeded, and the tool may
     /// have rejected the repeated request for exactly that reason.
     fn adjust_failure(&self, failure: Failure, prior_requests: PriorRequests) -> Failure {
-        if before != PriorRequests::ReplyLost || self.is_read_only() {
+        if prior_requests != PriorRequests::ReplyLost || self.is_read_only() {
             return failure;
         }
         Failure {

@@ -117,7 +117,7 @@ pub async fn list(
     if input
         .workspace_id
         .as_ref()
-        .is_some_and(|requested| *named != principal.workspace)
+        .is_some_and(|requested| *requested != principal.workspace)
     {
         return Err(Problem::of(Code::WorkspaceMismatch));
     }

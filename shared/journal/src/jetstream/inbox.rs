@@ -302,7 +302,7 @@ fn is_readable(block: &[u8]) -> bool {
         return false;
     };
     // A tab counts as whitespace, and a line that starts with whitespace continues the previous line.
-    let is_invalid = |character: char| character.is_control() && letter != '\t';
+    let is_invalid = |character: char| character.is_control() && character != '\t';
     let is_continued = |line: &str| line.starts_with([' ', '\t']) && !line.contains(is_invalid);
     let mut lines = text.split("\r\n");
     let version = lines.next().unwrap_or_default();

@@ -114,7 +114,7 @@ pub fn simulate_usage(engine: &Engine, mut steps: Vec<PastStep>) -> UsageByStep 
             // whether it covers the step and whether approved steps count.
             let was_covered = step.facts.limits.contains_key(&counter.name);
             let is_same_verdict =
-                verdict.verdict == step.recorded_verdict && leave != Some(Authorizer::Approvers);
+                verdict.verdict == step.recorded_verdict && authorizer != Some(Authorizer::Approvers);
             if !(was_covered && is_same_verdict) && counts != did_count {
                 unchanged.remove(&counter.digest);
             }

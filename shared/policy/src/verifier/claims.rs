@@ -85,7 +85,7 @@ fn key_conflict(
         .map(|skill| &skill.publisher);
     let owner = own
         .chain(listed)
-        .find(|owner| **holder != request.manifest.publisher.id)?;
+        .find(|owner| **owner != request.manifest.publisher.id)?;
     Some(format!(
         "the key `{}` belongs to publisher `{owner}`, who installed it: use a different key",
         request.skill_key

@@ -172,7 +172,7 @@ impl ExportReader {
     fn order_error(&self, position: Position, subject: &str) -> Option<LineError> {
         let Position { stream, sequence } = position;
         let expected = self.streams.stream_of_subject(subject);
-        if let Some(expected) = expected.filter(|expected| *due != stream) {
+        if let Some(expected) = expected.filter(|expected| *expected != stream) {
             return Some(LineError::Stream {
                 found: stream.name(),
                 due: expected.name(),

@@ -251,7 +251,7 @@ impl fmt::Display for Action {
                 if *is_manual {
                     f.write_str(" by-hand=yes")?;
                 }
-                if *asked != Mode::Autonomous {
+                if *requested_mode != Mode::Autonomous {
                     write!(f, " mode={requested_mode}")?;
                 }
                 if let Some(ms) = deadline_ms {

@@ -149,7 +149,7 @@ impl StreamDefinition {
             .get("metadata")
             .and_then(|metadata| metadata.get(STREAM_COUNT));
         if let Some(stored_count) = stored_count.and_then(Value::as_str)
-            && of_log != count.get().to_string()
+            && stored_count != count.get().to_string()
         {
             return Err(ConnectError::StreamCount {
                 log: stored_count.to_owned(),
