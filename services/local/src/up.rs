@@ -109,20 +109,20 @@ pub async fn start_on(
         nats_tls,
         tls: encryption,
         listener,
-        identities: mut local_identities,
+        mut identities,
         principals,
     } = setup;
     let Broker {
         url: nats_url,
         passwords,
         replicas,
-        is_managed: manages_broker,
+        is_managed,
         staging,
     } = broker;
     let (streams, tls) = (settings.stream_count()?, nats_tls.options()?);
     let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
     // On an external broker, leave the republish setting unchanged unless `--republish` is passed.
-    let own = manages_broker.then_some(settings.republish);
+    let own = is_managed.then_some(settings.republish);
     let install_options = InstallOptions {
         replicas,
         republish: own.or_else(|| args.republish.map(Switch::is_on)),
@@ -130,29 +130,19 @@ pub async fn start_on(
         ..InstallOptions::new(streams)
     };
     let log = ops::install::install(&installer, install_options).await?;
-    note_log(
-        screen,
-        &ops::install::describe_changes(&log),
-        settings.republish,
-    );
+    let changes = ops::install::describe_changes(&log);
+    note_log(screen, &changes, settings.republish);
     if let Some(staging) = staging {
         staging.keep_in_memory(children);
     }
 
     if let Some(passwords) = &passwords {
-        assign_broker_users(&mut local_identities, &settings.workspace, passwords);
+        assign_broker_users(&mut identities, &settings.workspace, passwords);
     }
-    let address = listener
-        .local_addr()
-        .context("cannot determine the listen address")?;
-    let scheme = encryption.as_ref().map_or("http", |_| "https");
-    let url = format!("{scheme}://{}", connect_address(address));
+    let url = public_url(listener.local_addr(), encryption.is_some())?;
     let checkpoint_key = keys::checkpoint_verifier(&directory.checkpoint_key())?;
     ensure_session_key(directory)?;
-    let ServiceAddresses {
-        upstreams: backends,
-        all,
-    } = services::start(
+    let ServiceAddresses { upstreams, all } = services::start(
         &services::ServiceSettings {
             directory,
             nats_url: &nats_url,
@@ -160,7 +150,7 @@ pub async fn start_on(
             streams,
             durability: settings.durability,
             passwords: passwords.as_ref(),
-            has_principal_users: manages_broker,
+            has_principal_users: is_managed,
             notices: settings.notices.as_deref(),
             console_url: args.console_url.as_deref().unwrap_or(&url),
         },
@@ -178,8 +168,9 @@ pub async fn start_on(
     bridges::start(&args.bridges, directory, &bridge_settings, children, screen).await?;
 
     let codes = Codes::default();
-    let (known, agents) = (codes.clone(), backends.mcp_endpoint(&url)?);
-    children.start_task(|stop| gateway::serve(known, listener, encryption, backends, agents, stop));
+    let (known, agents) = (codes.clone(), upstreams.mcp_endpoint(&url)?);
+    children
+        .start_task(|stop| gateway::serve(known, listener, encryption, upstreams, agents, stop));
 
     let context = Context {
         url,
@@ -191,7 +182,7 @@ pub async fn start_on(
         nats_tls,
         workspace: settings.workspace.clone(),
         streams: streams.get(),
-        identities: local_identities,
+        identities,
         reader: passwords.as_ref().map(|known| broker_user(OPERATOR, known)),
         worker: passwords.as_ref().and_then(worker_user),
         checkpoint_key: Some(checkpoint_key.to_string()),
@@ -213,6 +204,12 @@ pub async fn start_on(
             .map(|(service, address)| (service, format!("http://{address}/metrics")))
             .collect(),
     })
+}
+
+fn public_url(address: std::io::Result<SocketAddr>, is_encrypted: bool) -> anyhow::Result<String> {
+    let address = address.context("cannot determine the listen address")?;
+    let scheme = if is_encrypted { "https" } else { "http" };
+    Ok(format!("{scheme}://{}", connect_address(address)))
 }
 
 fn ensure_session_key(directory: &Directory) -> anyhow::Result<()> {

@@ -21,11 +21,11 @@ pub async fn serve(api: Api, wait: Duration) -> Result<(), Failure> {
         requests: Arc::clone(&requests),
     };
     let (transport, writing) = numbers::stdio();
-    let served = Box::pin(server.serve(transport)).await;
-    let served = served.map_err(|error| {
+    let running = Box::pin(server.serve(transport)).await;
+    let running = running.map_err(|error| {
         Failure::Unsuccessful(format!("the MCP handshake with the client failed: {error}"))
     })?;
-    let result = served.waiting().await;
+    let result = running.waiting().await;
     requests.close(&api, &SessionKey::new(&api, "")).await;
     // Ignore write errors: a disconnected client cannot read the last responses.
     let _ = writing.await;

@@ -260,7 +260,7 @@ impl ArchivePass<'_> {
                         tracing::info!(stream = stream.name(), sequence, "archived and purged");
                     }
                     PurgeOutcome::StillLive(due) => {
-                        blocker = wait_until_due(due, stream_state.last)
+                        blocker = wait_until_due(due, stream_state.last);
                     }
                     PurgeOutcome::AwaitingConsumer { consumer, floor } => {
                         let stream = stream.name();

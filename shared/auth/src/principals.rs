@@ -276,9 +276,8 @@ impl Principals {
             .map(Providers::sign_in_providers);
         anyhow::ensure!(
             principals.seal.is_some() || sign_ins.is_none_or(|names| names.is_empty()),
-            "sign-in through an identity provider requires a session key: set `{}` to a file containing the \
-             same key for intake and the projector, generated for example with `openssl rand -hex 32`",
-            SESSION_KEY_FILE
+            "sign-in through an identity provider requires a session key: set `{SESSION_KEY_FILE}` to a file containing the \
+             same key for intake and the projector, generated for example with `openssl rand -hex 32`"
         );
         if principals.providers.is_none() {
             warn_if_empty(file, &principals.current());

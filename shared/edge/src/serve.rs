@@ -91,7 +91,7 @@ where
     host.fold_age_max = freshness::fold_age_max(config.archive.live);
     let metrics = Arc::clone(&host.metrics);
     connected.observe_group_commits(move |events, commit_outcome| {
-        metrics.log.record_group(events, commit_outcome)
+        metrics.log.record_group(events, commit_outcome);
     });
     host.tracer = logging::tracer(&host.process(), &config.traces, &host.metrics);
     let host = Arc::new(host);

@@ -60,7 +60,7 @@ pub fn facts_read_by(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<Inp
                         (".", Some(path)) => reads.extend(facts_under_path(&path, all)),
                         ("has", Some(path)) => reads.extend(facts_tested_by_path(&path, all)),
                         ("Var", _) if child == "context" => {
-                            reads.extend(facts_mentioned_by(&tree, all))
+                            reads.extend(facts_mentioned_by(&tree, all));
                         }
                         _ => rest.push(child),
                     }

@@ -180,7 +180,7 @@ impl<'a> PathArena<'a> {
             match segment {
                 PathSegment::Root => break,
                 PathSegment::Field(name) => {
-                    segments.push(name.replace('~', "~0").replace('/', "~1"))
+                    segments.push(name.replace('~', "~0").replace('/', "~1"));
                 }
                 PathSegment::Item(index) => segments.push(index.to_string()),
             }

@@ -423,7 +423,7 @@ impl Walk {
             }
             Derivation::NoEvent(kind, message) => self.add_difference(located, kind, message),
             Derivation::NotRederived(reason) => {
-                self.findings.add_not_rederived(located.location(), reason)
+                self.findings.add_not_rederived(located.location(), reason);
             }
         }
         false

@@ -138,6 +138,7 @@ fn describe_failure(failure: &StepFailed) -> String {
     )
 }
 
+#[expect(clippy::too_many_lines, reason = "one table, a row per event")]
 fn describe_payload(event: &Event) -> String {
     match event {
         Event::IntentReceived(e) => format!("{} asks: {}", describe_actor(&e.actor), e.text),

@@ -359,7 +359,7 @@ impl SimulatedUsers {
             let shown = bound.and_then(|(_, block)| shown_inputs(&state, block));
             let step = step.to_owned();
             self.observer.with_oracle(|it| {
-                it.record_request(id, vote.by, oracle::Request::Approval { step, shown })
+                it.record_request(id, vote.by, oracle::Request::Approval { step, shown });
             });
         }
         let reply = self

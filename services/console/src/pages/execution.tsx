@@ -279,7 +279,7 @@ function Player({
         <Icon path="M10 3L5 8l5 5" />
       </button>
       <button type="button" onClick={play} disabled={events.length < 2}>
-        {isPlaying ? 'Stop replay' : 'Replay history'}
+        {isPlaying ? 'Stop' : 'Replay'}
       </button>
       <button
         type="button"

@@ -45,7 +45,7 @@ pub struct Submit {
     #[arg(long, value_name = "MODE", value_parser = ["autonomous", "assist", "observe"])]
     mode: Option<String>,
     /// Time after which the execution is stopped, such as `2030-01-31T12:00:00Z`
-    #[arg(long, value_name = "INSTANT")]
+    #[arg(long, value_name = "TIMESTAMP")]
     deadline: Option<Timestamp>,
     /// Follow the execution until it finishes
     #[arg(long)]

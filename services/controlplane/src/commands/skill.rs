@@ -52,7 +52,7 @@ pub enum Command {
         out: Option<PathBuf>,
         /// Time after which the signature is rejected. This is advisory, because anyone with the manifest can
         /// remove it; to retire a key, use `notAfter` in the trust document
-        #[arg(long, value_name = "INSTANT")]
+        #[arg(long, value_name = "TIMESTAMP")]
         expires: Option<Timestamp>,
     },
     /// Generate a skill from existing tools, ready to review and sign

@@ -32,6 +32,7 @@ use terminal::{screen::Screen, session::GlobalArgs};
 pub enum Command {
     /// Add a user and print its token, which is shown only once
     Add {
+        /// User ID, such as a login name
         id: PrincipalId,
         #[command(flatten)]
         place: PrincipalsFileArgs,
@@ -46,7 +47,7 @@ pub enum Command {
         #[arg(long = "grant", value_name = "GRANT")]
         grants: Vec<AssignableGrant>,
         /// Time after which the token is rejected
-        #[arg(long, value_name = "INSTANT")]
+        #[arg(long, value_name = "TIMESTAMP")]
         expires: Option<Timestamp>,
     },
     /// List users and their permissions
@@ -56,6 +57,7 @@ pub enum Command {
     },
     /// Issue a new token; earlier tokens expire after an overlap period
     Rotate {
+        /// User ID, such as a login name
         id: PrincipalId,
         #[command(flatten)]
         place: PrincipalsFileArgs,
@@ -65,6 +67,7 @@ pub enum Command {
     },
     /// Revoke all of a user's tokens; takes effect within a second
     Revoke {
+        /// User ID, such as a login name
         id: PrincipalId,
         #[command(flatten)]
         place: PrincipalsFileArgs,
@@ -147,7 +150,7 @@ pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             print_token(screen, &id, &token);
         }
         Command::List { place: location } => {
-            list(&PrincipalsFile::read(&location, global)?, screen)
+            list(&PrincipalsFile::read(&location, global)?, screen);
         }
         Command::Rotate {
             id,

@@ -72,7 +72,7 @@ impl<'s> References<'s> {
                     match id.strip_prefix('#') {
                         // Draft 7 writes anchors in this form.
                         Some(anchor) if !anchor.is_empty() => {
-                            self.anchor(resource, anchor, part)?
+                            self.anchor(resource, anchor, part)?;
                         }
                         Some(_) | None => {
                             resource = part;

@@ -521,10 +521,10 @@ pub(super) fn finish_while_stopping(
     known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
-    stop: &Stop,
+    stopping: &Stop,
     context: &Context<'_>,
 ) -> Option<Event> {
-    let code = stop.code.as_str();
+    let code = stopping.code.as_str();
     let state = run.steps.get(&step.id)?;
     if let Some(event) = finish_from_report(known, run, step, context) {
         return Some(event);

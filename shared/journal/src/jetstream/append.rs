@@ -136,7 +136,7 @@ impl JetStreamJournal {
             match pipeline::send(&self.link, events).await {
                 Ok(()) => return BatchOutcome::Stored,
                 Err(error) => {
-                    tracing::debug!(%error, "the outcome of a pipelined append is unknown")
+                    tracing::debug!(%error, "the outcome of a pipelined append is unknown");
                 }
             }
         }

@@ -169,7 +169,9 @@ impl JetStreamJournal {
             .next()
             .and_then(|raw| version_of(&raw.subject));
         let mut reached = PageExtent::Partial;
-        if first_stored_version.is_some_and(|first_stored_version| first_stored_version != next_version) {
+        if first_stored_version
+            .is_some_and(|first_stored_version| first_stored_version != next_version)
+        {
             reached = PageExtent::NotLive {
                 last: first_stored_version,
             };

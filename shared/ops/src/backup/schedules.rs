@@ -61,7 +61,7 @@ async fn resume_each(journal: &Arc<dyn Journal>, since: MissedRuns) -> Result<()
         };
         match since {
             MissedRuns::CatchUp(backup_time) => {
-                wake(journal, &aggregate, &active, backup_time).await?
+                wake(journal, &aggregate, &active, backup_time).await?;
             }
             MissedRuns::Skip => recreate(journal, &aggregate, schedule, &active).await?,
         }

@@ -128,14 +128,14 @@ async fn fetch_certificate(url: &str, authorities: Option<&Path>) -> anyhow::Res
     }
     let connector = TlsConnector::from(Arc::new(config));
     let handshake = connector.connect(ServerName::try_from(host)?, stream).await;
-    let recorded = recorder
+    let certificate = recorder
         .result
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .take();
     // Ignore a handshake error if a certificate was recorded: a server that requires a client certificate may
     // abort after presenting its own.
-    match (recorded, handshake) {
+    match (certificate, handshake) {
         (Some(certificate), _) => Ok(certificate),
         (None, Err(error)) => Err(error.into()),
         (None, Ok(_)) => Err(io::Error::other("the server presented no certificate").into()),

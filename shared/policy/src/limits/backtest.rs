@@ -113,8 +113,8 @@ pub fn simulate_usage(engine: &Engine, mut steps: Vec<PastStep>) -> UsageByStep 
             // A verdict can be unchanged and still count differently, because the limit's definition decides
             // whether it covers the step and whether approved steps count.
             let was_covered = step.facts.limits.contains_key(&counter.name);
-            let is_same_verdict =
-                verdict.verdict == step.recorded_verdict && authorizer != Some(Authorizer::Approvers);
+            let is_same_verdict = verdict.verdict == step.recorded_verdict
+                && authorizer != Some(Authorizer::Approvers);
             if !(was_covered && is_same_verdict) && counts != did_count {
                 unchanged.remove(&counter.digest);
             }

@@ -47,6 +47,7 @@ fn activate(rng: &mut SeededRng) -> Action {
     }
 }
 
+#[expect(clippy::too_many_lines, reason = "one table, a row per intervention")]
 fn interventions(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
     let mut actions = Vec::new();
     let mut add = |event, ms, action| {

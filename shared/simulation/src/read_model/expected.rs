@@ -82,7 +82,7 @@ pub fn expected_rows(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Di
             }
             AggregateKind::Skill => catalogue::add_skill_rows(&id, &aggregate.events, &mut skills),
             AggregateKind::Policy => {
-                catalogue::add_policy_rows(&id, &aggregate.events, &mut policies)?
+                catalogue::add_policy_rows(&id, &aggregate.events, &mut policies)?;
             }
             AggregateKind::Schedule => {
                 schedules::add_schedule_row(&id, &aggregate.events, &mut schedules);

@@ -189,12 +189,12 @@ impl SpanExporter for CountingExporter {
             }
             (Ok(()), _) => self.drops.record_exported(spans),
             (Err(_), Some(ExportReport::Failed { why: cause, reason })) => {
-                self.drops.record_dropped(cause, spans, &reason)
+                self.drops.record_dropped(cause, spans, &reason);
             }
             // An error without a response means that the batch was never sent.
             (Err(error), _) => {
                 self.drops
-                    .record_dropped(DropReason::Rejected, spans, &error.to_string())
+                    .record_dropped(DropReason::Rejected, spans, &error.to_string());
             }
         }
         exported

@@ -76,7 +76,7 @@ pub fn describe<'a>(
             "query" if server.query.contains_key(name) => {}
             "query" => builder.parameter(name, Place::Query, parameter)?,
             "header" if is_named("idempotency-key") => {
-                builder.inputs.accepts_idempotency_key = true
+                builder.inputs.accepts_idempotency_key = true;
             }
             "header" if OWN_HEADERS.into_iter().any(is_named) => {}
             "header" if server.headers.keys().any(|it| is_named(it)) => {}
