@@ -89,18 +89,22 @@ def write() -> None:
     shutil.copyfile(COPY / MODULE, BUGS)
 
 
-def search(arguments: list[str]) -> int:
+def cargo(command: str) -> None:
     # The same packages and features as elsewhere, so that no dependency is built again.
-    build = ["cargo", "build", "--workspace", "--bin", "simulation", "--features", "failpoints,simulation/planted"]
+    build = ["cargo", command, "--workspace", "--bin", "simulation", "--features", "failpoints,simulation/planted"]
     if subprocess.run([*build, "--target-dir", ROOT / "target"], cwd=COPY, check=False).returncode != 0:
         raise Impossible("the source with the planted bugs does not build")
+
+
+def search(arguments: list[str]) -> int:
+    cargo("build")
     return subprocess.run([ROOT / "target" / "debug" / "simulation", "planted", *arguments], check=False).returncode
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--write", action="store_true", help="update the patch from the bugs in the copy")
-    parser.add_argument("--check", action="store_true", help="only check that the patch applies")
+    parser.add_argument("--check", action="store_true", help="only check that the patch applies and compiles")
     options, rest = parser.parse_known_args()
     try:
         if options.write:
@@ -108,9 +112,10 @@ def main() -> int:
             return 0
         copy()
         plant()
-        if options.check:
-            return 0
         rename()
+        if options.check:
+            cargo("check")
+            return 0
         return search(rest)
     except Impossible as reason:
         print(reason, file=sys.stderr)

@@ -192,13 +192,17 @@ fn planting(range: &Range) -> impl Fn() + Sync + use<> {
 /// Searches for each planted bug within its seed limit.
 #[cfg(feature = "planted")]
 fn planted(only: Option<contracts::planted::Bug>, from: u64, threads: usize) -> ExitCode {
-    use simulation::planted::{self, Hunt};
+    use simulation::planted::{self, PlantedBug};
     let mut all_found = true;
-    for Hunt { bug, within } in planted::HUNTS {
+    for PlantedBug {
+        bug,
+        seeds_max: within,
+    } in planted::PLANTED_BUGS
+    {
         if only.is_some_and(|only| only != bug) {
             continue;
         }
-        let worlds = Worlds {
+        let worlds = SimulationBatch {
             from,
             seeds: within,
             threads,

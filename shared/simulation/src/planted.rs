@@ -1,4 +1,4 @@
-//! The bugs that are deliberately injected to test the simulation, and the number of seeds within which each must
+//! The bugs that are deliberately injected to test the simulation, and the number of seeds seeds_max which each must
 //! be detected.
 
 use contracts::planted::Bug;
@@ -10,45 +10,45 @@ pub struct PlantedBug {
     pub seeds_max: u64,
 }
 
-const fn planted_bug(bug: Bug, within: u64) -> Hunt {
-    Hunt { bug, within }
+const fn planted_bug(bug: Bug, seeds_max: u64) -> PlantedBug {
+    PlantedBug { bug, seeds_max }
 }
 
-pub const PLANTED_BUGS: [Hunt; Bug::ALL.len()] = [
-    hunt(Bug::AckBeforeRest, 200),
-    hunt(Bug::LostTimer, 1000),
-    hunt(Bug::ForeignWakeUp, 500),
-    hunt(Bug::OwnById, 200),
-    hunt(Bug::StaleNothing, 1500),
-    hunt(Bug::VoteWithoutBlock, 1000),
-    hunt(Bug::OldBundle, 200),
-    hunt(Bug::NoGuard, 2000),
-    hunt(Bug::KeyForgetsExecution, 200),
-    hunt(Bug::TakeoverIsRetry, 6000),
-    hunt(Bug::SiblingStarts, 200),
-    hunt(Bug::RequesterVotes, 500),
-    hunt(Bug::LateVote, 500),
-    hunt(Bug::PutOffForgets, 1500),
-    hunt(Bug::EndWithoutAppend, 6000),
-    hunt(Bug::SendsAfterPause, 6000),
-    hunt(Bug::KeepsWriting, 500),
-    hunt(Bug::RepeatsInDoubt, 1000),
-    hunt(Bug::EndForgetsReports, 1500),
-    hunt(Bug::AbsenceIsTry, 500),
-    hunt(Bug::ApprovedUnderHold, 3000),
-    hunt(Bug::WordIsNothing, 500),
-    hunt(Bug::ForgetsCondition, 200),
-    hunt(Bug::SkippedIsDone, 200),
-    hunt(Bug::AwaitsSkipped, 200),
-    hunt(Bug::UndoneAnyhow, 1000),
-    hunt(Bug::UndoneUnasked, 2000),
-    hunt(Bug::EarlySignalLost, 1500),
-    hunt(Bug::RedoneUnderOldKey, 2500),
-    hunt(Bug::ItemDoubled, 200),
-    hunt(Bug::ScheduledTwice, 3000),
-    hunt(Bug::DeputyAnyTime, 1500),
-    hunt(Bug::CorrectorApproves, 1500),
-    hunt(Bug::RepetitionIsFree, 1500),
-    hunt(Bug::RefundsAsPlanned, 1500),
-    hunt(Bug::DividesAsIntegers, 1500),
+pub const PLANTED_BUGS: [PlantedBug; Bug::ALL.len()] = [
+    planted_bug(Bug::AckBeforeRest, 200),
+    planted_bug(Bug::LostTimer, 1000),
+    planted_bug(Bug::ForeignWakeUp, 500),
+    planted_bug(Bug::OwnById, 200),
+    planted_bug(Bug::StaleNothing, 1500),
+    planted_bug(Bug::VoteWithoutBlock, 1000),
+    planted_bug(Bug::OldBundle, 200),
+    planted_bug(Bug::NoGuard, 2000),
+    planted_bug(Bug::KeyForgetsExecution, 200),
+    planted_bug(Bug::TakeoverIsRetry, 6000),
+    planted_bug(Bug::SiblingStarts, 200),
+    planted_bug(Bug::RequesterVotes, 500),
+    planted_bug(Bug::LateVote, 500),
+    planted_bug(Bug::PutOffForgets, 1500),
+    planted_bug(Bug::EndWithoutAppend, 6000),
+    planted_bug(Bug::SendsAfterPause, 6000),
+    planted_bug(Bug::KeepsWriting, 500),
+    planted_bug(Bug::RepeatsInDoubt, 1000),
+    planted_bug(Bug::EndForgetsReports, 1500),
+    planted_bug(Bug::AbsenceIsTry, 500),
+    planted_bug(Bug::ApprovedUnderHold, 3000),
+    planted_bug(Bug::WordIsNothing, 500),
+    planted_bug(Bug::ForgetsCondition, 200),
+    planted_bug(Bug::SkippedIsDone, 200),
+    planted_bug(Bug::AwaitsSkipped, 200),
+    planted_bug(Bug::UndoneAnyhow, 1000),
+    planted_bug(Bug::UndoneUnasked, 2000),
+    planted_bug(Bug::EarlySignalLost, 1500),
+    planted_bug(Bug::RedoneUnderOldKey, 2500),
+    planted_bug(Bug::ItemDoubled, 200),
+    planted_bug(Bug::ScheduledTwice, 3000),
+    planted_bug(Bug::DeputyAnyTime, 1500),
+    planted_bug(Bug::CorrectorApproves, 1500),
+    planted_bug(Bug::RepetitionIsFree, 1500),
+    planted_bug(Bug::RefundsAsPlanned, 1500),
+    planted_bug(Bug::DividesAsIntegers, 1500),
 ];
