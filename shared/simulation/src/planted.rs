@@ -1,4 +1,4 @@
-//! The bugs that are deliberately injected to test the simulation, and the number of seeds seeds_max which each must
+//! The bugs that are deliberately injected to test the simulation, and the number of seeds within which each must
 //! be detected.
 
 use contracts::planted::Bug;

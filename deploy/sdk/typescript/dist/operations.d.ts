@@ -210,7 +210,10 @@ export interface ApprovalSummary {
     /** The amount for display, such as `24.50 EUR`. Clients should not format `amount` themselves. */
     amountText?: string;
     approval: OpenApproval;
-    /** The time the requester disconnected, if it has not reconnected. It may not be waiting for the result. */
+    /**
+     * The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting for the
+     * result.
+     */
     callerDisconnectedAt?: string;
     /**
      * Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this includes
@@ -512,7 +515,9 @@ export interface HeldSteps {
     hold: Hold;
     steps: string[];
 }
-/** Defined by the reference contract. This control plane has no lanes and never sets it. */
+/**
+ * A placeholder that exists only for compatibility with the reference contract. This control plane never sets it.
+ */
 export interface LaneState {
     evidenceBundleCount?: number;
     laneKey?: string;
@@ -600,7 +605,7 @@ export interface StepSummary {
     corrected?: Corrected;
     /** The deadline of the current attempt, or the time at which a timed wait ends. */
     dueAt?: string;
-    /** The effects that the step completed before `execution.retry` ran it again, oldest first. */
+    /** The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first. */
     earlierEffects?: EarlierEffect[];
     /** The time the step completed, was skipped, or failed permanently. */
     endedAt?: string;
@@ -1242,7 +1247,7 @@ export interface IncidentResolveOutput {
     position?: string;
     resolvedAt: string;
 }
-/** Which earlier executions an identical request may join. */
+/** When a request returns the execution of an earlier identical request instead of creating a new one. */
 export type Join = "always" | "if_approval_required";
 /** `controlPlane.intent.submit`: Submits an intent, which creates an execution. */
 export interface IntentSubmitInput {
@@ -1348,8 +1353,8 @@ export interface NoticeTestOutput {
     position?: string;
 }
 /**
- * `controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. Without a draft, it waits for
- * the plan and returns it.
+ * `controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. If `draft` is omitted, the
+ * operation waits until the plan is compiled and returns it.
  */
 export interface PlanCompileInput {
     draft?: Record<string, unknown>;
@@ -1461,8 +1466,8 @@ export interface Trust {
 /** A policy bundle. Its ID is the SHA-256 digest of its canonical JSON. */
 export interface Bundle {
     /**
-     * Inputs that policies read as `context.inputs.<name>`, or that budgets use for counting. A manifest exposes action
-     * inputs under these names.
+     * The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest maps
+     * the inputs of its actions to these names.
      */
     inputs?: Record<string, InputType>;
     /** Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`. */
@@ -1563,7 +1568,7 @@ export interface Reevaluation {
 export interface PolicyExplainOutput {
     /** The approval rule for each step that requires approval. */
     approvals?: Record<string, ApprovalRule>;
-    /** The catalog position that the verdict was based on. */
+    /** The log position of the catalog (installed skills and active policy) that the verdict was based on. */
     catalogue?: number;
     /** The version of the policy engine that produced the verdict. */
     engineVersion?: string;

@@ -286,7 +286,8 @@ class ApprovalSummary(TypedDict):
     # The amount for display, such as `24.50 EUR`. Clients should not format `amount` themselves.
     amountText: NotRequired[str]
     approval: OpenApproval
-    # The time the requester disconnected, if it has not reconnected. It may not be waiting for the result.
+    # The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting for the
+    # result.
     callerDisconnectedAt: NotRequired[str]
     # Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this includes
     # corrections of the step that it reverses.
@@ -604,7 +605,8 @@ class HeldSteps(TypedDict):
 
 
 class LaneState(TypedDict):
-    """Defined by the reference contract. This control plane has no lanes and never sets it."""
+    """A placeholder that exists only for compatibility with the reference contract. This control plane never sets
+    it."""
 
     evidenceBundleCount: NotRequired[int]
     laneKey: NotRequired[str]
@@ -711,7 +713,7 @@ class StepSummary(TypedDict):
     corrected: NotRequired[Corrected]
     # The deadline of the current attempt, or the time at which a timed wait ends.
     dueAt: NotRequired[str]
-    # The effects that the step completed before `execution.retry` ran it again, oldest first.
+    # The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first.
     earlierEffects: NotRequired[list[EarlierEffect]]
     # The time the step completed, was skipped, or failed permanently.
     endedAt: NotRequired[str]
@@ -1360,7 +1362,7 @@ class IncidentResolveOutput(TypedDict):
     position: NotRequired[str]
     resolvedAt: str
 
-# Which earlier executions an identical request may join.
+# When a request returns the execution of an earlier identical request instead of creating a new one.
 Join = Literal["always", "if_approval_required"]
 
 
@@ -1476,8 +1478,8 @@ class NoticeTestOutput(TypedDict):
 
 
 class PlanCompileInput(TypedDict):
-    """`controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. Without a draft, it waits
-    for the plan and returns it."""
+    """`controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. If `draft` is omitted, the
+    operation waits until the plan is compiled and returns it."""
 
     draft: NotRequired[dict[str, Any]]
     executionId: str
@@ -1581,8 +1583,8 @@ class Trust(TypedDict):
 class Bundle(TypedDict):
     """A policy bundle. Its ID is the SHA-256 digest of its canonical JSON."""
 
-    # Inputs that policies read as `context.inputs.<name>`, or that budgets use for counting. A manifest exposes action
-    # inputs under these names.
+    # The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest
+    # maps the inputs of its actions to these names.
     inputs: NotRequired[dict[str, InputType]]
     # Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
     limits: NotRequired[dict[str, Limit]]
@@ -1692,7 +1694,7 @@ class Reevaluation(TypedDict):
 class PolicyExplainOutput(TypedDict):
     # The approval rule for each step that requires approval.
     approvals: NotRequired[dict[str, ApprovalRule]]
-    # The catalog position that the verdict was based on.
+    # The log position of the catalog (installed skills and active policy) that the verdict was based on.
     catalogue: NotRequired[int]
     # The version of the policy engine that produced the verdict.
     engineVersion: NotRequired[str]
