@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Runs the commands in shared/docs/operations/production.md, from empty hosts to an execution over HTTPS.
 
-Each host is a Debian system of its own, with systemd, in a container with a network namespace. What the page
-leaves to the reader is made here: a public certificate, an identity provider with a token, and the copies of
-`fleet`. Needs root, debootstrap, systemd-container and iproute2. Exit code 0: the execution has completed; 1: a
-step fails; 2: it could not be done.
+Each host is a separate Debian system with systemd, in a container with a network namespace. This script provides what
+the page leaves to the reader: a public certificate, an identity provider with a token, and the copies of `fleet`.
+Requires root, debootstrap, systemd-container and iproute2. Exit code 0: the execution completed; 1: a step failed;
+2: the check could not run.
 """
 
 import argparse
@@ -42,8 +42,8 @@ DAY_TWO = OPERATIONS / "maintenance.md"
 HOSTS = ("n1", "n2", "n3")
 PUBLIC = "control-plane.example.com"
 PROVIDER = "id.example.com"
-# What a host has before the page begins, beside the least of Debian. The packages named here are those that the
-# page installs from Debian, because the hosts reach no mirror.
+# Packages preinstalled on each host, in addition to minimal Debian. They include those that the page installs from
+# Debian, because the hosts cannot reach a mirror.
 SYSTEM = "ca-certificates,dbus,nginx-light,openssl,systemd,systemd-sysv"
 RELEASE = "bookworm"
 TOOLS = ("debootstrap", "systemd-nspawn", "ip", "nsenter", "openssl")
@@ -52,14 +52,14 @@ STEP_WITHIN_S = 120
 
 
 class Failed(Exception):
-    """A step that does not do what the page says."""
+    """A step did not work as documented."""
 
 
 @dataclass(frozen=True)
 class Step:
     place: str
     commands: str
-    # The hosts that the first line names. A step without any is for the reader.
+    # The hosts listed on the block's first line. A step with no hosts is a manual step for the reader.
     hosts: tuple[str, ...]
 
 
@@ -74,10 +74,10 @@ def steps(page: Path) -> Iterator[Step]:
 
 
 def debian() -> Path:
-    """A Debian system that hosts begin with. It is made once and kept."""
+    """Returns the hosts' base Debian system, which is created once and cached."""
     target: Path = fleet.cache() / f"debian-{RELEASE}-host"
     if not target.exists():
-        print(f"making {target}, once", flush=True)
+        print(f"creating {target} (first run only)", flush=True)
         target.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=target.parent) as scratch:
             root = Path(scratch) / "root"
@@ -99,7 +99,7 @@ class Host:
             (root / name / part).mkdir(parents=True)
         parts = f"lowerdir={base},upperdir={root / name / 'changes'},workdir={root / name / 'work'}"
         subprocess.run(["mount", "-t", "overlay", "overlay", "-o", parts, self.root], check=True)
-        # Nobody needs these hosts after a power cut.
+        # These hosts are disposable, so they need not survive a power failure.
         self.write("etc/dpkg/dpkg.cfg.d/fast", "force-unsafe-io\n")
         self.log = root / f"{name}.log"
         self.place = place
@@ -124,11 +124,11 @@ class Host:
         deadline = time.monotonic() + BOOT_WITHIN_S
         while self.init() is None or "running" not in self.say("systemctl is-system-running || true"):
             if time.monotonic() > deadline or (self.process and self.process.poll() is not None):
-                raise networks.Impossible(f"{self.name} does not boot:\n{self.log.read_text(errors='replace')[-2000:]}")
+                raise networks.Impossible(f"{self.name} did not boot:\n{self.log.read_text(errors='replace')[-2000:]}")
             time.sleep(0.2)
 
     def init(self) -> int | None:
-        """The first process of the container, as this system numbers it."""
+        """Returns the PID of the container's init process, as seen from outside the container."""
         found = self.process.pid if self.process else None
         while found is not None:
             with contextlib.suppress(OSError):
@@ -139,7 +139,7 @@ class Host:
         return None
 
     def run(self, commands: str) -> subprocess.CompletedProcess[str]:
-        """Runs commands in a shell of root, as if someone had logged in."""
+        """Runs commands in a root shell, as if root had logged in."""
         init = self.init()
         if init is None:
             raise Failed(f"{self.name} is down")
@@ -160,12 +160,12 @@ class Host:
         return self.run(commands).stdout
 
     def answers(self, port: int, path: str) -> bool:
-        """Whether something on the host's loopback answers 200."""
+        """Returns True if a GET request to the host's loopback address returns 200."""
         asked = f"exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'GET {path} HTTP/1.0\\r\\n\\r\\n' >&3; grep -q ' 200 ' <&3"
         return self.run(asked).returncode == 0
 
     def close(self) -> None:
-        # The first process of a container takes all others along. It outlives `systemd-nspawn`, so it is ended itself.
+        # Killing init kills the whole container. Init outlives `systemd-nspawn`, so it must be killed directly.
         if init := self.init():
             os.kill(init, signal.SIGKILL)
         if self.process:
@@ -175,7 +175,7 @@ class Host:
 
 
 class Production:
-    """Three hosts, and what the page leaves to the reader."""
+    """Three hosts, and the prerequisites that the page leaves to the reader."""
 
     def __init__(self, packages: list[Path], root: Path) -> None:
         self.root = root
@@ -198,7 +198,7 @@ class Production:
             raise
 
     def provide(self) -> None:
-        """A public authority, a certificate for both public names, and the identity provider."""
+        """Creates a public CA and a certificate for both public hostnames, and starts the identity provider."""
         at = self.root
         openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "90", "-subj", "/CN=Public authority",
                 "-keyout", at / "public-ca.key", "-out", at / "public-ca.crt")  # fmt: skip
@@ -212,7 +212,7 @@ class Production:
         (at / "public.crt").write_bytes(certificate)
         issuer = re.search(r'"issuer": "(.*)"', PAGE.read_text())
         if issuer is None:
-            raise Failed("the page names no issuer")
+            raise Failed("the page specifies no issuer")
         self.provider = Provider(at, issuer[1])
         self.provider_process = subprocess.Popen(
             self.network.hub.command([sys.executable, str(HERE / "provider.py"), str(self.provider.published),
@@ -223,7 +223,7 @@ class Production:
     def prepare(self, host: Host, packages: list[Path]) -> None:
         names = {place.address: name for name, place in self.network.places.items()}
         names[self.network.hub.address] = PROVIDER
-        # The public name stands for the first host that has an ingress.
+        # The public hostname resolves to the first host that has an ingress.
         names[self.network.places["n1"].address] = f"n1 {PUBLIC}"
         lines = [f"{address} {name}" for address, name in {"127.0.0.1": "localhost", **names}.items()]
         host.write("etc/hosts", "\n".join(lines) + "\n")
@@ -240,25 +240,25 @@ class Production:
         return self.provider.token(sub="7f1c", aud="control-plane", kind="person", realm_access=roles)
 
     def follow(self, step: Step) -> str:
-        """Does what a block says, and returns what was printed last."""
+        """Runs a block and returns the output from its last host."""
         said = ""
         with ThreadPoolExecutor() as pool:
             ended = list(pool.map(lambda name: self.hosts[name].run(step.commands), step.hosts))
         for name, done in zip(step.hosts, ended, strict=True):
             said = done.stdout
             if done.returncode != 0:
-                raise Failed(f"{step.place} ends with {done.returncode} on {name}:\n{step.commands}\n{said}")
+                raise Failed(f"{step.place} exited with code {done.returncode} on {name}:\n{step.commands}\n{said}")
         if not step.hosts:
             copies = re.findall(r"scp -pr (\S+) (\w+):", step.commands)
             if not copies:
-                raise Failed(f"{step.place} names no host, and is nothing that this script knows")
+                raise Failed(f"{step.place} specifies no host and is not a recognized manual step")
             for folder, name in copies:
                 source, target = (self.hosts[host].root / "root" / folder for host in ("n1", name))
                 shutil.copytree(source, target, dirs_exist_ok=True)
         return said
 
     def restart(self, rate: float) -> str:
-        """Restarts every broker and every service, one after the other, while callers ask."""
+        """Restarts every broker and every service, one at a time, under load."""
         load = Load(self, rate)
         running = threading.Thread(target=load.run)
         running.start()
@@ -270,22 +270,22 @@ class Production:
                 for unit in units:
                     done = host.run(f"systemctl restart {unit}")
                     if done.returncode != 0:
-                        raise Failed(f"{unit} does not restart on {host.name}: {done.stdout}")
+                        raise Failed(f"{unit} did not restart on {host.name}: {done.stdout}")
                     deadline = time.monotonic() + STEP_WITHIN_S
                     while not host.answers(8222, "/healthz"):
                         if time.monotonic() > deadline:
-                            raise Failed(f"the broker on {host.name} does not catch up")
+                            raise Failed(f"the broker on {host.name} did not catch up")
         finally:
             load.over.set()
             running.join()
         ended = load.ended(self.hosts["n3"])
         if load.wrong or ended != len(load.executions):
             lines = "\n".join(load.wrong[:20])
-            raise Failed(f"{len(load.wrong)} requests fail, and {len(load.executions) - ended} executions:\n{lines}")
+            raise Failed(f"{len(load.wrong)} requests and {len(load.executions) - ended} executions failed:\n{lines}")
         took = sorted(load.took)
         return (
-            f"{len(load.executions)} intents and as many lists through all restarts: none failed, half within "
-            f"{took[len(took) // 2] * 1000:.0f} ms, 99 % within {took[len(took) * 99 // 100] * 1000:.0f} ms"
+            f"{len(load.executions)} intents and as many list queries during the restarts: none failed, p50 "
+            f"{took[len(took) // 2] * 1000:.0f} ms, p99 {took[len(took) * 99 // 100] * 1000:.0f} ms"
         )
 
     def close(self) -> None:
@@ -298,12 +298,12 @@ class Production:
 
 
 class Load(rolling.Load):
-    """Callers of the ingress, and how long each waited."""
+    """Sends requests to the ingress and records their latencies."""
 
     def __init__(self, production: Production, rate: float) -> None:
         token = production.token()
         trust = ssl.create_default_context(cafile=production.root / "public-ca.crt")
-        # The certificate is for the public name, which stands for this address on the hosts alone.
+        # The certificate is for the public hostname, which resolves to this address only on the hosts.
         trust.check_hostname = False
         super().__init__(token, 443, trust, rate)
         self.address = production.network.places["n1"].address
@@ -316,7 +316,7 @@ class Load(rolling.Load):
         return answer
 
     def ended(self, host: Host) -> int:
-        """How many of the executions complete in time."""
+        """Returns the number of executions that complete before the timeout."""
         deadline = time.monotonic() + STEP_WITHIN_S
         while True:
             pages = host.say("controlplane --json execution list --all --status completed").splitlines()
@@ -328,7 +328,7 @@ class Load(rolling.Load):
 
 
 def own_mounts() -> None:
-    """Goes on in a mount namespace, so that no mount outlives this process."""
+    """Re-executes this script in a new mount namespace, so that no mount outlives this process."""
     if os.environ.get("CONTROL_PLANE_FOLLOWS") != "yes":
         os.environ["CONTROL_PLANE_FOLLOWS"] = "yes"
         os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
@@ -343,8 +343,8 @@ def arguments() -> argparse.Namespace:
         help="the packages `control-plane` and `nats-server`, which `just deb` builds")  # fmt: skip
     parser.add_argument("--day-two", action="store_true", help="also run the commands in maintenance.md")
     parser.add_argument("--restart", type=float, metavar="R",
-        help="then restart everything, one after the other, under R submits a second")  # fmt: skip
-    parser.add_argument("--keep", action="store_true", help="wait for Ctrl-C before everything is removed")
+        help="then restart everything, one at a time, under a load of R submissions per second")  # fmt: skip
+    parser.add_argument("--keep", action="store_true", help="wait for Ctrl-C before cleaning up")
     return parser.parse_args()
 
 
@@ -352,17 +352,17 @@ def main() -> int:
     given = arguments()
     missing = [tool for tool in TOOLS if not shutil.which(tool)]
     if os.geteuid() != 0 or missing:
-        print(f"cannot: this needs root, and {', '.join(missing) or 'nothing else'}", file=sys.stderr)
+        print(f"cannot run: this script needs root, and {', '.join(missing) or 'nothing else'}", file=sys.stderr)
         return 2
     own_mounts()
-    # SIGTERM must also end what this script has started.
+    # SIGTERM must also stop the processes that this script started.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     root = Path(tempfile.mkdtemp(prefix="control-plane-production-"))
     production = None
     try:
         began = time.monotonic()
         production = Production([package.resolve() for package in given.packages], root)
-        print(f"{time.monotonic() - began:5.1f} s  three hosts are up", flush=True)
+        print(f"{time.monotonic() - began:5.1f} s  three hosts are running", flush=True)
         said = ""
         for step in [*steps(PAGE), *(steps(DAY_TWO) if given.day_two else ())]:
             said = production.follow(step)
@@ -373,14 +373,14 @@ def main() -> int:
             print(f"{production.restart(given.restart)}\n{time.monotonic() - began:5.1f} s", flush=True)
         if given.keep:
             inits = ", ".join(f"{name}: nsenter -a -t {host.init()}" for name, host in production.hosts.items())
-            print(f"everything stays until Ctrl-C; {inits}", flush=True)
+            print(f"the hosts keep running until Ctrl-C; {inits}", flush=True)
             with contextlib.suppress(KeyboardInterrupt):
                 signal.pause()
     except Failed as failed:
         print(f"failed: {failed}", file=sys.stderr)
         return 1
     except networks.Impossible as reason:
-        print(f"cannot: {reason}", file=sys.stderr)
+        print(f"cannot run: {reason}", file=sys.stderr)
         return 2
     finally:
         if production:

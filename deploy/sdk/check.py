@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Tries both packages as their users would, on a control plane of its own.
+"""Tests both SDK packages as a user would, against a dedicated control plane.
 
-Starts `controlplane up` on free ports, in a temporary folder, and installs the packages there from their folders, with
-what they import at the versions and hashes that are pinned here. Ends only what it started. Exit code 0: all of it
-works; 1: something does not.
+Starts `controlplane up` on free ports in a temporary directory, and installs the packages there from source, with
+their dependencies at the versions and hashes pinned here. Stops only the processes that it started. Exit code 0: all
+checks passed; 1: a check failed.
 """
 
 import argparse
@@ -37,7 +37,7 @@ class Language:
     name: str
     client: list[str | Path]
     worker: list[str | Path]
-    # How its README marks examples, and what runs them.
+    # The code fence language of the README's examples, and the command that runs them.
     fence: str
     run: Callable[[Path], list[str | Path]]
 
@@ -60,7 +60,7 @@ class Check:
             timeout=WITHIN_S, check=False,
         )  # fmt: skip
         said = done.stdout + done.stderr
-        expect(done.returncode == 0, f"`{' '.join(map(str, command[:6]))}` ends with {done.returncode}", said)
+        expect(done.returncode == 0, f"`{' '.join(map(str, command[:6]))}` exited with code {done.returncode}", said)
         return done.stdout
 
     def start(self) -> None:
@@ -70,7 +70,7 @@ class Check:
             [str(self.controlplane), "up", "--listen", "127.0.0.1:0"], log, cwd=self.root, env=self.env
         )
         with ThreadPoolExecutor() as pool:
-            # `map` hands on what goes wrong in any of them.
+            # `map` propagates an exception from either installation.
             list(pool.map(lambda install: install(), [self.install_python, self.install_typescript]))
         self.processes.until(up, log, "Press Ctrl-C to stop.")
         context = json.loads((self.root / ".control-plane" / "context.json").read_text())
@@ -104,13 +104,13 @@ class Check:
         self.run(["npm", "ci", "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error"], self.typescript)
         self.app.mkdir()
         (self.app / "package.json").write_text('{ "private": true, "type": "module" }')
-        # What the examples import too is there already, so nothing is asked of the registry.
+        # The examples' other dependencies are already installed, so no registry request is needed.
         there = self.typescript / "node_modules"
         packages = [self.typescript, there / "@nats-io" / "transport-node", there / "ajv"]
         self.run(["npm", "install", "--offline", "--no-audit", "--no-fund", "--loglevel=error", *packages], self.app)
 
     def is_current(self) -> None:
-        """Checks what is committed although it is made from something else."""
+        """Checks that committed generated files are up to date."""
         self.run([sys.executable, HERE / "generate.py", "--check"])
         if not self.has_node:
             return
@@ -119,8 +119,8 @@ class Check:
         self.run(["npx", "tsc", "--outDir", built], self.typescript)
         names = {path.name for folder in (built, HERE / "typescript" / "dist") for path in folder.iterdir()}
         _, other, missing = filecmp.cmpfiles(built, HERE / "typescript" / "dist", names, shallow=False)
-        expect(not other + missing, f"`dist` is not built from `src`: {', '.join(other + missing)}",
-               "run `npm run build` in deploy/sdk/typescript, and commit what changes")  # fmt: skip
+        expect(not other + missing, f"`dist` is out of date with `src`: {', '.join(other + missing)}",
+               "run `npm run build` in deploy/sdk/typescript, and commit the changes")  # fmt: skip
         self.run(["npx", "tsc", "--project", "test", "--outDir", self.app], self.typescript)
 
     def languages(self) -> list[Language]:
@@ -135,7 +135,7 @@ class Check:
         return found if self.has_node else found[:1]
 
     def work(self, language: Language, command: list[str | Path] | None = None) -> subprocess.Popen[bytes]:
-        """Starts a worker, and returns once it serves."""
+        """Starts a worker, and waits until it is serving."""
         log = self.root / f"{language.name}-worker-{len(list(self.root.glob('*.log')))}.log"
         self.effects.touch()
         memory = self.root / f"{language.name}.memory"
@@ -147,7 +147,7 @@ class Check:
     def stop(self, worker: subprocess.Popen[bytes]) -> None:
         worker.send_signal(signal.SIGTERM)
         code = self.processes.wait(worker, WITHIN_S)
-        expect(code == 0, f"a worker that is told to stop ends with {code}")
+        expect(code == 0, f"after SIGTERM, the worker exited with code {code}")
 
     def ask(self, language: Language, about: str) -> subprocess.Popen[bytes]:
         log = self.root / f"{language.name}-{about}.log"
@@ -156,9 +156,9 @@ class Check:
 
     def is_done_once(self, language: Language, asking: subprocess.Popen[bytes], about: str) -> None:
         code = self.processes.wait(asking, WITHIN_S)
-        expect(code == 0, f"`{about}` is not answered", (self.root / f"{language.name}-{about}.log").read_text())
+        expect(code == 0, f"`{about}` got no result", (self.root / f"{language.name}-{about}.log").read_text())
         times = self.effects.read_text().splitlines().count(about)
-        expect(times == 1, f"the effect of `{about}` has happened {times} times")
+        expect(times == 1, f"the effect of `{about}` occurred {times} times, expected 1")
 
     def asks_and_votes(self, language: Language) -> None:
         worker = self.work(language)
@@ -166,17 +166,17 @@ class Check:
         self.stop(worker)
 
     def is_killed(self, language: Language) -> None:
-        """The worker is killed between an effect and its answer, and started again."""
+        """Tests a worker that is killed between a side effect and its response, and then restarted."""
         worker = self.work(language)
         asking = self.ask(language, "killed")
         code = self.processes.wait(worker, WITHIN_S)
-        expect(code == -signal.SIGKILL, f"the worker was not killed, but ended with {code}")
+        expect(code == -signal.SIGKILL, f"the worker was not killed: it exited with code {code}")
         worker = self.work(language)
         self.is_done_once(language, asking, "killed")
         self.stop(worker)
 
     def loses_the_broker(self, language: Language) -> None:
-        """The broker is killed while a call is being worked on, and `up` starts it again."""
+        """Kills the broker while a call is in flight. `up` then restarts it."""
         worker = self.work(language)
         asking = self.ask(language, "slow")
         self.processes.until(asking, self.effects, "slow\n")
@@ -188,7 +188,7 @@ class Check:
         self.stop(worker)
 
     def reads(self, language: Language) -> None:
-        """Runs the examples of the README: the first one asks, and the second one works."""
+        """Runs the README's examples: the first is a client, and the second is a worker."""
         text = (HERE / language.name.lower() / "README.md").read_text()
         examples = re.findall(rf"^```{language.fence}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
         files = [self.app / f"example-{number}.{language.fence}" for number in range(len(examples))]
@@ -196,7 +196,7 @@ class Check:
         for file, example in zip(files, examples, strict=True):
             file.write_text(example)
         said = self.run(language.run(files[0]), **self.asks)
-        expect("hello" in said, "the first example does not print what it asked for", said)
+        expect("hello" in said, "the first example did not print the expected result", said)
         self.stop(self.work(language, language.run(files[1])))
 
     def each(self, part: Callable[[Language], None]) -> Callable[[], None]:
@@ -211,22 +211,22 @@ class Check:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--controlplane", type=Path, metavar="PATH", default=ROOT / "target" / "debug" / "controlplane",
-        help="the command (default: target/debug/controlplane)")  # fmt: skip
+        help="path to the CLI binary (default: target/debug/controlplane)")  # fmt: skip
     options = parser.parse_args()
     controlplane = options.controlplane.resolve()
     if not controlplane.is_file():
-        print(f"no command at {controlplane}: cargo build --workspace --bins", file=sys.stderr)
+        print(f"no CLI binary at {controlplane}: run `cargo build --workspace --bins`", file=sys.stderr)
         return 1
     has_node = node("the TypeScript package")
     with tempfile.TemporaryDirectory(prefix="sdk-") as root:
         check = Check(controlplane, has_node, Path(root).resolve())
         parts: list[tuple[str, Callable[[], None]]] = [
-            ("a control plane is up, and the packages are installed", check.start),
-            ("what is generated and built is what is committed", check.is_current),
-            ("plans run or are refused, people vote, accepted calls are reported", check.each(check.asks_and_votes)),
-            ("a worker that is killed before its answer has its effect once", check.each(check.is_killed)),
-            ("a call outlives the broker", check.each(check.loses_the_broker)),
-            ("the examples of the pages run", check.each(check.reads)),
+            ("the control plane is running, and the packages are installed", check.start),
+            ("committed generated and built files are up to date", check.is_current),
+            ("plans run or are denied, approvers vote, accepted calls are reported", check.each(check.asks_and_votes)),
+            ("a side effect occurs once if the worker is killed before responding", check.each(check.is_killed)),
+            ("a call survives a broker restart", check.each(check.loses_the_broker)),
+            ("the README examples run", check.each(check.reads)),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

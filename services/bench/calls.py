@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Measures what a call of a tool costs more when it goes through the control plane.
+"""Measures the latency that the control plane adds to a tool call.
 
-One agent calls `echo` of a reference server bare, over standard input and output. Another one calls it through `/mcp`,
-where the call is planned, judged, recorded, and carried out by a bridge that reaches its own server as the bare agent
-does. They take turns, one call at a time. Obtains server and SDK in a temporary folder, and ends only what it started.
+One agent calls a reference server's `echo` tool directly, over stdio. Another calls it through `/mcp`, where the call
+is planned, evaluated, recorded, and executed by a bridge that also uses stdio to reach its own server. The agents
+alternate, one call at a time. Installs the server and SDK in a temporary directory, and stops only the processes that
+it started.
 """
 
 import argparse
@@ -22,17 +23,17 @@ from check import expect, node, run_parts  # noqa: E402
 from tools import Agent, Check  # noqa: E402
 
 SERVER = "node_modules/@modelcontextprotocol/server-everything/dist/index.js"
-# Calls before that, which are not measured.
+# The number of warm-up calls, which are not measured.
 WARM_UP = 20
 
 
 def ms(agent: Agent, tool: str, number: int) -> float:
-    """The time that a call takes, in milliseconds."""
+    """Returns the duration of one call in milliseconds."""
     message = f"call {number}"
     began = time.perf_counter()
     answer = agent.call(tool, message=message)
     took = (time.perf_counter() - began) * 1000
-    expect(message in answer["text"] and not answer["isError"], f"`{tool}` does not answer", str(answer))
+    expect(message in answer["text"] and not answer["isError"], f"`{tool}` did not echo the message", str(answer))
     return took
 
 
@@ -47,7 +48,7 @@ def measure(check: Check, calls: int) -> None:
             took[name].append(ms(agent, tool, number))
     for agent, _ in agents.values():
         agent.close()
-    print(f"\n{calls} calls of each kind in turns, one at a time; {os.cpu_count()} cores ({platform.machine()}), "
+    print(f"\n{calls} calls of each kind, alternating, one at a time; {os.cpu_count()} cores ({platform.machine()}), "
           f"load {os.getloadavg()[0]:.1f}; durability `process`\n\n{'ms':<10}{'p50':>8}{'p99':>8}")  # fmt: skip
     rows = {name: percentiles(times[WARM_UP:]) for name, times in took.items()}
     rows["more"] = [governed - bare for bare, governed in zip(rows["bare"], rows["governed"], strict=True)]
@@ -64,20 +65,20 @@ def percentiles(times: list[float]) -> list[float]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "release",
-        help="where `controlplane` is (default: target/release)")  # fmt: skip
+        help="directory of the `controlplane` binary (default: target/release)")  # fmt: skip
     parser.add_argument("-n", "--calls", type=int, default=500, help="calls of each kind (default: 500)")
     options = parser.parse_args()
     if options.calls < 1:
-        parser.error("at least one call is needed")
-    if not node("a server of the Model Context Protocol"):
+        parser.error("--calls must be at least 1")
+    if not node("the MCP server"):
         return 2
     with tempfile.TemporaryDirectory(prefix="calls-") as root:
         check = Check(options.binaries.resolve(), Path(root).resolve())
         parts = [
-            ("a control plane is up", check.start),
-            ("server and SDK are there", check.install),
+            ("the control plane is running", check.start),
+            ("the server and SDK are installed", check.install),
             ("the server's tools are attached", lambda: check.attach("everything", ["node", SERVER])),
-            ("all calls have been answered", lambda: measure(check, options.calls)),
+            ("all calls returned a response", lambda: measure(check, options.calls)),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Writes the generated inputs of `corpus`. Inputs that fuzzing has found are not touched.
+"""Writes the generated inputs to `corpus`. Inputs found by fuzzing are left unchanged.
 
-Needs Python 3, and `openssl` to sign a token with a key that protects nothing. Valid samples are
-read from the samples of events, the vectors of skills and the demo, and are not repeated here.
+Requires Python 3, and `openssl` to sign tokens with a test-only key. Valid inputs are read from the
+event samples, the skill test vectors and the demo instead of being duplicated here.
 """
 
 import base64
@@ -18,7 +18,7 @@ ROOT = HERE.parents[1]
 CORPUS = HERE / "corpus"
 ID = "0197c7a8-31d5-7d20-8f5e-9a1b2c3d4e5f"
 DIGEST = "5e" * 32
-LOOKS_ALIKE = "\u0430\u0441m\u0435"  # Cyrillic letters of `acme`
+LOOKS_ALIKE = "\u0430\u0441m\u0435"  # `acme` with Cyrillic homoglyphs
 BOM, NUL, RTL, ZERO_WIDTH = "\ufeff", "\0", "\u202e", "\u200b"
 NUMBER = "9" * 10_000
 Json = dict[str, Any]
@@ -41,7 +41,7 @@ def nested(depth: int, opening: str = "[", closing: str = "]", inner: str = "") 
     return opening * depth + inner + closing * depth
 
 
-# Bodies that often break readers of JSON.
+# Bodies that often break JSON parsers.
 BODIES: dict[str, object] = {
     "empty": "",
     "not-an-object": "[]",
@@ -168,7 +168,7 @@ def base64url(content: object) -> str:
 
 
 def signature(signed: bytes) -> bytes:
-    """Signs with Ed25519. The secret key is 32 bytes of 7, and `src/token.rs` has the public key."""
+    """Signs with Ed25519. The private key is 32 bytes of 0x07. The public key is in `src/token.rs`."""
     with tempfile.TemporaryDirectory() as folder:
         key, message = Path(folder, "key"), Path(folder, "message")
         key.write_bytes(bytes.fromhex("302e020100300506032b657004220420") + bytes([7]) * 32)

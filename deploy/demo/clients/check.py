@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
-"""Runs the scripts of this folder, and the commands of the client and adoption guides in shared/docs.
+"""Runs the scripts in this directory, and the commands in the client and adoption guides in shared/docs.
 
-Starts `controlplane up` on free ports, in a temporary folder, and installs there what the scripts
-import, at the versions and hashes that are pinned here. On the pages, blocks of `sh` are run, one
-after the other in one shell; a block of `text` after one holds lines that it has to print, in this
-order, where `…` stands for anything; blocks of `shell` are for the reader. Ends only what it started.
-Exit code 0: all of it works; 1: something does not.
+Starts `controlplane up` on free ports in a temporary directory, and installs the scripts' dependencies there at the
+versions and hashes pinned here. The guides' `sh` blocks run in order in one shell. A `text` block lists lines that the
+preceding `sh` block must print, in order, with `…` as a wildcard. `shell` blocks are for the reader and are not run.
+Stops only the processes that it started. Exit code 0: all checks passed; 1: a check failed.
 """
 
 import argparse
@@ -30,16 +29,16 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 GUIDES = ROOT / "shared" / "docs" / "guides"
 STAGES = [GUIDES / "adoption" / f"{name}.md" for name in ("observe", "advise", "gate", "execute")]
-# Pages that are read one after the other, in one shell.
+# The pages in each list run in order in one shell.
 SESSIONS = [[GUIDES / "clients.md"], [GUIDES / "adoption.md", *STAGES]]
-# The limit for `up`, and for each script and page. A machine that does other things too is slow.
+# The timeout for `up`, and for each script and page. It allows for a busy machine.
 WITHIN_S = 60
 NODE_AT_LEAST = 20
 BINARIES = ("controlplane", "intake", "planner", "verifier", "executor", "projector")
 
 
 class Failed(Exception):
-    """A failure, described for people."""
+    """A failure with a human-readable message."""
 
 
 def expect(holds: object, what: str, output: str = "") -> None:
@@ -48,7 +47,7 @@ def expect(holds: object, what: str, output: str = "") -> None:
 
 
 class Processes:
-    """Processes in sessions of their own, so that their children end with them."""
+    """Runs each process in its own session, so that its children are stopped with it."""
 
     def __init__(self) -> None:
         self.started: list[subprocess.Popen[bytes]] = []
@@ -67,26 +66,25 @@ class Processes:
         while text not in log.read_text():
             if process.poll() is not None:
                 self.forget(process)
-                raise Failed(f"{log.stem} has ended before it was ready\n{log.read_text()}".rstrip())
-            expect(time.monotonic() < deadline, f"{log.stem} is not ready within {WITHIN_S} s", log.read_text())
+                raise Failed(f"{log.stem} exited before it was ready\n{log.read_text()}".rstrip())
+            expect(time.monotonic() < deadline, f"{log.stem} was not ready within {WITHIN_S} s", log.read_text())
             time.sleep(0.1)
 
     def wait(self, process: subprocess.Popen[bytes], within_s: float) -> int:
-        """Waits for the end of a process, and returns its exit code."""
+        """Waits for a process to exit and returns its exit code."""
         process.wait(within_s)
         self.forget(process)
         return process.returncode
 
     def forget(self, process: subprocess.Popen[bytes]) -> None:
-        """Kills what is left of a process's group. The number of an ended process soon belongs to
-        another one, so it is not kept."""
+        """Kills the rest of a process's group and stops tracking the process, because its PID may soon be reused."""
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
         process.wait()
         self.started.remove(process)
 
     def close(self) -> None:
-        # The control plane starts first and ends last.
+        # The control plane starts first and stops last.
         for process in reversed(self.started.copy()):
             process.send_signal(signal.SIGTERM)
             with contextlib.suppress(subprocess.TimeoutExpired):
@@ -95,13 +93,13 @@ class Processes:
 
 
 def run_parts(parts: Iterable[tuple[str, Callable[[], bool | None]]], processes: Processes) -> bool:
-    """Runs the parts of a check, and says when each was done; one that returns False is left out. Ends all
-    processes, also on SIGTERM. Returns False if a part fails."""
+    """Runs the parts of a check and prints when each finished. A part that returns False is reported as skipped.
+    Stops all processes afterwards, including on SIGTERM. Returns False if a part fails."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     began = time.monotonic()
     try:
         for name, part in parts:
-            said = "left out: " if part() is False else ""
+            said = "skipped: " if part() is False else ""
             print(f"{time.monotonic() - began:5.1f} s  {said}{name}", flush=True)
     except (Failed, OSError, subprocess.TimeoutExpired) as failed:
         print(f"failed: {failed}", file=sys.stderr)
@@ -112,8 +110,8 @@ def run_parts(parts: Iterable[tuple[str, Callable[[], bool | None]]], processes:
 
 
 def environment(binaries: Path, root: Path) -> dict[str, str]:
-    """The environment of a check's commands. It has the check's own binaries, and no control plane
-    that someone has logged in to."""
+    """Returns the environment for a check's commands. It uses the check's own binaries and excludes any existing
+    control plane login."""
     env = {name: value for name, value in os.environ.items() if not name.startswith("CONTROL_PLANE_")}
     if server := os.environ.get("CONTROL_PLANE_NATS_SERVER"):
         env["CONTROL_PLANE_NATS_SERVER"] = server
@@ -142,15 +140,15 @@ class Check:
             )  # fmt: skip
         except subprocess.TimeoutExpired:
             logs = "".join(f"{log.name}:\n{log.read_text()}" for log in sorted(self.root.glob("*.log")))
-            raise Failed(f"{' '.join(map(str, command))} takes more than {WITHIN_S} s\n{logs}") from None
+            raise Failed(f"{' '.join(map(str, command))} timed out after {WITHIN_S} s\n{logs}") from None
         said = done.stdout + done.stderr
-        expect(done.returncode == 0, f"{' '.join(map(str, command))} ends with {done.returncode}", said)
+        expect(done.returncode == 0, f"{' '.join(map(str, command))} exited with code {done.returncode}", said)
         return done.stdout
 
     def start(self) -> None:
         for name in BINARIES:
             expect((self.binaries / name).is_file(), f"no `{name}` in {self.binaries}: cargo build --workspace --bins")
-        # The pages are read in a folder that holds `deploy`, and `up` makes `.control-plane` there.
+        # The guides' commands run in a directory that contains `deploy`, and `up` creates `.control-plane` there.
         (self.root / "deploy").symlink_to(ROOT / "deploy")
         log = self.root / "up.log"
         command = ["controlplane", "up", "--listen", "127.0.0.1:0"]
@@ -198,8 +196,7 @@ class Check:
         return found
 
     def lets_in(self, token: str) -> bool:
-        """True if the token is known for queries and for commands. The command that is tried here
-        is refused."""
+        """Returns True if the token authenticates both queries and commands. The test command itself is rejected."""
         tries = [("/v1/executions", None), ("/v1/plan.compile", b"{}")]
         return all(self.status(path, token, body) != 401 for path, body in tries)
 
@@ -211,47 +208,47 @@ class Check:
         return 200
 
     def ended(self, execution: str) -> str:
-        """Follows an execution to its end, and returns the output."""
+        """Watches an execution until it finishes and returns the output."""
         return self.run(["controlplane", "execution", "watch", execution])
 
-    # What is checked
+    # Checks
 
     def submits(self) -> None:
         for name in self.scripts("submit"):
             output = self.client(name)
             head, found, trace = output.partition("\ntrace ")
-            expect(found and "\nstatus completed" in head, f"{name} does not end in `completed`", output)
-            expect("event controlPlane.execution.completed" in head, f"{name} is not told of the end", output)
-            expect("\ngave say {" in head, f"{name} does not read what came of it", output)
-            expect(json.loads(trace)["entries"], f"{name} gets an empty trace", output)
+            expect(found and "\nstatus completed" in head, f"{name} did not reach status `completed`", output)
+            expect("event controlPlane.execution.completed" in head, f"{name} missed the completion event", output)
+            expect("\ngave say {" in head, f"{name} did not read the result", output)
+            expect(json.loads(trace)["entries"], f"{name} received an empty trace", output)
 
     def events_over_http(self) -> None:
-        """The same event is one execution, although it is sent in both modes, twice, from both languages."""
+        """Checks that an event sent twice, in both modes and from both languages, creates only one execution."""
         outputs = "".join(self.client(name, "order-http") for name in self.scripts("events_http"))
         named = re.findall(r"execution (\S+)", outputs)
-        expect(len(named) == 4 * len(self.scripts("events_http")), "not every event is answered", outputs)
-        expect(len(set(named)) == 1, "the same event is more than one execution", outputs)
+        expect(len(named) == 4 * len(self.scripts("events_http")), "not every event received a response", outputs)
+        expect(len(set(named)) == 1, "the same event created more than one execution", outputs)
         self.is_one("order-http")
 
     def events_over_nats(self) -> None:
         outputs = "".join(self.client(name, "order-nats") for name in self.scripts("events_nats"))
         sent = 4 * len(self.scripts("events_nats"))
-        expect(outputs.count(" is kept in ") == sent, "not every event is acknowledged", outputs)
-        self.until(lambda: self.executions("order-nats"), "an event of the inbox is not taken")
+        expect(outputs.count(" is kept in ") == sent, "not every event was acknowledged", outputs)
+        self.until(lambda: self.executions("order-nats"), "an inbox event was not processed")
         self.is_one("order-nats")
         refused = self.run(["controlplane", "inbox", "refused"])
-        expect("no rejected messages" in refused, "the inbox has refused something", refused)
+        expect("no rejected messages" in refused, "the inbox rejected a message", refused)
 
     def still_one(self) -> None:
-        """Counts again, because everything that was in the inbox has long been taken by now."""
+        """Counts the executions again, now that every inbox message has had time to be processed."""
         for text in ("order-http", "order-nats"):
             self.is_one(text)
 
     def is_one(self, text: str) -> None:
         found = self.executions(text)
-        expect(len(found) == 1, f"`{text}` is {len(found)} executions and not one", json.dumps(found, indent=2))
+        expect(len(found) == 1, f"`{text}` has {len(found)} executions, expected 1", json.dumps(found, indent=2))
         told = self.ended(found[0]["executionId"])
-        expect("execution.completed" in told, f"`{text}` is not completed", told)
+        expect("execution.completed" in told, f"`{text}` did not complete", told)
 
     def until(self, holds: Callable[[], object], otherwise: str) -> None:
         deadline = time.monotonic() + WITHIN_S
@@ -262,9 +259,9 @@ class Check:
     def outside_planner(self) -> None:
         added = self.run(["controlplane", "--json", "user", "add", "planner-1", "--role", "planner", "--type", "agent"])
         token = json.loads(added)["token"]
-        # Services read the file of principals again within a second.
-        self.until(lambda: self.lets_in(token), "who was added is not let in")
-        # The first intent comes before the planner is there, and the second one while it listens.
+        # Services reload the principals file within a second.
+        self.until(lambda: self.lets_in(token), "the new user could not authenticate")
+        # The first intent is submitted before the planner starts, and the second while it is listening.
         before = self.submit("Nobody has a playbook for this")
         log = self.root / "planner.log"
         env = self.env | self.asks | {"CONTROL_PLANE_TOKEN": token}
@@ -273,8 +270,8 @@ class Check:
         for execution in (before, self.submit("Nor for that")):
             told = self.ended(execution)
             said = told + log.read_text()
-            expect("execution.completed" in told, "the plan of the outside planner is not executed", said)
-            expect("by planner-1" in told, "the plan is not the outside planner's", told)
+            expect("execution.completed" in told, "the external planner's plan was not executed", said)
+            expect("by planner-1" in told, "the plan was not created by the external planner", told)
 
     def submit(self, text: str) -> str:
         return str(json.loads(self.run(["controlplane", "--json", "intent", "submit", text]))["executionId"])
@@ -284,7 +281,7 @@ class Check:
             self.session(session, self.root / f"pages-{number}.log")
 
     def session(self, pages: list[Path], log: Path) -> None:
-        """Runs all pages in one shell, as a reader would. A mark separates the outputs of the blocks."""
+        """Runs all pages in one shell, as a reader would. A marker separates each block's output."""
         mark = secrets.token_hex(8)
         blocks = [block for page in pages for block in blocks_of(page)]
         script = "set -eu\n" + "".join(f"{commands}echo {mark}\n" for _, commands, _ in blocks)
@@ -292,20 +289,20 @@ class Check:
         try:
             code = self.processes.wait(shell, WITHIN_S)
         except subprocess.TimeoutExpired:
-            raise Failed(f"the pages take more than {WITHIN_S} s\n{log.read_text()}") from None
+            raise Failed(f"the pages timed out after {WITHIN_S} s\n{log.read_text()}") from None
         outputs = log.read_text().split(f"{mark}\n")
         for (place, commands, wanted), output in zip(blocks, outputs, strict=False):
             missing = missing_of(wanted, output)
-            expect(missing is None, f"{place}: this line is not printed: {missing}", commands + "\n" + output)
-        expect(code == 0, f"{blocks[min(len(outputs), len(blocks)) - 1][0]} fails", outputs[-1])
+            expect(missing is None, f"{place}: expected line was not printed: {missing}", commands + "\n" + output)
+        expect(code == 0, f"{blocks[min(len(outputs), len(blocks)) - 1][0]} failed", outputs[-1])
 
 
-# Where a block is, its commands, and the lines that have to be printed.
+# A block's location, its commands, and its expected output lines.
 Block = tuple[str, str, list[str]]
 
 
 def blocks_of(page: Path) -> list[Block]:
-    """The blocks that are run."""
+    """Returns the page's runnable blocks."""
     found: list[Block] = []
     for fence in re.finditer(r"^```(\w+)\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL):
         kind, body = fence.groups()
@@ -318,7 +315,7 @@ def blocks_of(page: Path) -> list[Block]:
 
 
 def missing_of(wanted: list[str], output: str) -> str | None:
-    """The first wanted line that is not printed after the ones before it, or None."""
+    """Returns the first expected line that is missing from the output or out of order, or None."""
     lines = iter(output.splitlines())
     for line in wanted:
         pattern = ".*".join(map(re.escape, line.split("…")))
@@ -329,13 +326,13 @@ def missing_of(wanted: list[str], output: str) -> str | None:
 
 
 def node(what: str = "the Node scripts") -> bool:
-    """True if there is a Node that is recent enough."""
+    """Returns True if a recent enough version of Node is installed."""
     if not shutil.which("node") or not shutil.which("npm"):
-        print(f"left out: {what}, as there is no node and npm here")
+        print(f"skipped: {what}, because node or npm is not installed")
         return False
     version = subprocess.run(["node", "--version"], capture_output=True, text=True, check=True).stdout
     if int(version.strip().lstrip("v").split(".")[0]) < NODE_AT_LEAST:
-        print(f"left out: {what}, as node is {version.strip()} and older than {NODE_AT_LEAST}")
+        print(f"skipped: {what}, because node {version.strip()} is older than {NODE_AT_LEAST}")
         return False
     return True
 
@@ -343,7 +340,7 @@ def node(what: str = "the Node scripts") -> bool:
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
-        help="where `controlplane` and the services are (default: target/debug)")  # fmt: skip
+        help="directory of the `controlplane` and service binaries (default: target/debug)")  # fmt: skip
     options = parser.parse_args()
     options.binaries = options.binaries.resolve()
     return options
@@ -354,13 +351,13 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="clients-") as root:
         check = Check(options.binaries, Path(root).resolve())
         parts: list[tuple[str, Callable[[], None]]] = [
-            ("a control plane is up", check.start),
-            ("scripts submit, follow and print a trace", check.submits),
-            ("the same CloudEvent over HTTP is one execution", check.events_over_http),
-            ("the same CloudEvent in the inbox is one execution", check.events_over_nats),
-            ("what an outside planner drafts is executed", check.outside_planner),
-            ("the pages do what they say", check.pages),
-            ("and each event is one execution still", check.still_one),
+            ("the control plane is running", check.start),
+            ("scripts submit an intent, follow its execution and print the trace", check.submits),
+            ("the same CloudEvent over HTTP creates one execution", check.events_over_http),
+            ("the same CloudEvent in the inbox creates one execution", check.events_over_nats),
+            ("an external planner's drafts are executed", check.outside_planner),
+            ("the guides' commands work as documented", check.pages),
+            ("each event still has one execution", check.still_one),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 
