@@ -27,7 +27,7 @@ published *args:
 
 # Run the demo
 demo *args:
-    cargo run --bin controlplane -- demo {{args}}
+    cargo run --package controlplane --no-default-features -- demo {{args}}
 
 fmt:
     cargo fmt --all

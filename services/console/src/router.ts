@@ -28,7 +28,7 @@ export function withQuery(url: URL, changes: Record<string, string | null>): str
   return next.pathname + next.search;
 }
 
-/** Replaces the query in place, so that the Back button leaves the page instead of undoing a filter. */
+/** Replaces the query in place, so that the Back button leaves the page instead of reverting a filter. */
 export function setQuery(changes: Record<string, string | null>) {
   go(withQuery(new URL(location.href), changes), 'replace');
 }

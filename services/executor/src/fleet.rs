@@ -217,7 +217,7 @@ impl Fleet {
         let may_wait = match purpose {
             Purpose::Drive | Purpose::OnDemand => true,
             Purpose::Steps | Purpose::Control | Purpose::Inbox => false,
-            // A timer that the execution set is never postponed, like a vote. A timer that stands in for a
+            // A timer that the execution set is never postponed, like a vote. A timer that replaces a
             // postponed delivery can be postponed again.
             Purpose::Timers => is_postponed(&delivery),
         };

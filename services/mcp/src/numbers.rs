@@ -22,7 +22,7 @@ use crate::http::REQUEST_BYTES_MAX;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// A synthetic JSON-RPC method that stands in for an unparsable request. The handler returns its `error` parameter
+/// A synthetic JSON-RPC method that represents an unparsable request. The handler returns its `error` parameter
 /// to the client as a parse error.
 pub const UNREADABLE: &str = "control-plane/unreadable";
 

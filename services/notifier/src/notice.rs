@@ -13,7 +13,7 @@ use contracts::{
         ActionName, BlockId, EventId, ExecutionId, PrincipalId, SkillKey, StepId, WorkspaceId,
         uuid_v5,
     },
-    notice::Happening,
+    notice::Trigger,
     operations::approval::{EarlierEffect, InputChange},
     plan::RiskTier,
     problem::Code,
@@ -61,7 +61,7 @@ pub struct Notice {
     #[serde(skip)]
     pub id: Uuid,
     #[serde(skip)]
-    pub happening: Option<Happening>,
+    pub trigger: Option<Trigger>,
     #[serde(skip)]
     pub at: Timestamp,
     pub workspace: WorkspaceId,
@@ -110,7 +110,7 @@ impl Notice {
     fn new(workspace: &WorkspaceId, at: Timestamp, title: String, reason: &str) -> Self {
         Self {
             id: Uuid::nil(),
-            happening: None,
+            trigger: None,
             at,
             workspace: workspace.clone(),
             title,
@@ -151,7 +151,7 @@ impl Notice {
 
     /// Returns the machine-readable message type.
     pub fn kind(&self) -> &'static str {
-        self.happening.map_or("notice.test", Happening::as_str)
+        self.trigger.map_or("notice.test", Trigger::as_str)
     }
 
     /// Returns the labeled details shown below the title.
@@ -188,7 +188,7 @@ impl Notice {
     reason = "only these events produce notifications"
 )]
 pub fn compose(
-    trigger: Happening,
+    trigger: Trigger,
     event: &RecordedEvent,
     history: &[RecordedEvent],
     console: Option<&Console>,
@@ -216,14 +216,14 @@ pub fn compose(
         (_, _) => "/incidents".to_owned(),
     };
     Some(Notice {
-        happening: Some(trigger),
+        trigger: Some(trigger),
         url: console.map(|console| format!("{}{page}", console.0)),
         ..result
     })
 }
 
 fn pending_approval(
-    trigger: Happening,
+    trigger: Trigger,
     workspace: &WorkspaceId,
     blocked: &StepBlocked,
     state: &ExecutionState,
@@ -246,19 +246,19 @@ fn pending_approval(
     let quorum = u64::from(blocked.approval.quorum);
     let missing = quorum.saturating_sub(block.votes.len() as u64);
     let title = match trigger {
-        Happening::ApprovalExpires => {
+        Trigger::ApprovalExpires => {
             format!(
                 "Expiring soon: {description} still needs {}",
                 count(missing, "vote")
             )
         }
-        Happening::ApprovalEscalated => {
+        Trigger::ApprovalEscalated => {
             format!(
                 "Escalated: {description} still needs {}",
                 count(missing, "vote")
             )
         }
-        Happening::ApprovalWaits | Happening::ExecutionFailed | Happening::IncidentRaised => {
+        Trigger::ApprovalWaits | Trigger::ExecutionFailed | Trigger::IncidentRaised => {
             format!("{description} needs {}", count(missing, "vote"))
         }
     };
@@ -349,7 +349,7 @@ fn without_values(mut change: InputChange) -> InputChange {
 }
 
 /// Returns the ID shared by all messages about an event to a destination.
-pub fn id(event: &RecordedEvent, trigger: Happening, destination: &str) -> Uuid {
+pub fn id(event: &RecordedEvent, trigger: Trigger, destination: &str) -> Uuid {
     /// A randomly chosen namespace for these IDs.
     const NAMESPACE: Uuid = Uuid::from_u128(0x5b7e_2c90_41d3_4f6a_9c18_e2a0_7d4b_6f35);
     let name = format!("{}\n{}\n{destination}", event.subject, trigger.as_str());

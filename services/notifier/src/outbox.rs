@@ -11,7 +11,7 @@ use contracts::{
         intake::{NoticeTestRequested, NoticesSet},
     },
     ids::DestinationName,
-    notice::{Destination, DestinationState, Happening},
+    notice::{Destination, DestinationState, Trigger},
     record::RecordedEvent,
     subject::AggregateId,
     time::Timestamp,
@@ -110,23 +110,23 @@ impl Outbox {
         match &event.event {
             Event::StepBlocked(blocked) => {
                 let now = host.now();
-                for destination in notices.subscribers(Happening::ApprovalWaits, event.time()) {
-                    let trigger = Happening::ApprovalWaits;
+                for destination in notices.subscribers(Trigger::ApprovalWaits, event.time()) {
+                    let trigger = Trigger::ApprovalWaits;
                     arm_first(host, event, trigger, destination, Duration::ZERO).await?;
                 }
-                for destination in notices.subscribers(Happening::ApprovalExpires, event.time()) {
+                for destination in notices.subscribers(Trigger::ApprovalExpires, event.time()) {
                     let at =
                         notices.reminder_at(destination, blocked.blocked_at, blocked.expires_at);
                     // Skip a reminder that is already due, for example after downtime, if the destination is also
                     // getting the first notification now.
-                    if at > now || !notices.is_subscribed(Happening::ApprovalWaits, destination) {
-                        let trigger = Happening::ApprovalExpires;
+                    if at > now || !notices.is_subscribed(Trigger::ApprovalWaits, destination) {
+                        let trigger = Trigger::ApprovalExpires;
                         let wait = Duration::from_millis(at.since_ms(now));
                         arm_first(host, event, trigger, destination, wait).await?;
                     }
                 }
                 if let Some(at) = blocked.approval.escalates_at(blocked.blocked_at) {
-                    let trigger = Happening::ApprovalEscalated;
+                    let trigger = Trigger::ApprovalEscalated;
                     let wait = Duration::from_millis(at.since_ms(now));
                     for destination in notices.subscribers(trigger, event.time()) {
                         arm_first(host, event, trigger, destination, wait).await?;
@@ -134,22 +134,22 @@ impl Outbox {
                 }
             }
             Event::ExecutionFailed(failed) if failed.error_code != FailureCode::Cancelled => {
-                queue_notifications(host, event, Happening::ExecutionFailed, notices).await?;
+                queue_notifications(host, event, Trigger::ExecutionFailed, notices).await?;
             }
             Event::PlanRejected(rejected)
                 if rejected.is_final && rejected.rules >= REJECTION_NOTICES_SINCE_RULES =>
             {
                 let has_subscribers = notices
-                    .subscribers(Happening::ExecutionFailed, event.time())
+                    .subscribers(Trigger::ExecutionFailed, event.time())
                     .next()
                     .is_some();
                 if has_subscribers && is_scheduled(&history(host, &event.subject.aggregate).await?)
                 {
-                    queue_notifications(host, event, Happening::ExecutionFailed, notices).await?;
+                    queue_notifications(host, event, Trigger::ExecutionFailed, notices).await?;
                 }
             }
             Event::IncidentRaised(_) => {
-                queue_notifications(host, event, Happening::IncidentRaised, notices).await?;
+                queue_notifications(host, event, Trigger::IncidentRaised, notices).await?;
             }
             Event::NoticesSet(set) => self.respond_to_set(host, event, set, notices).await?,
             Event::NoticeTestRequested(test) => self.respond_to_test(host, event, test).await?,
@@ -266,7 +266,7 @@ pub fn destination_status(
 async fn queue_notifications(
     host: &Host,
     event: &RecordedEvent,
-    trigger: Happening,
+    trigger: Trigger,
     notices: &Notices,
 ) -> Result<(), ProcessingError> {
     for destination in notices.subscribers(trigger, event.time()) {
@@ -278,12 +278,12 @@ async fn queue_notifications(
 async fn arm_first(
     host: &Host,
     event: &RecordedEvent,
-    happening: Happening,
+    trigger: Trigger,
     destination: &DestinationName,
     wait: Duration,
 ) -> Result<(), ProcessingError> {
     let message = QueuedMessage {
-        trigger: happening,
+        trigger,
         destination: destination.clone(),
         version: event.version(),
         attempts: 0,

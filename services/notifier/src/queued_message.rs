@@ -1,13 +1,13 @@
 //! The timer key that represents one message to one destination.
 
-use contracts::{ids::DestinationName, notice::Happening};
+use contracts::{ids::DestinationName, notice::Trigger};
 
 use crate::send::mail::PendingRecipients;
 
 /// A queued message and its number of previous delivery attempts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueuedMessage {
-    pub trigger: Happening,
+    pub trigger: Trigger,
     pub destination: DestinationName,
     /// The version of the event that the message reports.
     pub version: u64,
@@ -19,7 +19,7 @@ pub struct QueuedMessage {
 impl QueuedMessage {
     pub fn key(&self) -> String {
         let Self {
-            trigger: happening,
+            trigger,
             destination,
             version,
             attempts: tries,
@@ -28,7 +28,7 @@ impl QueuedMessage {
         let pending = pending.map(|it| format!(":{it}")).unwrap_or_default();
         format!(
             "{}:{destination}:{version}:{tries}{pending}",
-            happening.as_str()
+            trigger.as_str()
         )
     }
 
@@ -36,7 +36,7 @@ impl QueuedMessage {
     pub fn parse(key: &str) -> Option<Self> {
         let mut parts = key.split(':');
         let message = Self {
-            trigger: Happening::parse(parts.next()?)?,
+            trigger: Trigger::parse(parts.next()?)?,
             destination: parts.next()?.parse().ok()?,
             version: parts.next()?.parse().ok()?,
             attempts: parts.next()?.parse().ok()?,

@@ -68,7 +68,7 @@ struct Step {
     /// The action that compensates for this step. It runs if the step was performed and the execution later fails
     /// or is cancelled.
     #[schemars(default)]
-    compensate: Option<Undoing>,
+    compensate: Option<Compensation>,
 }
 
 /// A compensation: an action that reverses the effect of a step. Compensations run one at a time, starting with the
@@ -76,7 +76,8 @@ struct Step {
 #[derive(Debug, JsonSchema)]
 #[schemars(rename_all = "camelCase", deny_unknown_fields)]
 #[expect(dead_code, reason = "the type exists only to generate its schema")]
-struct Undoing {
+#[schemars(rename = "Undoing")]
+struct Compensation {
     /// The action to run, in the same format as a step's `uses`.
     #[schemars(regex(pattern = r"^[^/@#\s]+(@[^/@#\s]+)?/[A-Za-z0-9._-]+$"))]
     uses: String,

@@ -1,4 +1,4 @@
-//! Budgets: the limits over time that a bundle defines, and a step's usage of them.
+//! Budgets: the `limits` that a bundle defines, and a step's usage of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

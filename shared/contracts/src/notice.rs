@@ -16,7 +16,8 @@ pub const DESTINATIONS_MAX: usize = 16;
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
-pub enum Happening {
+#[schemars(rename = "Happening")]
+pub enum Trigger {
     /// A step is waiting for approval.
     #[serde(rename = "approval.waits")]
     ApprovalWaits,
@@ -33,7 +34,7 @@ pub enum Happening {
     IncidentRaised,
 }
 
-impl Happening {
+impl Trigger {
     pub const ALL: [Self; 5] = [
         Self::ApprovalWaits,
         Self::ApprovalExpires,
@@ -62,7 +63,7 @@ impl Happening {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NoticeRule {
     #[schemars(extend("minItems" = 1, "uniqueItems" = true))]
-    pub on: Vec<Happening>,
+    pub on: Vec<Trigger>,
     /// The destinations to notify, by the names that the operator configured.
     #[schemars(extend("minItems" = 1, "maxItems" = DESTINATIONS_MAX, "uniqueItems" = true))]
     pub to: Vec<DestinationName>,

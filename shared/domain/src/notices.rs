@@ -11,7 +11,7 @@ use contracts::{
     },
     facts::Actor,
     ids::DestinationName,
-    notice::{Destination, DestinationState, Happening, NoticeRule},
+    notice::{Destination, DestinationState, NoticeRule, Trigger},
     record::{Head, RecordedEvent},
     time::Timestamp,
 };
@@ -26,7 +26,7 @@ const REMINDER_MINUTES_DEFAULT: u32 = 60;
 pub struct Notices {
     pub head: Option<Head>,
     pub set: Option<Arc<NoticesSet>>,
-    subscriptions: BTreeMap<(Happening, DestinationName), TriggerSubscription>,
+    subscriptions: BTreeMap<(Trigger, DestinationName), TriggerSubscription>,
     /// The last reported status of each destination.
     pub destinations: BTreeMap<DestinationName, Destination>,
 }
@@ -71,7 +71,7 @@ impl Notices {
     /// are excluded.
     pub fn subscribers(
         &self,
-        trigger: Happening,
+        trigger: Trigger,
         at: Timestamp,
     ) -> impl Iterator<Item = &DestinationName> {
         let subscribed = self.subscriptions.iter();
@@ -80,7 +80,7 @@ impl Notices {
             .map(|((_, destination), _)| destination)
     }
 
-    pub fn is_subscribed(&self, trigger: Happening, destination: &DestinationName) -> bool {
+    pub fn is_subscribed(&self, trigger: Trigger, destination: &DestinationName) -> bool {
         let pair = (trigger, destination.clone());
         self.subscriptions.contains_key(&pair)
     }
@@ -93,7 +93,7 @@ impl Notices {
         opened: Timestamp,
         expires: Timestamp,
     ) -> Timestamp {
-        let pair = (Happening::ApprovalExpires, destination.clone());
+        let pair = (Trigger::ApprovalExpires, destination.clone());
         let subscribed = self.subscriptions.get(&pair);
         let minutes = subscribed.and_then(|subscribed| subscribed.minutes_before);
         let before = u64::from(minutes.unwrap_or(REMINDER_MINUTES_DEFAULT)) * MINUTE_MS;
@@ -111,9 +111,9 @@ impl Notices {
 }
 
 fn build_subscriptions(
-    before: &BTreeMap<(Happening, DestinationName), TriggerSubscription>,
+    before: &BTreeMap<(Trigger, DestinationName), TriggerSubscription>,
     set: &NoticesSet,
-) -> BTreeMap<(Happening, DestinationName), TriggerSubscription> {
+) -> BTreeMap<(Trigger, DestinationName), TriggerSubscription> {
     let mut subscribed: BTreeMap<_, TriggerSubscription> = BTreeMap::new();
     for rule in &set.notices {
         for trigger in &rule.on {

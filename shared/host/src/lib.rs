@@ -32,5 +32,6 @@ pub mod write;
 /// Services allocate and free many small objects per event. This allocator reuses the most recently freed memory,
 /// which is still in the CPU cache. Compared with allocators that reuse older memory, it saved a measured 20% of
 /// the CPU time of every service and of a colocated broker.
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;

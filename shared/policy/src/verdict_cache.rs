@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     /// Requests the same verdict twice and returns the number of evaluations.
-    fn judged(eligible: &str) -> u32 {
+    fn evaluation_count(eligible: &str) -> u32 {
         let plan: Facts = from_value(json!({
             "version": 1, "actor": { "type": "user", "id": "ann", "grants": [] }, "mode": "autonomous",
             "signals": [], "steps": {}, "flow": {
@@ -191,7 +191,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_judged_is_kept_unless_it_is_long() {
-        assert_eq!([judged("finance"), judged(&"x".repeat(BYTES_MAX))], [1, 2]);
+    fn verdicts_are_cached_unless_they_are_large() {
+        assert_eq!(
+            [
+                evaluation_count("finance"),
+                evaluation_count(&"x".repeat(BYTES_MAX))
+            ],
+            [1, 2]
+        );
     }
 }

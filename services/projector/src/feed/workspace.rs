@@ -42,7 +42,7 @@ use crate::{
     database::{
         read::{
             ReadError, Reader,
-            events::{EventCursor as Stands, EventFilter, EventPage, StoredEventRow},
+            events::{EventCursor, EventFilter, EventPage, StoredEventRow},
         },
         rows::StateAfterEvent,
     },
@@ -112,7 +112,7 @@ pub async fn watch(
             let turn = place.acquire_first_permit().await?;
             let cursor = api.reader.cursor_after(&after).await;
             let cursor = cursor.map_err(|error| read_model_error(&error))?;
-            (Phase::Reading { stands: cursor }, Some(turn), after)
+            (Phase::Reading { cursor }, Some(turn), after)
         }
         // No stored events are left to read.
         after => {
@@ -173,7 +173,7 @@ struct Feed {
 
 enum Phase {
     /// The feed is catching up on stored events, starting at this cursor.
-    Reading { stands: Stands },
+    Reading { cursor: EventCursor },
     /// The stored events have been read up to `read`, and the feed is receiving new events.
     Live {
         live: Watch,
@@ -214,7 +214,7 @@ impl Feed {
                 return Some(self.position_message("heartbeat"));
             }
             match &mut self.phase {
-                Phase::Reading { stands: cursor } => {
+                Phase::Reading { cursor } => {
                     let cursor = *cursor;
                     if let Some(said) = self.read(cursor).await {
                         return Some(said);
@@ -258,7 +258,7 @@ impl Feed {
     }
 
     /// Reads the next page. Returns a message only if the feed cannot continue.
-    async fn read(&mut self, cursor: Stands) -> Option<Event> {
+    async fn read(&mut self, cursor: EventCursor) -> Option<Event> {
         let shutdown = self.shutdown.clone();
         let read = tokio::select! {
             read = self.page(cursor) => read,
@@ -271,7 +271,7 @@ impl Feed {
             Ok(page) => {
                 self.unread = Page::new(page.events.into(), permit);
                 match (page.end, &mut self.phase) {
-                    (None, Phase::Reading { stands: cursor }) => *cursor = page.cursor,
+                    (None, Phase::Reading { cursor }) => *cursor = page.cursor,
                     (end, _) => self.phase = Phase::Live { live, read: end },
                 }
                 self.scanned_to = page.scanned_to;
@@ -290,7 +290,7 @@ impl Feed {
     /// Waits for a `PagePermit` and then returns the next page.
     async fn page(
         &mut self,
-        cursor: Stands,
+        cursor: EventCursor,
     ) -> Option<(Watch, PagePermit, Result<EventPage, ReadError>)> {
         let permit = match self.permit.take() {
             Some(first) => first,

@@ -345,7 +345,7 @@ fn completed(known: &mut ExecutionState, event: &ExecutionCompleted) -> FoldResu
         run_id: event.run_id,
         mode,
         outcome,
-        judged: evaluated,
+        evaluated,
         steps,
     };
     Ok(())
@@ -404,7 +404,7 @@ fn failed(known: &mut ExecutionState, event: &ExecutionFailed) -> FoldResult {
         run,
         never_begun: never_started,
         compiled: known.compiled().cloned(),
-        judged: known.evaluated_plan().cloned(),
+        evaluated: known.evaluated_plan().cloned(),
     };
     Ok(())
 }

@@ -117,15 +117,10 @@ impl ExecutionState {
         match &self.stage {
             Stage::Verified(verified) => Some(&verified.evaluated),
             Stage::Running(run) => Some(&run.evaluated),
-            Stage::Completed {
-                judged: evaluated, ..
-            } => Some(evaluated),
-            Stage::Rejected {
-                judged: evaluated, ..
+            Stage::Completed { evaluated, .. } => Some(evaluated),
+            Stage::Rejected { evaluated, .. } | Stage::Failed { evaluated, .. } => {
+                evaluated.as_ref()
             }
-            | Stage::Failed {
-                judged: evaluated, ..
-            } => evaluated.as_ref(),
             Stage::Received
             | Stage::AwaitingDraft { .. }
             | Stage::Drafted { .. }

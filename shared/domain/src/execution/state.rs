@@ -150,13 +150,13 @@ pub enum Stage {
     Rejected {
         cause: RejectionCause,
         findings: Vec<Finding>,
-        judged: Option<EvaluatedPlan>,
+        evaluated: Option<EvaluatedPlan>,
     },
     Completed {
         run_id: RunId,
         mode: Mode,
         outcome: CompletionOutcome,
-        judged: EvaluatedPlan,
+        evaluated: EvaluatedPlan,
         steps: BTreeMap<StepId, Step>,
     },
     Failed {
@@ -167,7 +167,7 @@ pub enum Stage {
         never_begun: Option<u32>,
         /// The plan and its verdict, if the execution had them when it failed.
         compiled: Option<Arc<PlanCompiled>>,
-        judged: Option<EvaluatedPlan>,
+        evaluated: Option<EvaluatedPlan>,
     },
 }
 

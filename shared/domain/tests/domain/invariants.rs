@@ -26,7 +26,7 @@ use serde_json::{Map, Value, json};
 
 use super::kit::{
     Shop, World, draft,
-    life::{self, Beginning, Happening},
+    life::{self, Beginning, Stimulus},
     shop, workspace,
 };
 
@@ -40,7 +40,7 @@ fn config(cases: u32) -> Config {
     }
 }
 
-fn live(beginning: &Beginning, happenings: &[Happening]) -> World {
+fn live(beginning: &Beginning, happenings: &[Stimulus]) -> World {
     happenings.iter().fold(life::begin(beginning), life::happen)
 }
 

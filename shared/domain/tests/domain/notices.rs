@@ -3,7 +3,7 @@
 use contracts::{
     event::{Event, Service},
     ids::DestinationName,
-    notice::{Destination, DestinationState, Happening, NoticeRule},
+    notice::{Destination, DestinationState, NoticeRule, Trigger},
     record::{Cause, seal},
     subject::AggregateId,
 };
@@ -17,7 +17,7 @@ fn name(text: &str) -> DestinationName {
     text.parse().unwrap()
 }
 
-fn rule(on: &[Happening], to: &[&str], minutes_before: Option<u32>) -> NoticeRule {
+fn rule(on: &[Trigger], to: &[&str], minutes_before: Option<u32>) -> NoticeRule {
     NoticeRule {
         on: on.to_vec(),
         to: to.iter().map(|to| name(to)).collect(),
@@ -48,18 +48,18 @@ fn set(notices: Notices, rules: &[NoticeRule], now: i64) -> Notices {
     after(notices, [event], now)
 }
 
-fn told(notices: &Notices, happening: Happening, now: i64) -> Vec<&str> {
+fn told(notices: &Notices, happening: Trigger, now: i64) -> Vec<&str> {
     let told = notices.subscribers(happening, at(now));
     told.map(DestinationName::as_str).collect()
 }
 
 #[test]
 fn rules_apply_from_when_they_are_set_and_retained_destinations_miss_nothing() {
-    let waits = Happening::ApprovalWaits;
+    let waits = Trigger::ApprovalWaits;
     let notices = set(Notices::default(), &[rule(&[waits], &["a", "b"], None)], 10);
     assert_eq!(told(&notices, waits, 9), [""; 0]);
     assert_eq!(told(&notices, waits, 10), ["a", "b"]);
-    assert_eq!(told(&notices, Happening::ExecutionFailed, 10), [""; 0]);
+    assert_eq!(told(&notices, Trigger::ExecutionFailed, 10), [""; 0]);
 
     let notices = set(notices, &[rule(&[waits], &["b", "c"], None)], 20);
     // Events from before the change go to retained destinations, but not to added or removed ones.
@@ -69,7 +69,7 @@ fn rules_apply_from_when_they_are_set_and_retained_destinations_miss_nothing() {
 
 #[test]
 fn a_reminder_is_sent_before_expiry_but_not_before_half_the_timeout() {
-    let expires = Happening::ApprovalExpires;
+    let expires = Trigger::ApprovalExpires;
     let rules = [
         rule(&[expires], &["usual", "early"], None),
         rule(&[expires], &["early"], Some(120)),

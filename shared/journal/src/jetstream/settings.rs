@@ -162,12 +162,12 @@ async fn is_default_account(link: &Link) -> bool {
         account: String,
     }
     /// The broker's name for the default account.
-    const EVERYBODYS: &str = "$G";
+    const GLOBAL_ACCOUNT: &str = "$G";
     let report = link.call(ACCOUNT_QUERY, None, Bytes::new()).await;
     let report = report
         .ok()
         .and_then(|report| serde_json::from_slice::<AccountReport>(&report.payload).ok());
-    report.is_none_or(|report| report.data.account == EVERYBODYS)
+    report.is_none_or(|report| report.data.account == GLOBAL_ACCOUNT)
 }
 
 /// Deletes the legacy inbox that all workspaces shared. Its subjects are removed first, so that no message can

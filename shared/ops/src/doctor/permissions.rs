@@ -72,7 +72,7 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
 }
 
 pub fn evaluate(users: &[User]) -> Vec<Finding> {
-    const ANEW: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
+    const REGENERATE: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
      `controlplane up` does this on startup";
     let problems: Vec<Finding> = users
         .iter()
@@ -84,10 +84,10 @@ pub fn evaluate(users: &[User]) -> Vec<Finding> {
             )),
             ReportedPermissions::Unavailable => Some(Finding::problem(
                 format!("the permissions of `{name}` are from a different version"),
-                ANEW,
+                REGENERATE,
             )),
             ReportedPermissions::Granted(granted) => describe_mismatch(needs, granted).map(|mismatch| {
-                Finding::problem(format!("`{name}` {mismatch}"), ANEW)
+                Finding::problem(format!("`{name}` {mismatch}"), REGENERATE)
             }),
         })
         .collect();

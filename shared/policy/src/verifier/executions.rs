@@ -174,7 +174,7 @@ impl EvaluationContext<'_> {
         ledger: &mut Ledger,
     ) -> Vec<Event> {
         let Self {
-            evaluator: judge,
+            evaluator,
             execution: known,
             catalogue,
             now,
@@ -198,7 +198,7 @@ impl EvaluationContext<'_> {
                 catalogue,
             ) {
                 Ok(facts) => {
-                    let engine = judge.active_engine(&known.workspace, catalogue);
+                    let engine = evaluator.active_engine(&known.workspace, catalogue);
                     let (mut facts, mut verdicts) = (as_recorded(facts), BTreeMap::new());
                     if let Some(engine) = &engine {
                         facts = with_budgets(engine, facts, record, ledger, now);
@@ -274,7 +274,7 @@ impl EvaluationContext<'_> {
         ledger: &mut Ledger,
     ) -> Option<Event> {
         let Self {
-            evaluator: judge,
+            evaluator,
             execution: known,
             catalogue,
             now,
@@ -309,7 +309,7 @@ impl EvaluationContext<'_> {
             Some(event) => facts::step_with_recorded(facts, &event.facts),
             None => facts,
         };
-        let engine = judge.active_engine(&known.workspace, catalogue);
+        let engine = evaluator.active_engine(&known.workspace, catalogue);
         let actor = &evaluated.verdict.facts.actor;
         let step = known.effective(proposed.step)?;
         let mut facts = match (&engine, record) {

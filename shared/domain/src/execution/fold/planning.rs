@@ -98,7 +98,7 @@ pub(super) fn rejected(known: &mut ExecutionState, event: &PlanRejected) -> Fold
     known.stage = Stage::Rejected {
         cause: event.cause,
         findings: event.findings.clone(),
-        judged: evaluated,
+        evaluated,
     };
     Ok(())
 }

@@ -155,7 +155,7 @@ fn proposal_reason(
     inputs_digest: Digest,
     basis: Basis,
 ) -> Option<ProposalReason> {
-    let (judged_by, catalogue, inputs_known) = if let Some(evaluation) = &state.evaluation {
+    let (evaluated_under, catalogue, inputs_known) = if let Some(evaluation) = &state.evaluation {
         let evaluation = &evaluation.event;
         let same = evaluation.inputs_digest == inputs_digest;
         (evaluation.policy_version, evaluation.catalogue, same)
@@ -175,7 +175,7 @@ fn proposal_reason(
         Some(ProposalReason::AboutToStart)
     } else if !inputs_known || state.needs_verdict || named_approvers != basis.needs_approvers {
         Some(ProposalReason::InputsKnown)
-    } else if judged_by != basis.policy_version || basis.reclassified_at > Some(catalogue) {
+    } else if evaluated_under != basis.policy_version || basis.reclassified_at > Some(catalogue) {
         Some(ProposalReason::PolicyChanged)
     } else {
         None

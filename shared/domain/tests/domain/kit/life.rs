@@ -23,7 +23,7 @@ use super::{
 
 /// One randomly generated action in the history of an execution.
 #[derive(Debug, Clone)]
-pub enum Happening {
+pub enum Stimulus {
     Planner,
     Verifier,
     Executor(u128, Wake),
@@ -156,11 +156,11 @@ pub fn beginning() -> impl Strategy<Value = Beginning> {
         )
 }
 
-pub fn happenings() -> impl Strategy<Value = Vec<Happening>> {
+pub fn happenings() -> impl Strategy<Value = Vec<Stimulus>> {
     vec(happening(), 1..60)
 }
 
-fn happening() -> impl Strategy<Value = Happening> {
+fn happening() -> impl Strategy<Value = Stimulus> {
     let process = 1..4_u128;
     let wake = prop_oneof![
         3 => Just(Wake::LastEvent),
@@ -174,31 +174,31 @@ fn happening() -> impl Strategy<Value = Happening> {
     ];
     let voter = select(vec!["ann", "bob", "sam", "eve"]);
     prop_oneof![
-        6 => Just(Happening::Planner),
-        10 => Just(Happening::Verifier),
-        20 => (process, wake).prop_map(|(process, wake)| Happening::Executor(process, wake)),
+        6 => Just(Stimulus::Planner),
+        10 => Just(Stimulus::Verifier),
+        20 => (process, wake).prop_map(|(process, wake)| Stimulus::Executor(process, wake)),
         14 => (0..6_usize, 0..2_u32, end)
-            .prop_map(|(step, back, outcome)| Happening::Result { step, back, outcome }),
-        10 => (0..6_usize, voter.clone()).prop_map(|(step, by)| Happening::Approve(step, by)),
-        1 => (0..6_usize, voter).prop_map(|(step, by)| Happening::Reject(step, by)),
-        1 => Just(Happening::Cancel),
-        1 => Just(Happening::Pause),
-        2 => Just(Happening::Resume),
-        3 => Just(Happening::Retry),
+            .prop_map(|(step, back, outcome)| Stimulus::Result { step, back, outcome }),
+        10 => (0..6_usize, voter.clone()).prop_map(|(step, by)| Stimulus::Approve(step, by)),
+        1 => (0..6_usize, voter).prop_map(|(step, by)| Stimulus::Reject(step, by)),
+        1 => Just(Stimulus::Cancel),
+        1 => Just(Stimulus::Pause),
+        2 => Just(Stimulus::Resume),
+        3 => Just(Stimulus::Retry),
         3 => (0..6_usize, select(vec![Resolution::Done, Resolution::NotDone, Resolution::Retry]))
-            .prop_map(|(step, said)| Happening::Resolve(step, said)),
-        3 => (0..7_usize).prop_map(Happening::Offer),
+            .prop_map(|(step, said)| Stimulus::Resolve(step, said)),
+        3 => (0..7_usize).prop_map(Stimulus::Offer),
         2 => select(vec![None, Some(Mode::Assist), Some(Mode::Autonomous)])
-            .prop_map(Happening::Start),
-        1 => Just(Happening::Verify),
-        5 => select(vec![SECOND, 31 * SECOND, 31 * SECOND, HOUR]).prop_map(Happening::Wait),
-        2 => select(vec!["base", "other", "strict", "harsh"]).prop_map(Happening::Activate),
-        1 => Just(Happening::Disable),
-        2 => Just(Happening::Install),
-        1 => select(HOLDS.to_vec()).prop_map(Happening::Hold),
-        2 => select(HOLDS.to_vec()).prop_map(Happening::Lift),
-        2 => prop::bool::weighted(0.7).prop_map(Happening::Tell),
-        4 => (0..6_usize, any::<bool>()).prop_map(|(step, is_vote)| Happening::Change(step, is_vote)),
+            .prop_map(Stimulus::Start),
+        1 => Just(Stimulus::Verify),
+        5 => select(vec![SECOND, 31 * SECOND, 31 * SECOND, HOUR]).prop_map(Stimulus::Wait),
+        2 => select(vec!["base", "other", "strict", "harsh"]).prop_map(Stimulus::Activate),
+        1 => Just(Stimulus::Disable),
+        2 => Just(Stimulus::Install),
+        1 => select(HOLDS.to_vec()).prop_map(Stimulus::Hold),
+        2 => select(HOLDS.to_vec()).prop_map(Stimulus::Lift),
+        2 => prop::bool::weighted(0.7).prop_map(Stimulus::Tell),
+        4 => (0..6_usize, any::<bool>()).prop_map(|(step, is_vote)| Stimulus::Change(step, is_vote)),
     ]
 }
 
@@ -227,15 +227,15 @@ pub fn begin(beginning: &Beginning) -> World {
 }
 
 /// Applies an action, and checks each resulting decision.
-pub fn happen(mut world: World, happening: &Happening) -> World {
+pub fn happen(mut world: World, happening: &Stimulus) -> World {
     let input = match happening {
-        Happening::Planner => Input::Planner,
-        Happening::Verifier => Input::Verifier,
-        Happening::Executor(number, wake) => match wake_up(&world, *wake) {
+        Stimulus::Planner => Input::Planner,
+        Stimulus::Verifier => Input::Verifier,
+        Stimulus::Executor(number, wake) => match wake_up(&world, *wake) {
             Some(wake) => Input::Executor(process(*number), wake),
             None => return world,
         },
-        Happening::Result {
+        Stimulus::Result {
             step,
             back,
             outcome,
@@ -244,62 +244,62 @@ pub fn happen(mut world: World, happening: &Happening) -> World {
             let attempts = attempts(&world, &id);
             Input::Result(id, attempts.saturating_sub(*back), outcome_of(*outcome))
         }
-        Happening::Approve(step, by) => {
+        Stimulus::Approve(step, by) => {
             Input::Approve(ballot(&world, pick(&world, *step, is_blocked), by))
         }
-        Happening::Reject(step, by) => {
+        Stimulus::Reject(step, by) => {
             Input::Reject(ballot(&world, pick(&world, *step, is_blocked), by))
         }
-        Happening::Cancel => Input::Cancel("sam"),
-        Happening::Offer(plan) => Input::Offer(plans().remove(*plan)),
-        Happening::Start(mode) => Input::Start(*mode),
-        Happening::Verify => Input::Verify,
-        Happening::Pause => {
+        Stimulus::Cancel => Input::Cancel("sam"),
+        Stimulus::Offer(plan) => Input::Offer(plans().remove(*plan)),
+        Stimulus::Start(mode) => Input::Start(*mode),
+        Stimulus::Verify => Input::Verify,
+        Stimulus::Pause => {
             return if may_pause(&world, false) {
                 paused(world)
             } else {
                 world
             };
         }
-        Happening::Resume => {
+        Stimulus::Resume => {
             return if may_pause(&world, true) {
                 resumed(world)
             } else {
                 world
             };
         }
-        Happening::Retry => {
+        Stimulus::Retry => {
             return if may_retry(&world) {
                 retried(world)
             } else {
                 world
             };
         }
-        Happening::Resolve(step, said) => return resolved(world, *step, *said),
-        Happening::Tell(is_signal) => return told(world, *is_signal),
-        Happening::Change(step, true) => return corrected(world, *step),
-        Happening::Change(step, false) => return retried_from(world, *step),
-        Happening::Wait(ms) => {
+        Stimulus::Resolve(step, said) => return resolved(world, *step, *said),
+        Stimulus::Tell(is_signal) => return told(world, *is_signal),
+        Stimulus::Change(step, true) => return corrected(world, *step),
+        Stimulus::Change(step, false) => return retried_from(world, *step),
+        Stimulus::Wait(ms) => {
             world.now += ms;
             return world;
         }
-        Happening::Activate(name) => {
+        Stimulus::Activate(name) => {
             world.shop.activate(name);
             return world;
         }
-        Happening::Disable => {
+        Stimulus::Disable => {
             world.shop.disable("ops", None);
             return world;
         }
-        Happening::Install => {
+        Stimulus::Install => {
             world.shop.install("ops", "1.0.0", &shop::ops());
             return world;
         }
-        Happening::Hold(scope) => {
+        Stimulus::Hold(scope) => {
             world.shop.hold(scope);
             return world;
         }
-        Happening::Lift(scope) => {
+        Stimulus::Lift(scope) => {
             world.shop.lift(scope);
             return world;
         }
@@ -541,9 +541,9 @@ pub fn settle(mut world: World) -> World {
     loop {
         let before = world.log.len();
         for happening in [
-            Happening::Planner,
-            Happening::Verifier,
-            Happening::Executor(1, Wake::Timer),
+            Stimulus::Planner,
+            Stimulus::Verifier,
+            Stimulus::Executor(1, Wake::Timer),
         ] {
             world = happen(world, &happening);
         }
@@ -575,13 +575,13 @@ pub fn finish(mut world: World) -> World {
         if world.known().is_finished() {
             return world;
         }
-        world = happen(world, &Happening::Resume);
+        world = happen(world, &Stimulus::Resume);
         for scope in HOLDS {
-            world = happen(world, &Happening::Lift(scope));
+            world = happen(world, &Stimulus::Lift(scope));
         }
         for (index, id) in STEPS.iter().enumerate() {
-            world = happen(world, &Happening::Approve(index, "ann"));
-            world = happen(world, &Happening::Approve(index, "bob"));
+            world = happen(world, &Stimulus::Approve(index, "ann"));
+            world = happen(world, &Stimulus::Approve(index, "bob"));
             let id: StepId = id.parse().unwrap();
             let started = world
                 .known()
@@ -597,7 +597,7 @@ pub fn finish(mut world: World) -> World {
                 let outcome = End::Success;
                 world = happen(
                     world,
-                    &Happening::Result {
+                    &Stimulus::Result {
                         step: index,
                         back: 0,
                         outcome,
@@ -605,8 +605,8 @@ pub fn finish(mut world: World) -> World {
                 );
             }
         }
-        world = happen(world, &Happening::Offer(0));
-        world = happen(world, &Happening::Start(None));
+        world = happen(world, &Stimulus::Offer(0));
+        world = happen(world, &Stimulus::Start(None));
         world.now += 10 * MINUTE;
     }
     panic!("the execution never finishes: {:#?}", world.known().stage);
