@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
+from urllib.parse import urlencode
 
 from client import Answer, Client
 from fleet import SUBMITTERS, WORKSPACE, Fleet
@@ -156,8 +157,8 @@ class Plan:
     def mixed(self) -> list[Step]:
         """A condition, a list and an external message. The last step often fails, which rolls back all the others."""
         self.vote = "approve"
-        undoing = work("", action="note", how=["error", "ok"] if self.rng.random() < 0.3 else ["ok"])
-        del undoing["id"], undoing["needs"]
+        compensation = work("", action="note", how=["error", "ok"] if self.rng.random() < 0.3 else ["ok"])
+        del compensation["id"], compensation["needs"]
         each = {**work("each", ["look"], action="note", ms=self.ms()), "forEach": [1, 2, 3], "maxParallel": 2}
         each["with"]["item"] = {"$item": ""}
         gate = {"id": "gate", "uses": "core.signal/wait", "needs": ["look"], "with": {"name": "go"}}
@@ -165,8 +166,8 @@ class Plan:
         pay = work("pay", ["gate"], action="pay", minor=700, currency="EUR")
         last = work("last", ["each", "pay"], how=[self.rng.choice(["ok", "refuse", "refuse"])])
         return [
-            work("look"), {**each, "compensate": undoing}, gate, {**last, "after": ["skipped"]},
-            skipped, {**pay, "compensate": undoing},
+            work("look"), {**each, "compensate": compensation}, gate, {**last, "after": ["skipped"]},
+            skipped, {**pay, "compensate": compensation},
         ]  # fmt: skip
 
     def corrected(self) -> list[Step]:
@@ -327,7 +328,7 @@ class Story(threading.Thread):
                 after, event = item
                 versions.append(int(event["aggregateversion"]))
                 name = event["type"].removeprefix("controlPlane.")
-                self.react(name, event["data"])
+                self.react(name, event["data"], after)
                 if name in ENDS or (name == "plan.rejected" and event["data"].get("final")):
                     self.book.followed.add(self.execution)
                     return
@@ -335,7 +336,7 @@ class Story(threading.Thread):
                     return
             self.pause()
 
-    def react(self, name: str, data: dict[str, Any]) -> None:
+    def react(self, name: str, data: dict[str, Any], position: str | None) -> None:
         plan = self.plan
         execution = {"executionId": self.execution}
         if plan.cancels_at == name:
@@ -343,7 +344,7 @@ class Story(threading.Thread):
             self.until_answered("execution.cancel", {**execution, "cancelledBy": plan.who})
         elif name == "execution.step.blocked" and plan.vote:
             time.sleep(plan.pause)
-            self.cast(data)
+            self.cast(data, position)
         elif name == "execution.step.started" and data["stepId"] == "gate":
             time.sleep(plan.pause)
             self.until_answered("execution.signal", {**execution, "name": "go", "data": 1})
@@ -353,7 +354,7 @@ class Story(threading.Thread):
             draft = {"intentId": self.intent, "draft": {"steps": plan.steps}, "plannerModel": "chaos"}
             self.until_answered("plan.compile", {**execution, **draft})
 
-    def cast(self, blocked: dict[str, Any]) -> None:
+    def cast(self, blocked: dict[str, Any], position: str | None) -> None:
         ballot = {
             "executionId": self.execution, "stepId": blocked["stepId"], "blockId": blocked["blockId"],
             "planHash": blocked["planHash"], "inputsDigest": blocked["inputsDigest"],
@@ -362,9 +363,12 @@ class Story(threading.Thread):
             reason = {"rejectedBy": "approver", "reason": "it is only a drill"}
             self.until_answered("execution.reject", {**ballot, **reason}, "approver")
             return
-        shown = self.shown(blocked["blockId"])
+        shown = self.shown(blocked["blockId"], position)
+        if shown is None:
+            # For example, a late result withdraws the request to approve a compensation. Its successor is in the feed.
+            return
         is_corrected = self.plan.vote == "correct"
-        if is_corrected and shown and shown["minor"] != CORRECTED_MINOR:
+        if is_corrected and shown["minor"] != CORRECTED_MINOR:
             self.book.corrections.add((self.execution, blocked["stepId"], "corrector"))
             change = {"inputs": shown | {"minor": CORRECTED_MINOR}, "reason": "half of it was returned"}
             del ballot["planHash"]
@@ -375,17 +379,15 @@ class Story(threading.Thread):
             self.book.votes.append(Vote(self.execution, blocked["stepId"], who, shown))
             self.until_answered("execution.approve", {**ballot, "approvedBy": who}, who)
 
-    def shown(self, block: str) -> dict[str, Any] | None:
-        """Returns the inputs shown to approvers for an approval request, or None if it is no longer listed."""
+    def shown(self, block: str, position: str | None) -> dict[str, Any] | None:
+        """Returns the inputs that approvers see for the request opened at `position`, or None if it is closed."""
+        path = "/v1/approvals?" + urlencode({"executionId": self.execution, "atLeast": position})
         while not self.over.is_set():
             self.turn += 1
-            answer = self.client.query("approver", f"/v1/approvals?executionId={self.execution}", self.turn)
-            for item in answer.body.get("items", []):
-                if item["approval"]["blockId"] == block:
-                    return dict(item["inputs"])
-            record = self.client.query("approver", f"/v1/executions/{self.execution}", self.turn).body
-            if record.get("execution", {}).get("status") in ("completed", "failed"):
-                break
+            answer = self.client.query("approver", path, self.turn)
+            if answer.is_done:
+                items = answer.body["items"]
+                return next((item["inputs"] for item in items if item["approval"]["blockId"] == block), None)
             self.pause()
         return None
 

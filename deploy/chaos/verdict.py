@@ -18,6 +18,7 @@ from typing import Any
 from fleet import Fleet, Process
 from history import Event, instant
 from load import Book, Plan
+from skills import ACTIONS
 
 # Bounds of the histograms, in seconds.
 BUCKETS = (0.5, 1, 2, 3, 5, 8, 12, 16, 20, 30, 60)
@@ -28,10 +29,10 @@ ENDS_WITHIN_S = 20
 GAVE_UP = 1
 NETWORK = {"cut", "cut-broker", "hole", "delay", "silence-worker", "reconnect", "reconnect-worker"}
 # Actions that can be retried without a person's confirmation.
-REPEATABLE = {"read", "note"}
+REPEATABLE = {name for name, (effect, _) in ACTIONS.items() if effect in ("read", "write")}
 # The maximum time for a process to detect a lost connection.
 NOTICED_WITHIN_S = 20
-ASSISTED = {"pay", "erase", "hurry"}
+ASSISTED = {name for name, (_, risk) in ACTIONS.items() if risk != "low"}
 STATUS = {"execution.completed": "completed", "execution.failed": "failed", "plan.rejected": "rejected"}
 
 
@@ -318,7 +319,7 @@ def all_ended(evidence: Evidence) -> Iterator[str]:
         yield f"{evidence.at_work} clients were still waiting at the deadline"
     for execution, events in evidence.executions.items():
         if end_of(events) is None:
-            yield f"{execution} is stuck at: {events[-1]} ({len(events)} events)"
+            yield f"{execution} is stuck after: {[str(event) for event in events]}"
 
 
 def none_ahead(evidence: Evidence) -> Iterator[str]:
