@@ -7,6 +7,9 @@
 //! Shared secrets (HMAC), unsigned tokens, encrypted tokens and token introspection are deliberately unsupported. A
 //! token is valid until it expires, unless the file revokes it.
 //!
+//! The `openidconnect` crate is not used: it verifies only ID tokens, not the access tokens that callers send, so most
+//! of this module would remain, next to a second set of RSA and elliptic curve implementations.
+//!
 //! * [`document`]: the file format
 //! * [`token`]: token parsing; [`token_error`]: reasons for rejecting a token
 //! * [`key_set`], [`remote`]: sources of the providers' public keys
@@ -66,11 +69,8 @@ pub enum ProvidersError {
         #[source]
         source: io::Error,
     },
-    #[error(
-        "invalid identity providers file `{path}`: {}",
-        render_findings(faults)
-    )]
-    InvalidContent { path: String, faults: Vec<Finding> },
+    #[error("invalid identity providers file `{0}`: {list}", list = render_findings(.1))]
+    InvalidContent(String, Vec<Finding>),
 }
 
 fn render_findings(findings: &[Finding]) -> String {
@@ -108,8 +108,8 @@ impl Providers {
     /// Loads the file, which must exist.
     pub fn load(path: &Path) -> Result<Self, ProvidersError> {
         let paths = vec![path.to_owned()];
-        let mut waiting = Vec::new();
-        let read = || read(path, &[], &mut waiting);
+        let mut pending = Vec::new();
+        let read = || read(path, &[], &mut pending);
         Ok(Self {
             path: path.to_owned(),
             watched: Watched::load("the identity providers", paths, read)?,
@@ -127,22 +127,11 @@ impl Providers {
         text: &str,
         now: Timestamp,
     ) -> Result<Principal, InvalidToken> {
-        match Token::parse(text) {
-            Ok(token) => {
-                let checked = self.check(&token, now).await;
-                checked.inspect_err(|reason| self.log_rejection(*reason, Some(&token)))
-            }
-            Err(reason) => {
-                self.log_rejection(reason, None);
-                Err(reason)
-            }
-        }
-    }
-
-    async fn check(&self, token: &Token<'_>, now: Timestamp) -> Result<Principal, InvalidToken> {
+        let token = Token::parse(text).inspect_err(|reason| self.log_rejection(*reason, None))?;
         let all = self.current();
-        let trusted = verify_signature(&all, token).await?;
-        claims::principal(&trusted.provider, &token.claims, now)
+        let validated = validate(&all, &token, now).await;
+        let validated = validated.inspect_err(|reason| self.log_rejection(*reason, Some(&token)));
+        validated.map(|(_, principal)| principal)
     }
 
     fn current(&self) -> Arc<Vec<TrustedProvider>> {
@@ -189,79 +178,70 @@ impl Providers {
     }
 }
 
+/// Verifies the signature and the claims of an access token. Returns its provider and its principal.
+async fn validate<'a>(
+    all: &'a [TrustedProvider],
+    token: &Token<'_>,
+    now: Timestamp,
+) -> Result<(&'a Provider, Principal), InvalidToken> {
+    let provider = &verify_signature(all, token).await?.provider;
+    Ok((provider, claims::principal(provider, &token.claims, now)?))
+}
+
 /// Finds the provider that issued the token and verifies the signature.
 async fn verify_signature<'a>(
     all: &'a [TrustedProvider],
     token: &Token<'_>,
 ) -> Result<&'a TrustedProvider, InvalidToken> {
-    let issuer = token.claims.get("iss").and_then(Value::as_str);
-    let trusted = all
-        .iter()
-        .find(|trusted| Some(trusted.provider.issuer.as_str()) == issuer)
-        .ok_or(InvalidToken::Issuer)?;
+    let trusted = find_issuer(all, &token.claims)?;
     let provider = &trusted.provider;
     let header = &token.header;
     if !provider.algorithms.contains(&header.algorithm) {
         return Err(InvalidToken::Algorithm);
     }
-    if header
-        .kind
-        .as_ref()
-        .is_some_and(|kind| !is_allowed_type(&provider.types, kind))
-    {
+    let kind = header.kind.as_ref();
+    if kind.is_some_and(|kind| !is_allowed_type(&provider.types, kind)) {
         return Err(InvalidToken::Type);
     }
     trusted.keys.verify(token).await?;
     Ok(trusted)
 }
 
+fn find_issuer<'a>(
+    all: &'a [TrustedProvider],
+    claims: &Value,
+) -> Result<&'a TrustedProvider, InvalidToken> {
+    let issuer = claims.get("iss").and_then(Value::as_str);
+    let is_issuer = |it: &&TrustedProvider| Some(it.provider.issuer.as_str()) == issuer;
+    all.iter().find(is_issuer).ok_or(InvalidToken::Issuer)
+}
+
 /// Returns the setting that the token does not match and the token's actual value, so that an operator can correct
 /// a misconfiguration from the log.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no single setting explains the other reasons"
+)]
 fn mismatched_setting(reason: InvalidToken, token: &Token<'_>) -> Option<(&'static str, String)> {
-    let claim = |name: &str| match token.claims.get(name)? {
-        Value::String(text) => Some(text.clone()),
-        other @ (Value::Null
-        | Value::Bool(_)
-        | Value::Number(_)
-        | Value::Array(_)
-        | Value::Object(_)) => Some(other.to_string()),
+    let claim = |name: &str| {
+        let value = token.claims.get(name)?;
+        let text = value.as_str();
+        Some(text.map_or_else(|| value.to_string(), str::to_owned))
     };
     let found = match reason {
         InvalidToken::Issuer => ("issuer", claim("iss")?),
         InvalidToken::Audience => ("audiences", claim("aud")?),
         InvalidToken::Type => ("types", token.header.kind.clone()?),
-        InvalidToken::Algorithm => (
-            "algorithms",
-            format!(
-                "{:?}",
-                jsonwebtoken::Algorithm::from(token.header.algorithm)
-            ),
-        ),
+        InvalidToken::Algorithm => {
+            let algorithm = jsonwebtoken::Algorithm::from(token.header.algorithm);
+            ("algorithms", format!("{algorithm:?}"))
+        }
         InvalidToken::LifetimeTooLong => {
             let seconds = |name: &str| token.claims.get(name)?.as_u64();
             let lifetime = seconds("exp")?.checked_sub(seconds("iat")?)?;
             ("maxLifetimeSeconds", lifetime.to_string())
         }
-        InvalidToken::TooLong
-        | InvalidToken::Malformed
-        | InvalidToken::CriticalHeader
-        | InvalidToken::KeysUnavailable { .. }
-        | InvalidToken::UnknownKey
-        | InvalidToken::IncompatibleKey
-        | InvalidToken::Signature
-        | InvalidToken::NoExpiry
-        | InvalidToken::MalformedTimeClaim
-        | InvalidToken::Expired
-        | InvalidToken::NotYetValid
-        | InvalidToken::Nonce
-        | InvalidToken::Revoked
-        | InvalidToken::NoPrincipal
-        | InvalidToken::PrincipalTooLong
-        | InvalidToken::LocalPrincipal
-        | InvalidToken::NoWorkspace
-        | InvalidToken::Workspace
-        | InvalidToken::NoType
-        | InvalidToken::GroupOverage => return None,
+        _ => return None,
     };
     Some(found)
 }
@@ -271,10 +251,8 @@ fn mismatched_setting(reason: InvalidToken, token: &Token<'_>) -> Option<(&'stat
 fn is_allowed_type(types: &[String], found: &str) -> bool {
     let short = |text: &str| {
         let lower = text.to_ascii_lowercase();
-        lower
-            .strip_prefix("application/")
-            .unwrap_or(&lower)
-            .to_owned()
+        let subtype = lower.strip_prefix("application/");
+        subtype.unwrap_or(&lower).to_owned()
     };
     types.iter().any(|allowed| short(allowed) == short(found))
 }
@@ -292,6 +270,10 @@ fn read(
     pending: &mut Vec<TrustedProvider>,
 ) -> Result<Vec<TrustedProvider>, ProvidersError> {
     let shown = || path.display().to_string();
+    let unreadable = |source| ProvidersError::Unreadable {
+        path: shown(),
+        source,
+    };
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
         // The file was deleted at runtime, so stop trusting its providers.
@@ -302,21 +284,11 @@ fn read(
             );
             return Ok(Vec::new());
         }
-        Err(source) => {
-            return Err(ProvidersError::Unreadable {
-                path: shown(),
-                source,
-            });
-        }
+        Err(source) => return Err(unreadable(source)),
     };
-    let invalid_content = |findings| ProvidersError::InvalidContent {
-        path: shown(),
-        faults: findings,
-    };
-    let file = file::decode(&bytes, path).map_err(|error| ProvidersError::Unreadable {
-        path: shown(),
-        source: io::Error::new(io::ErrorKind::InvalidData, error),
-    })?;
+    let invalid_content = |findings| ProvidersError::InvalidContent(shown(), findings);
+    let file = file::decode(&bytes, path)
+        .map_err(|error| unreadable(io::Error::new(io::ErrorKind::InvalidData, error)))?;
     let document = Document::parse(file.json.as_bytes()).map_err(invalid_content)?;
     let mut trusted = Vec::new();
     let mut findings = Vec::new();

@@ -5,7 +5,7 @@ use std::{
     fs,
     os::unix::fs::MetadataExt as _,
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, SystemTime},
 };
 
@@ -38,32 +38,27 @@ type Stamp = (SystemTime, u64, u64);
 impl<T> Watched<T> {
     /// Performs the initial load.
     pub fn load<E>(
-        what: &'static str,
+        description: &'static str,
         paths: Vec<PathBuf>,
         read: impl FnOnce() -> Result<T, E>,
     ) -> Result<Self, E> {
         // Record the file metadata before reading, so that a change made during the read triggers a reload.
         let stamps = stamps(&paths);
-        Ok(Self {
-            description: what,
-            state: Mutex::new(State {
-                value: Arc::new(read()?),
-                stamps,
-                rejected: None,
-                checked_at: Instant::now(),
-            }),
-            paths,
-        })
+        Ok(Self::new(description, paths, stamps, read()?))
     }
 
     /// Creates a constant value that is not backed by a file.
     pub fn fixed(value: T) -> Self {
+        Self::new("", Vec::new(), Vec::new(), value)
+    }
+
+    fn new(description: &'static str, paths: Vec<PathBuf>, stamps: Stamps, value: T) -> Self {
         Self {
-            description: "",
-            paths: Vec::new(),
+            description,
+            paths,
             state: Mutex::new(State {
                 value: Arc::new(value),
-                stamps: Vec::new(),
+                stamps,
                 rejected: None,
                 checked_at: Instant::now(),
             }),
@@ -73,7 +68,8 @@ impl<T> Watched<T> {
     /// Returns the current value, reloading it if the files changed. If they are invalid, the previous value is
     /// kept, because a partially written file must not lock everyone out.
     pub fn current<E: Error>(&self, read: impl FnOnce(&T) -> Result<T, E>) -> Arc<T> {
-        let mut state = self.state();
+        // A panic cannot leave this state partially updated, so a poisoned lock is safe to use.
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if !self.paths.is_empty() && state.checked_at.elapsed() >= CHECK_INTERVAL {
             state.checked_at = Instant::now();
             let found = stamps(&self.paths);
@@ -97,11 +93,6 @@ impl<T> Watched<T> {
             }
         }
         Arc::clone(&state.value)
-    }
-
-    fn state(&self) -> MutexGuard<'_, State<T>> {
-        // A panic cannot leave this state partially updated, so a poisoned lock is safe to use.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

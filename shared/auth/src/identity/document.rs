@@ -198,19 +198,6 @@ pub enum Algorithm {
     EdDsa,
 }
 
-impl Algorithm {
-    /// Parses a supported algorithm. Returns `None` for all others, notably `none` and shared-secret algorithms.
-    pub fn parse(text: &str) -> Option<Self> {
-        match text {
-            "RS256" => Some(Self::Rs256),
-            "PS256" => Some(Self::Ps256),
-            "ES256" => Some(Self::Es256),
-            "EdDSA" => Some(Self::EdDsa),
-            _ => None,
-        }
-    }
-}
-
 impl From<Algorithm> for jsonwebtoken::Algorithm {
     fn from(algorithm: Algorithm) -> Self {
         match algorithm {

@@ -12,7 +12,7 @@ use std::{
 
 use journal::format_error_chain;
 use serde_json::Value;
-use tokio::{sync::Mutex as Turn, time::Instant};
+use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use super::{
     document::{Provider, discovery_url, is_fetchable},
@@ -36,7 +36,7 @@ pub struct RemoteKeySet {
     age_max: Duration,
     state: Mutex<State>,
     /// A lock that allows only one fetch at a time.
-    fetch_lock: Arc<Turn<()>>,
+    fetch_lock: Arc<AsyncMutex<()>>,
 }
 
 #[derive(Default)]
@@ -95,10 +95,8 @@ impl RemoteKeySet {
     /// A withdrawn key is therefore rejected once the cache expires. While the provider is unreachable, stale keys
     /// stay in use for a limited time. See [`STALE_AGE_FACTOR`].
     async fn keys_for(self: &Arc<Self>, id: Option<&str>) -> Result<Arc<Keys>, InvalidToken> {
-        if let Some(keys) = self
-            .cached_within(self.age_max)
-            .filter(|keys| keys.contains(id))
-        {
+        let cached = self.cached_within(self.age_max);
+        if let Some(keys) = cached.filter(|keys| keys.contains(id)) {
             return Ok(keys);
         }
         self.refresh().await;
@@ -112,14 +110,12 @@ impl RemoteKeySet {
     /// Returns the error for a token that cannot be verified until the next fetch.
     fn unavailable_error(&self) -> InvalidToken {
         let since_attempt = self.state().attempted_at.map(|at| at.elapsed());
-        let remaining = self
-            .refetch_after
-            .saturating_sub(since_attempt.unwrap_or_default());
+        let since_attempt = since_attempt.unwrap_or_default();
+        let remaining = self.refetch_after.saturating_sub(since_attempt);
+        // Round up, because an earlier retry would not trigger a fetch.
+        let seconds = remaining.as_millis().div_ceil(1000).max(1);
         InvalidToken::KeysUnavailable {
-            // Round up, because an earlier retry would not trigger a fetch.
-            again_seconds: u32::try_from(remaining.as_millis().div_ceil(1000))
-                .unwrap_or(u32::MAX)
-                .max(1),
+            retry_after_seconds: u32::try_from(seconds).unwrap_or(u32::MAX),
         }
     }
 
@@ -184,12 +180,11 @@ impl RemoteKeySet {
     }
 
     async fn fetch(&self) -> Result<Keys, KeysError> {
-        let discovered = if self.is_discovered {
-            Some(self.discover().await?)
+        let url = if self.is_discovered {
+            &self.discover().await?
         } else {
-            None
+            &self.url
         };
-        let url = discovered.as_ref().unwrap_or(&self.url);
         Ok(Keys::parse(&self.fetcher.get(url).await?)?)
     }
 

@@ -10,9 +10,10 @@ use super::{
     Providers,
     claims::{self, unix_seconds},
     document::{Mapped, Provider},
+    find_issuer,
     token::Token,
     token_error::InvalidToken,
-    verify_signature,
+    validate,
 };
 use crate::principals::Principal;
 
@@ -90,8 +91,7 @@ impl Providers {
     ) -> Result<Session, InvalidToken> {
         let token = Token::parse(text)?;
         let all = self.current();
-        let provider = &verify_signature(&all, &token).await?.provider;
-        claims::principal(provider, &token.claims, now)?;
+        let (provider, _) = validate(&all, &token, now).await?;
         let expires_at = claims::expiry_seconds(provider, &token.claims)?;
         Ok(Session::of(provider, &token.claims, expires_at))
     }
@@ -105,10 +105,8 @@ impl Providers {
         if unix_seconds(now) >= session.until {
             return Err(InvalidToken::Expired);
         }
-        let issuer = session.claims.get("iss").and_then(Value::as_str);
         let all = self.current();
-        let mut providers = all.iter().map(|trusted| &trusted.provider);
-        let provider = providers.find(|provider| Some(provider.issuer.as_str()) == issuer);
-        claims::map_principal(provider.ok_or(InvalidToken::Issuer)?, &session.claims)
+        let provider = &find_issuer(&all, &session.claims)?.provider;
+        claims::map_principal(provider, &session.claims)
     }
 }

@@ -30,7 +30,7 @@ use super::{
     session_claims::Session,
     token::Token,
     token_error::InvalidToken,
-    verify_signature,
+    validate, verify_signature,
 };
 
 /// How long the provider's endpoints are cached, and how long a failed discovery is cached.
@@ -116,20 +116,16 @@ impl Client {
     /// Returns the provider's endpoints. They are cached because anyone can start a sign-in.
     async fn endpoints(&self) -> Result<Arc<ProviderEndpoints>, FetchError> {
         let mut cache = self.discovery_cache.lock().await;
-        match cache.as_ref() {
-            Some(CachedDiscovery {
-                fetched_at: at,
-                endpoints: Some(addresses),
-            }) if at.elapsed() < DISCOVERY_TTL => return Ok(Arc::clone(addresses)),
-            Some(CachedDiscovery {
-                fetched_at: at,
-                endpoints: None,
-            }) if at.elapsed() < DISCOVERY_FAILURE_TTL => {
-                return Err(FetchError::MissingMetadata(
-                    "the sign-in endpoints on the last attempt",
-                ));
+        if let Some(cached) = cache.as_ref() {
+            let age = cached.fetched_at.elapsed();
+            match &cached.endpoints {
+                Some(endpoints) if age < DISCOVERY_TTL => return Ok(Arc::clone(endpoints)),
+                None if age < DISCOVERY_FAILURE_TTL => {
+                    let missing = "the sign-in endpoints on the last attempt";
+                    return Err(FetchError::MissingMetadata(missing));
+                }
+                Some(_) | None => {}
             }
-            Some(_) | None => {}
         }
         let found = self.discover().await.map(Arc::new);
         *cache = Some(CachedDiscovery {
@@ -173,7 +169,7 @@ impl Client {
         let endpoints = self.endpoints().await?;
         let request = self.token_request(sign_in, pending, code, secret, &endpoints);
         let (status, bytes) = {
-            let _turn = self.exchanges.acquire().await;
+            let _permit = self.exchanges.acquire().await;
             send_request(request).await?
         };
         let fields = input::parse(&bytes).unwrap_or_default();
@@ -228,15 +224,9 @@ pub fn provider_error(code: Option<&str>, description: Option<&str>) -> String {
     if parts.is_empty() {
         return "no reason given".to_owned();
     }
-    let line = parts
-        .join(": ")
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ");
-    sanitize_text(&line)
-        .chars()
-        .take(PROVIDER_ERROR_CHARS_MAX)
-        .collect()
+    let words = parts.join(": ");
+    let line = sanitize_text(&words.split_whitespace().collect::<Vec<_>>().join(" "));
+    line.chars().take(PROVIDER_ERROR_CHARS_MAX).collect()
 }
 
 fn url_encode(text: &str) -> String {
@@ -311,18 +301,13 @@ impl Providers {
 
     fn reject_token(
         &self,
-        subject: &'static str,
+        what: &'static str,
         reason: InvalidToken,
         token: Option<&str>,
     ) -> SignInError {
-        self.log_rejection(
-            reason,
-            token.and_then(|text| Token::parse(text).ok()).as_ref(),
-        );
-        SignInError::Invalid {
-            what: subject,
-            reason,
-        }
+        let token = token.and_then(|text| Token::parse(text).ok());
+        self.log_rejection(reason, token.as_ref());
+        SignInError::Invalid { what, reason }
     }
 }
 
@@ -372,7 +357,6 @@ async fn check_access_token(
     now: Timestamp,
 ) -> Result<Value, InvalidToken> {
     let token = Token::parse(text)?;
-    verify_signature(std::slice::from_ref(trusted), &token).await?;
-    claims::principal(&trusted.provider, &token.claims, now)?;
+    validate(std::slice::from_ref(trusted), &token, now).await?;
     Ok(token.claims)
 }

@@ -70,7 +70,9 @@ impl Header {
             return Err(InvalidToken::UnknownKey);
         }
         Ok(Self {
-            algorithm: Algorithm::parse(&algorithm).ok_or(InvalidToken::Algorithm)?,
+            // Unsupported algorithms fail to parse, notably `none` and shared-secret algorithms.
+            algorithm: serde_json::from_value(algorithm.into())
+                .map_err(|_| InvalidToken::Algorithm)?,
             key_id: key,
             kind: text("typ")?,
         })

@@ -24,7 +24,7 @@ pub enum InvalidToken {
     Issuer,
     /// The provider's keys could not be fetched. The token itself may be valid.
     #[error("cannot verify the token: the issuer's keys are unavailable")]
-    KeysUnavailable { again_seconds: u32 },
+    KeysUnavailable { retry_after_seconds: u32 },
     #[error("the token is signed with an unknown key (`kid`)")]
     UnknownKey,
     #[error("the token's key cannot be used with its algorithm")]

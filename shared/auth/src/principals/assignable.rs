@@ -38,10 +38,10 @@ pub enum InvalidGrantName {
         nearest: &'static str,
     },
     #[error(
-        "`{given}` is not a built-in grant, and the prefix `{beginning}.` is reserved; give a custom grant \
+        "`{given}` is not a built-in grant, and the prefix `{prefix}.` is reserved; give a custom grant \
          a different prefix, such as `team.finance`"
     )]
-    Reserved { given: String, beginning: String },
+    Reserved { given: String, prefix: String },
 }
 
 impl AssignableGrant {
@@ -72,16 +72,13 @@ impl FromStr for AssignableGrant {
             return Err(InvalidGrantName::Role(role));
         }
         if let Some(nearest) = closest_name(text) {
-            let name = text.to_owned();
-            return Err(InvalidGrantName::Misspelled {
-                given: name,
-                nearest,
-            });
+            let given = text.to_owned();
+            return Err(InvalidGrantName::Misspelled { given, nearest });
         }
         let prefix = first_segment(text);
         if is_reserved_prefix(prefix) {
             return Err(InvalidGrantName::Reserved {
-                beginning: prefix.to_owned(),
+                prefix: prefix.to_owned(),
                 given: text.to_owned(),
             });
         }
@@ -114,7 +111,7 @@ fn is_reserved_prefix(prefix: &str) -> bool {
 }
 
 /// Returns the closest grant or role name, if `text` looks like a misspelling of it.
-pub fn closest_name(text: &str) -> Option<&'static str> {
+fn closest_name(text: &str) -> Option<&'static str> {
     let text = text.to_ascii_lowercase();
     let grants = Grant::ALL.map(Grant::as_str);
     let names = grants.into_iter().chain(Role::ALL.map(Role::as_str));

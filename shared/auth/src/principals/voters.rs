@@ -36,11 +36,7 @@ pub fn find_shortages<'a>(
         .filter(|credential| {
             credential.workspace == *workspace && credential.kind != ActorType::Agent
         })
-        .filter(|credential| {
-            credential
-                .not_after
-                .is_none_or(|expires_at| now < expires_at)
-        })
+        .filter(|credential| credential.is_valid_at(now))
         .filter(|credential| credential.grants.contains(Grant::ExecutionApprove.as_str()))
         .collect();
     let shortages = policies.filter_map(|(policy, quorum, eligible)| {

@@ -1,0 +1,92 @@
+//! Extracts the token from a request's headers, and defines the reasons for rejecting it.
+
+use std::{borrow::Cow, time::Duration};
+
+use axum::http::{HeaderMap, header::AUTHORIZATION};
+use contracts::problem::{Code, Problem};
+
+use crate::{cookie, identity::InvalidToken};
+
+/// The minimum token length. Every text encoding of 32 bytes is longer than this.
+const TOKEN_CHARS_MIN: usize = 32;
+
+/// Why authentication failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Unauthenticated {
+    #[error("missing `Authorization` header: send `Authorization: Bearer <token>`")]
+    Missing,
+    #[error("malformed `Authorization` header: expected exactly one `Bearer <token>`")]
+    Malformed,
+    #[error("unknown token")]
+    Unknown,
+    #[error("the token has expired: request a new one")]
+    Expired,
+    #[error("{0}")]
+    Invalid(InvalidToken),
+}
+
+impl Unauthenticated {
+    /// Returns `true` if the caller sent a token and it was rejected.
+    pub fn is_token_rejected(self) -> bool {
+        match self {
+            Self::Missing | Self::Malformed => false,
+            Self::Unknown | Self::Expired | Self::Invalid(_) => true,
+        }
+    }
+
+    /// Returns the retry delay if the token could not be verified because the provider's keys are unavailable.
+    pub fn retry_after(self) -> Option<Duration> {
+        let Self::Invalid(InvalidToken::KeysUnavailable {
+            retry_after_seconds,
+        }) = self
+        else {
+            return None;
+        };
+        Some(Duration::from_secs(retry_after_seconds.into()))
+    }
+}
+
+impl From<Unauthenticated> for Problem {
+    fn from(error: Unauthenticated) -> Self {
+        let code = match error.retry_after() {
+            Some(_) => Code::TokenUnverifiable,
+            None => Code::Unauthenticated,
+        };
+        Self::new(code, error.to_string())
+    }
+}
+
+/// Returns the token from the `Authorization` header, or else from the session cookie.
+pub(super) fn request_token(headers: &HeaderMap) -> Result<Cow<'_, str>, Unauthenticated> {
+    if headers.contains_key(AUTHORIZATION) {
+        return bearer(headers).map(Cow::Borrowed);
+    }
+    let token = cookie::token(headers).ok_or(Unauthenticated::Missing)?;
+    if token.len() < TOKEN_CHARS_MIN {
+        return Err(Unauthenticated::Unknown);
+    }
+    Ok(Cow::Owned(token))
+}
+
+/// Returns the bearer token from the `Authorization` header, without authenticating it.
+pub fn bearer(headers: &HeaderMap) -> Result<&str, Unauthenticated> {
+    let mut values = headers.get_all(AUTHORIZATION).iter();
+    let value = values.next().ok_or(Unauthenticated::Missing)?;
+    if values.next().is_some() {
+        return Err(Unauthenticated::Malformed);
+    }
+    let text = value.to_str().map_err(|_| Unauthenticated::Malformed)?;
+    match text.split_once(' ') {
+        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => {
+            let token = token.trim_start_matches(' ');
+            if token.contains(' ') || token.is_empty() {
+                Err(Unauthenticated::Malformed)
+            } else if token.len() < TOKEN_CHARS_MIN {
+                Err(Unauthenticated::Unknown)
+            } else {
+                Ok(token)
+            }
+        }
+        Some(_) | None => Err(Unauthenticated::Malformed),
+    }
+}
