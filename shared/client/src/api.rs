@@ -10,7 +10,7 @@ use contracts::{
     registry::{Kind, OperationName},
 };
 use outbound::{Options, SetupError, Tls};
-use reqwest::{Response, Url, header};
+use reqwest::{RequestBuilder, Response, Url, header};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use self::nats::Nats;
@@ -58,34 +58,34 @@ impl TokenClient {
 
     /// Looks up the principal that the token belongs to.
     pub async fn current_principal(&self) -> Result<CurrentPrincipal, Failure> {
-        self.get("/v1/me").await
+        let url = format!("{}/v1/me", self.queries_url);
+        let request = self.http.get(&url).timeout(REQUEST_TIMEOUT);
+        let principal = self.send(&url, request).await?.json().await;
+        principal.map_err(|error| invalid_response(&url, error))
     }
 
     /// Looks up the token's principal and returns a client for it.
     pub async fn identify(self) -> Result<Api, Failure> {
         let me = self.current_principal().await?;
         Ok(Api {
-            http: self.http,
-            commands_url: self.commands_url,
-            queries_url: self.queries_url,
-            token: self.token,
+            client: self,
             nats: None,
             principal: me.id,
             workspace: me.workspace,
         })
     }
 
-    async fn get<O: DeserializeOwned>(&self, path: &str) -> Result<O, Failure> {
-        let url = format!("{}{path}", self.queries_url);
-        let request = self.http.get(&url).bearer_auth(&self.token);
-        let response = request.timeout(REQUEST_TIMEOUT).send().await;
-        let response =
-            check_status(response.map_err(|error| unreachable_error(&url, error))?).await?;
-        response.json().await.map_err(|error| {
-            Failure::Other(
-                anyhow::Error::new(error).context(format!("invalid response from `{url}`")),
-            )
-        })
+    /// Sends a request to `url` with the token. An error status is returned as a rejection.
+    async fn send(&self, url: &str, request: RequestBuilder) -> Result<Response, Failure> {
+        let response = request.bearer_auth(&self.token).send().await;
+        let response = response.map_err(|error| unreachable_error(url, error))?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response);
+        }
+        let url = response.url().to_string();
+        let body = response.bytes().await.unwrap_or_default();
+        Err(rejection(status.as_u16(), &url, &body))
     }
 }
 
@@ -103,10 +103,7 @@ pub enum ApiTransport {
 /// A client that sends commands and queries as one identity.
 #[derive(Clone)]
 pub struct Api {
-    http: reqwest::Client,
-    commands_url: String,
-    queries_url: String,
-    token: String,
+    client: TokenClient,
     nats: Option<Nats>,
     pub principal: PrincipalId,
     pub workspace: WorkspaceId,
@@ -130,12 +127,8 @@ impl Api {
             ApiTransport::Http => None,
             ApiTransport::Nats => Some(Nats::new(context, identity)?),
         };
-        let (commands, queries) = base_urls(context);
         Ok(Self {
-            http: client_for(context)?,
-            commands_url: commands,
-            queries_url: queries,
-            token: identity.token.clone(),
+            client: Self::token_client(context, &identity.token)?,
             nats,
             principal: identity.id.clone(),
             workspace: context.workspace.clone(),
@@ -143,18 +136,18 @@ impl Api {
     }
 
     pub fn token_client(context: &Context, token: &str) -> Result<TokenClient, Failure> {
-        let (commands, queries) = base_urls(context);
+        let queries_url = context.queries_url.as_ref().unwrap_or(&context.url);
         Ok(TokenClient {
             http: client_for(context)?,
-            commands_url: commands,
-            queries_url: queries,
+            commands_url: context.url.trim_end_matches('/').to_owned(),
+            queries_url: queries_url.trim_end_matches('/').to_owned(),
             token: token.to_owned(),
         })
     }
 
     /// Returns the URL of a console page.
     pub fn console_url(&self, path: &str) -> String {
-        format!("{}{path}", self.commands_url)
+        format!("{}{path}", self.client.commands_url)
     }
 
     pub async fn call<O: DeserializeOwned>(
@@ -176,41 +169,21 @@ impl Api {
         let name = entry.key.trim_start_matches("controlPlane.");
         let input = decimal::untag_bytes(serde_json::to_vec(input).map_err(anyhow::Error::new)?);
         if let Some(nats) = &self.nats {
-            let payload = nats.call(name, input, key).await?;
-            return serde_json::from_slice(&decimal::tag(&payload)).map_err(|error| {
-                Failure::Other(
-                    anyhow::Error::new(error).context(format!("invalid response from `{name}`")),
-                )
-            });
+            return parse_output(name, &nats.call(name, input, key).await?);
         }
         let base = match entry.kind {
-            Kind::Command => &self.commands_url,
-            Kind::Query => &self.queries_url,
+            Kind::Command => &self.client.commands_url,
+            Kind::Query => &self.client.queries_url,
         };
         let url = format!("{base}/v1/{name}");
-        let mut request = self
-            .http
-            .post(&url)
-            .bearer_auth(&self.token)
-            .timeout(REQUEST_TIMEOUT)
-            .header(header::CONTENT_TYPE, "application/json")
-            .body(input);
+        let mut request = self.client.http.post(&url).timeout(REQUEST_TIMEOUT);
+        request = request.header(header::CONTENT_TYPE, "application/json");
         if let Some(key) = key {
             request = request.header("Idempotency-Key", key);
         }
-        let response = request
-            .send()
-            .await
-            .map_err(|error| unreachable_error(&url, error))?;
-        let response = check_status(response).await?;
-        let read = async {
-            anyhow::Ok(serde_json::from_slice(&decimal::tag(
-                &response.bytes().await?,
-            ))?)
-        };
-        read.await.map_err(|error| {
-            Failure::Other(error.context(format!("invalid response from `{url}`")))
-        })
+        let response = self.client.send(&url, request.body(input)).await?;
+        let body = response.bytes().await;
+        parse_output(&url, &body.map_err(|error| invalid_response(&url, error))?)
     }
 
     /// Opens a live feed, resuming after the event `last`.
@@ -219,20 +192,13 @@ impl Api {
         path: &str,
         last: Option<&str>,
     ) -> Result<Response, Failure> {
-        let url = format!("{}{path}", self.queries_url);
-        let mut request = self
-            .http
-            .get(&url)
-            .bearer_auth(&self.token)
-            .header(header::ACCEPT, "text/event-stream");
+        let url = format!("{}{path}", self.client.queries_url);
+        let mut request = self.client.http.get(&url);
+        request = request.header(header::ACCEPT, "text/event-stream");
         if let Some(last) = last {
             request = request.header("Last-Event-ID", last);
         }
-        let response = request
-            .send()
-            .await
-            .map_err(|error| unreachable_error(&url, error))?;
-        check_status(response).await
+        self.client.send(&url, request).await
     }
 }
 
@@ -240,13 +206,6 @@ impl Api {
 /// unencrypted and the host may not have any.
 pub fn client() -> Result<reqwest::Client, Failure> {
     client_at("http://localhost", Tls::default())
-}
-
-/// Returns the base URLs for commands and for queries.
-fn base_urls(context: &Context) -> (String, String) {
-    let queries = context.queries_url.as_ref().unwrap_or(&context.url);
-    let [commands, queries] = [&context.url, queries].map(|url| url.trim_end_matches('/'));
-    (commands.to_owned(), queries.to_owned())
 }
 
 /// Returns a client for the context's control plane.
@@ -275,22 +234,17 @@ pub fn client_at(url: &str, tls: Tls) -> Result<reqwest::Client, Failure> {
     }
 }
 
-async fn check_status(response: Response) -> Result<Response, Failure> {
-    let status = response.status();
-    if status.is_success() {
-        return Ok(response);
-    }
-    let url = response.url().to_string();
-    let body = response.bytes().await.unwrap_or_default();
-    Err(Failure::Rejected(Box::new(parse_rejection(
-        status.as_u16(),
-        &url,
-        &body,
-    ))))
+fn parse_output<O: DeserializeOwned>(from: &str, body: &[u8]) -> Result<O, Failure> {
+    serde_json::from_slice(&decimal::tag(body)).map_err(|error| invalid_response(from, error))
 }
 
-fn parse_rejection(status: u16, url: &str, body: &[u8]) -> ApiRejection {
-    serde_json::from_slice(body).unwrap_or_else(|_| ApiRejection {
+fn invalid_response(from: &str, error: impl Into<anyhow::Error>) -> Failure {
+    let message = format!("invalid response from `{from}`");
+    Failure::Other(error.into().context(message))
+}
+
+fn rejection(status: u16, url: &str, body: &[u8]) -> Failure {
+    let rejection = serde_json::from_slice(body).unwrap_or_else(|_| ApiRejection {
         title: format!("`{url}` returned status {status}"),
         status,
         detail:
@@ -300,39 +254,30 @@ fn parse_rejection(status: u16, url: &str, body: &[u8]) -> ApiRejection {
         trace_id: None,
         findings: Vec::new(),
         position: None,
-    })
+    });
+    Failure::Rejected(Box::new(rejection))
 }
 
 fn unreachable_error(url: &str, error: reqwest::Error) -> Failure {
     let error = error.without_url();
+    let cause = outbound::cause(&error);
     if error.is_builder() {
         return Failure::Usage(format!(
-            "cannot build a request to `{url}` from the context: {}",
-            outbound::cause(&error)
+            "cannot build a request to `{url}` from the context: {cause}"
         ));
     }
-    let cause = outbound::cause(&error);
-    if error.is_connect() && url.starts_with("https:") {
-        return Failure::unreachable(
-            format!("cannot reach `{url}`"),
-            format!(
-                "{cause}\ncheck that the server is running and that the context's `caFile` contains its CA certificate"
-            ),
-        );
-    }
     if error.is_connect() {
-        return Failure::unreachable(
-            format!("cannot reach `{url}`"),
-            format!(
-                "{cause}\ncheck that `controlplane up` is running and that you are using its context"
-            ),
-        );
+        let advice = if url.starts_with("https:") {
+            "check that the server is running and that the context's `caFile` contains its CA certificate"
+        } else {
+            "check that `controlplane up` is running and that you are using its context"
+        };
+        let message = format!("cannot reach `{url}`");
+        return Failure::unreachable(message, format!("{cause}\n{advice}"));
     }
     let message = if error.is_timeout() {
-        format!(
-            "`{url}` did not respond within {} s",
-            REQUEST_TIMEOUT.as_secs()
-        )
+        let seconds = REQUEST_TIMEOUT.as_secs();
+        format!("`{url}` did not respond within {seconds} s")
     } else {
         format!("the connection to `{url}` was interrupted")
     };

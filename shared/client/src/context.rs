@@ -11,7 +11,7 @@ use contracts::ids::{PrincipalId, WorkspaceId};
 use journal::jetstream::BrokerTls;
 use serde::{Deserialize, Serialize};
 
-use crate::{failure::Failure, secrets::write_private};
+use crate::{failure::Failure, secrets::write_private_json};
 
 /// The context file used when none is specified.
 pub const DEFAULT_FILE: &str = ".control-plane/context.json";
@@ -166,8 +166,7 @@ impl Context {
     }
 
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
-        write_private(path, &serde_json::to_vec_pretty(self)?)?;
-        Ok(())
+        Ok(write_private_json(path, self)?)
     }
 
     /// Selects the identity to use: the one specified, the only one in the context, or the command's default.
@@ -176,11 +175,10 @@ impl Context {
         named: Option<&str>,
         default_name: &str,
     ) -> Result<&Identity, Failure> {
-        match (named, self.identities.len()) {
-            (None, 1) => self.identities.values().next(),
-            (_, _) => None,
+        match self.identities.values().next() {
+            Some(only) if named.is_none() && self.identities.len() == 1 => Ok(only),
+            Some(_) | None => self.identity(named.unwrap_or(default_name)),
         }
-        .map_or_else(|| self.identity(named.unwrap_or(default_name)), Ok)
     }
 
     pub fn identity(&self, name: &str) -> Result<&Identity, Failure> {
@@ -189,7 +187,7 @@ impl Context {
             Failure::Usage(match known.as_slice() {
                 [] => format!("identity `{name}` not found: the context has no identities"),
                 known => format!(
-                    "identity `{name}` not found in the context: use one of {}",
+                    "identity `{name}` not found in the context: use one of {}, or run `login` with that user's token",
                     known.join(", ")
                 ),
             })

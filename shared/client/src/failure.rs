@@ -76,15 +76,20 @@ impl Failure {
 
     /// Returns true if the request may have taken effect despite the failure.
     pub fn is_outcome_unknown(&self) -> bool {
-        match self {
-            Self::Unreachable { .. } => true,
-            Self::Rejected(rejection) => rejection.status >= 500,
-            Self::Unsuccessful(_)
-            | Self::Usage(_)
-            | Self::Inconclusive(_)
-            | Self::Interrupted
-            | Self::Other(_) => false,
-        }
+        matches!(self, Self::Unreachable { .. }) || matches!(self.status(), Some(500..))
+    }
+
+    /// Returns the HTTP status if the server rejected the request.
+    pub fn status(&self) -> Option<u16> {
+        let Self::Rejected(rejection) = self else {
+            return None;
+        };
+        Some(rejection.status)
+    }
+
+    /// Returns true if the server rejected the request with this error code.
+    pub fn has_code(&self, code: Code) -> bool {
+        matches!(self, Self::Rejected(rejection) if rejection.code == code.as_str())
     }
 
     /// Returns the error message, followed by the messages of its causes.
@@ -112,40 +117,31 @@ impl Failure {
     }
 
     pub fn to_json(&self) -> serde_json::Value {
-        match self {
-            Self::Rejected(rejection) => json!({ "error": rejection.title, "problem": rejection }),
-            Self::Unsuccessful(_)
-            | Self::Usage(_)
-            | Self::Inconclusive(_)
-            | Self::Unreachable { .. }
-            | Self::Interrupted
-            | Self::Other(_) => json!({ "error": self.chain() }),
+        if let Self::Rejected(rejection) = self {
+            return json!({ "error": rejection.title, "problem": rejection });
         }
+        json!({ "error": self.chain() })
     }
 }
 
 impl ApiRejection {
     /// Formats the detail, each finding and the advice on separate lines.
     pub fn describe(&self) -> String {
-        let mut lines = vec![format!(
-            "  {} ({})",
-            sanitize_text(&self.detail),
-            sanitize_text(&self.code)
-        )];
+        let advice = self.code.parse::<Code>().ok().map(Code::advice);
+        let repeats_finding = matches!(self.findings.as_slice(), [it] if self.detail == format!("`{}`: {}", it.path, it.message));
+        let summary = advice.filter(|_| repeats_finding).unwrap_or(&self.detail);
+        let (detail, code) = (sanitize_text(summary), sanitize_text(&self.code));
+        let mut lines = vec![format!("  {detail} ({code})")];
         // Skip a finding about the whole input, such as a missing signature, if `detail` already contains its
         // message.
         let is_in_detail = |finding: &Finding| {
             finding.path.is_empty() && self.detail.contains(finding.message.as_str())
         };
-        let remaining = self
-            .findings
-            .iter()
-            .filter(|finding| !is_in_detail(finding));
+        let remaining = self.findings.iter().filter(|it| !is_in_detail(it));
         lines.extend(format_findings(remaining).map(|line| format!("  {line}")));
-        let advice = self.code.parse::<Code>().ok().map(Code::advice);
         // The advice for invalid input refers to the findings, so omit it when there are none.
         let lacks_findings = self.code == Code::InvalidInput.as_str() && self.findings.is_empty();
-        if let Some(advice) = advice.filter(|advice| *advice != self.detail && !lacks_findings) {
+        if let Some(advice) = advice.filter(|advice| *advice != summary && !lacks_findings) {
             lines.push(format!("  {advice}"));
         }
         if let Some(trace) = &self.trace_id {
@@ -163,11 +159,7 @@ pub fn format_findings<'a>(
     let width = findings.clone().map(|finding| finding.path.chars().count());
     let width = width.max().unwrap_or(0);
     findings.map(move |finding| {
-        let Finding {
-            path,
-            code,
-            message,
-        } = finding;
+        let (path, code, message) = (&finding.path, &finding.code, &finding.message);
         let line = sanitize_text(&format!("{path:width$}  {code}: {message}"));
         line.trim_start().to_owned()
     })

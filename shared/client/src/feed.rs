@@ -1,5 +1,8 @@
 //! Live feeds: server-sent events that carry complete `CloudEvents`. A disconnected feed reconnects and resumes
 //! from its last position.
+//!
+//! The `sse-stream` crate is not used, because it buffers events of any size, hides the comments that keep an idle
+//! feed alive, and fails on unknown fields instead of ignoring them.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -131,11 +134,11 @@ impl<'a> Feed<'a> {
         }
     }
 
-    fn with_path(api: &'a Api, path: String, reconnect_limit: Option<u32>) -> Self {
+    fn with_path(api: &'a Api, path: String, reconnects_max: Option<u32>) -> Self {
         Self {
             api,
             path,
-            reconnects_max: reconnect_limit,
+            reconnects_max,
             response: None,
             buffer: Vec::new(),
             ready: VecDeque::new(),
@@ -196,19 +199,16 @@ impl<'a> Feed<'a> {
     }
 
     async fn read(&mut self) -> Result<(), Failure> {
-        let mut response = match self.response.take() {
-            Some(response) => response,
-            None => match self
-                .api
-                .open_feed(&self.path, self.last_event_id.as_deref())
-                .await
-            {
-                Ok(response) => response,
-                Err(failure) if self.has_connected && is_transient(&failure) => {
-                    return self.back_off().await;
-                }
-                Err(failure) => return Err(failure),
-            },
+        let last = self.last_event_id.as_deref();
+        let opened = match self.response.take() {
+            Some(response) => Ok(response),
+            None => self.api.open_feed(&self.path, last).await,
+        };
+        let mut response = match opened {
+            Err(failure) if self.has_connected && is_transient(&failure) => {
+                return self.back_off().await;
+            }
+            opened => opened?,
         };
         self.has_connected = true;
         if std::mem::take(&mut self.disconnect_reported) {
@@ -257,7 +257,7 @@ impl<'a> Feed<'a> {
 
     /// Parses all complete events. Each is terminated by an empty line.
     fn parse_blocks(&mut self) -> Result<(), Failure> {
-        while let Some(end) = find(&self.buffer, b"\n\n") {
+        while let Some(end) = self.buffer.windows(2).position(|pair| pair == b"\n\n") {
             let block: Vec<u8> = self.buffer.drain(..end + 2).collect();
             let (id, event) = parse(&String::from_utf8_lossy(&block))?;
             if id.is_some() {
@@ -274,15 +274,7 @@ impl<'a> Feed<'a> {
 
 /// Returns true if the failure is transient.
 fn is_transient(failure: &Failure) -> bool {
-    match failure {
-        Failure::Unreachable { .. } => true,
-        Failure::Rejected(rejection) => matches!(rejection.status, 429 | 503),
-        Failure::Unsuccessful(_)
-        | Failure::Usage(_)
-        | Failure::Inconclusive(_)
-        | Failure::Interrupted
-        | Failure::Other(_) => false,
-    }
+    matches!(failure, Failure::Unreachable { .. }) || matches!(failure.status(), Some(429 | 503))
 }
 
 /// Parses one server-sent event block into its ID and item. A block without data can still have an ID, which
@@ -317,12 +309,6 @@ fn parse(block: &str) -> Result<(Option<String>, Option<Item>), Failure> {
     };
     let item = item.map_err(|error| read_error(&error.to_string()))?;
     Ok((id, Some(item)))
-}
-
-fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
-    bytes
-        .windows(wanted.len())
-        .position(|window| window == wanted)
 }
 
 fn read_error(cause: &str) -> Failure {

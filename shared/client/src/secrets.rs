@@ -23,6 +23,11 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     fs::rename(temporary, path)
 }
 
+/// Like [`write_private`], for a value that is stored as indented JSON.
+pub fn write_private_json(path: &Path, value: &impl serde::Serialize) -> std::io::Result<()> {
+    write_private(path, &serde_json::to_vec_pretty(value)?)
+}
+
 /// Returns 32 random bytes in hexadecimal.
 pub fn random_secret() -> String {
     Digest::from_bytes(System.random_bytes()).to_string()

@@ -66,11 +66,8 @@ pub async fn find(
                  lift`; to stop an approved step, cancel the execution";
                 return Err(Failure::Unsuccessful(message.to_owned()));
             }
-            let cause = found
-                .execution
-                .failure
-                .as_ref()
-                .and_then(|it| it.message.as_deref());
+            let failure = found.execution.failure.as_ref();
+            let cause = failure.and_then(|it| it.message.as_deref());
             let cause = cause.map_or_else(String::new, |it| {
                 format!(" ({})", contracts::wording::sanitize_text(it))
             });
@@ -99,7 +96,7 @@ pub async fn readable_entries(
 ) -> Result<Option<Vec<TraceEntry>>, Failure> {
     match calls::trace(api, execution, true, at_least).await {
         Ok(output) => Ok(Some(output.entries)),
-        Err(Failure::Rejected(rejection)) if rejection.code == Code::Forbidden.as_str() => Ok(None),
+        Err(failure) if failure.has_code(Code::Forbidden) => Ok(None),
         Err(failure) => Err(failure),
     }
 }
@@ -174,26 +171,21 @@ pub fn find_step_details(
     step: &StepId,
     digest: &Digest,
 ) -> Result<StepDetails, Failure> {
-    let mut candidates = entries
-        .iter()
-        .rev()
-        .filter_map(|entry| extract_inputs(entry, step));
+    let newest_first = || entries.iter().rev();
+    let mut candidates = newest_first().filter_map(|entry| extract_inputs(entry, step));
     let Some(inputs) = candidates.find(|inputs| is_digest_of(digest, inputs)) else {
         return Err(Failure::Unsuccessful(format!(
             "the trace of `{step}` has no inputs with the digest {digest}, so they cannot be reviewed and \
              no vote was cast: use `execution cancel` to end the run"
         )));
     };
-    let facts = entries
-        .iter()
-        .rev()
-        .find_map(|entry| extract_facts(entry, step))
-        .and_then(|facts| StepFacts::deserialize(facts).ok());
+    let facts = newest_first().find_map(|entry| extract_facts(entry, step));
+    let facts = facts.and_then(|facts| StepFacts::deserialize(facts).ok());
     Ok(StepDetails { inputs, facts })
 }
 
 /// Extracts a step's facts from a trace entry that holds a step verdict or a plan verdict.
-pub fn extract_facts<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
+fn extract_facts<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
     let facts = entry.payload.as_ref()?.get("facts")?;
     let name = EventName::parse(entry.event.as_deref()?)?;
     if name == EventName::StepJudged && entry.step_id.as_ref() == Some(step) {
@@ -205,7 +197,7 @@ pub fn extract_facts<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Val
     None
 }
 
-pub fn extract_inputs(entry: &TraceEntry, step: &StepId) -> Option<Value> {
+fn extract_inputs(entry: &TraceEntry, step: &StepId) -> Option<Value> {
     let payload = entry.payload.as_ref()?;
     let name = EventName::parse(entry.event.as_deref()?)?;
     if name == EventName::StepProposed && entry.step_id.as_ref() == Some(step) {
@@ -213,14 +205,9 @@ pub fn extract_inputs(entry: &TraceEntry, step: &StepId) -> Option<Value> {
     }
     if name == EventName::PlanCompiled {
         let steps = payload.get("plan")?.get("steps")?.as_array()?;
-        let id = Some(step.as_str());
-        let found = steps
-            .iter()
-            .find(|step| step.get("id").and_then(Value::as_str) == id);
-        return Some(binding::resolve_constants(
-            BindingForms::All,
-            found?.get("with")?,
-        ));
+        let is_wanted = |it: &&Value| it.get("id").and_then(Value::as_str) == Some(step.as_str());
+        let inputs = steps.iter().find(is_wanted)?.get("with")?;
+        return Some(binding::resolve_constants(BindingForms::All, inputs));
     }
     None
 }

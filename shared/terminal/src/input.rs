@@ -2,6 +2,7 @@
 //! validation errors are reported together.
 
 use std::{
+    fmt::Display,
     fs,
     io::{Read as _, stdin},
     path::Path,
@@ -46,28 +47,21 @@ impl InputText {
     }
 
     fn decode(name: String, bytes: &[u8]) -> Result<Self, Failure> {
-        match file::decode(bytes, Path::new(&name)) {
-            Ok(file::Document { json, is_converted }) => Ok(Self {
-                name,
-                text: json,
-                is_converted,
-            }),
-            Err(error) => Err(Failure::Usage(format!("cannot read `{name}`: {error}"))),
-        }
+        let document =
+            file::decode(bytes, Path::new(&name)).map_err(|error| read_error(&name, error))?;
+        Ok(Self {
+            name,
+            text: document.json,
+            is_converted: document.is_converted,
+        })
     }
 
     pub fn object(&self) -> Result<Map<String, Value>, Failure> {
-        match self.value()? {
-            Value::Object(fields) => Ok(fields),
-            Value::Null
-            | Value::Bool(_)
-            | Value::Number(_)
-            | Value::String(_)
-            | Value::Array(_) => {
-                let message = format!("`{}` is not a JSON object", self.name);
-                Err(Failure::Usage(message))
-            }
-        }
+        let Value::Object(fields) = self.value()? else {
+            let message = format!("`{}` is not a JSON object", self.name);
+            return Err(Failure::Usage(message));
+        };
+        Ok(fields)
     }
 
     /// Parses the text as a document, or reports every violation of its schema.
@@ -102,16 +96,15 @@ impl InputText {
 
 /// Reads a text file and normalizes it to Unix line endings, so that a bundle is identical on every platform.
 pub fn read_normalized(path: &Path) -> Result<String, Failure> {
-    match text::decode_text(&read(path)?) {
-        Ok(text) => Ok(text.replace("\r\n", "\n")),
-        Err(error) => Err(Failure::Usage(format!(
-            "cannot read `{}`: {error}",
-            path.display()
-        ))),
-    }
+    let bytes = read(path)?;
+    let text = text::decode_text(&bytes).map_err(|error| read_error(path.display(), error))?;
+    Ok(text.replace("\r\n", "\n"))
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Failure> {
-    fs::read(path)
-        .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", path.display())))
+    fs::read(path).map_err(|error| read_error(path.display(), error))
+}
+
+fn read_error(name: impl Display, error: impl Display) -> Failure {
+    Failure::Usage(format!("cannot read `{name}`: {error}"))
 }

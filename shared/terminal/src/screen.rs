@@ -1,10 +1,14 @@
 //! Output formatting: text and tables, or JSON. Colors are used only on terminals.
+//!
+//! Tables do not use `tabwriter` or `comfy-table`, which would replace only the padding: cells would still have to be
+//! escaped, truncated and colored here.
 
 use std::{
     io::{self, IsTerminal as _, Write as _},
     sync::OnceLock,
 };
 
+use anstyle::{AnsiColor, Style};
 use client::failure::Failure;
 use contracts::canonical::decimal;
 pub use contracts::wording::{count, sanitize_text};
@@ -54,7 +58,7 @@ impl Screen {
     /// Prints a result, either as JSON or as the text returned by `render`.
     pub fn print_result<T: Serialize>(self, value: &T, render: impl FnOnce() -> String) {
         if self.json {
-            print_line(&serde_json::to_string(value).unwrap_or_default());
+            self.print_json_page(value);
         } else {
             print_line(render().trim_end_matches('\n'));
         }
@@ -72,11 +76,8 @@ impl Screen {
         let line = if self.json {
             json!({ "topic": topic, "text": text }).to_string()
         } else {
-            format!(
-                "{} {}",
-                self.bold(&format!("{topic:<11}")),
-                sanitize_text(text)
-            )
+            let label = self.bold(&format!("{topic:<11}"));
+            format!("{label} {}", sanitize_text(text))
         };
         if self.notes_to_stderr {
             let _ = writeln!(io::stderr().lock(), "{line}");
@@ -98,34 +99,32 @@ impl Screen {
             eprintln!("{}", failure.to_json());
             return;
         }
-        eprintln!(
-            "{} {}",
-            self.alert("error:"),
-            indent_continuation(&failure.chain())
-        );
+        // Indent every line but the first, so that none of them looks like a separate message.
+        let lines: Vec<String> = failure.chain().lines().map(sanitize_text).collect();
+        eprintln!("{} {}", self.alert("error:"), lines.join("\n  "));
         if let Failure::Rejected(rejection) = failure {
-            eprint!("{}", rejection.describe());
+            eprint!("{}", with_command_names(rejection.describe()));
         }
     }
 
     pub fn bold(self, text: &str) -> String {
-        self.styled("1", text)
+        self.styled(Style::new().bold(), text)
     }
 
     pub fn faint(self, text: &str) -> String {
-        self.styled("2", text)
+        self.styled(Style::new().dimmed(), text)
     }
 
     pub fn success(self, text: &str) -> String {
-        self.styled("32", text)
+        self.styled(AnsiColor::Green.on_default(), text)
     }
 
     pub fn waiting(self, text: &str) -> String {
-        self.styled("33", text)
+        self.styled(AnsiColor::Yellow.on_default(), text)
     }
 
     pub fn alert(self, text: &str) -> String {
-        self.styled("31", text)
+        self.styled(AnsiColor::Red.on_default(), text)
     }
 
     /// Colors a status according to its meaning.
@@ -148,41 +147,30 @@ impl Screen {
 
     /// Formats a table, sizing each column to its contents.
     pub fn table(self, headings: &[&str], rows: &[Vec<String>]) -> String {
-        let rows: Vec<Vec<String>> = rows
-            .iter()
-            .map(|row| {
-                row.iter()
-                    .map(|cell| truncate_text(&sanitize_text(cell), CELL_CHARS_MAX))
-                    .collect()
-            })
-            .collect();
-        let width = |column: usize| {
-            let cells = rows.iter().filter_map(|row| row.get(column));
-            let widest = cells.map(|cell| cell.chars().count()).max().unwrap_or(0);
-            widest.max(headings.get(column).map_or(0, |heading| heading.len()))
-        };
-        let widths: Vec<usize> = (0..headings.len()).map(width).collect();
-        let padded = |cell: &str, width: usize| format!("{cell:width$}");
-        let heading: Vec<String> = headings
-            .iter()
-            .zip(&widths)
-            .map(|(cell, width)| padded(cell, *width))
-            .collect();
+        let clean = |cell: &String| truncate_text(&sanitize_text(cell), CELL_CHARS_MAX);
+        let rows = rows.iter().map(|row| row.iter().map(clean).collect());
+        let rows: Vec<Vec<String>> = rows.collect();
+        let mut widths: Vec<usize> = headings.iter().map(|heading| heading.len()).collect();
+        for row in &rows {
+            for (width, cell) in widths.iter_mut().zip(row) {
+                *width = cell.chars().count().max(*width);
+            }
+        }
+        let pad = |cell: &str, width: usize| format!("{cell:width$}");
+        let heading = headings.iter().zip(&widths);
+        let heading: Vec<String> = heading.map(|(cell, width)| pad(cell, *width)).collect();
         let mut lines = vec![self.faint(heading.join("  ").trim_end())];
         for row in &rows {
-            let cells: Vec<String> = row
-                .iter()
-                .zip(&widths)
-                .map(|(cell, width)| self.state(&padded(cell, *width)))
-                .collect();
-            lines.push(cells.join("  ").trim_end().to_owned());
+            let cells = row.iter().zip(&widths);
+            let cells = cells.map(|(cell, width)| self.state(&pad(cell, *width)));
+            lines.push(cells.collect::<Vec<_>>().join("  ").trim_end().to_owned());
         }
         lines.join("\n")
     }
 
-    fn styled(self, code: &str, text: &str) -> String {
+    fn styled(self, style: Style, text: &str) -> String {
         if self.color {
-            format!("\u{1b}[{code}m{text}\u{1b}[0m")
+            format!("{style}{text}{style:#}")
         } else {
             text.to_owned()
         }
@@ -238,36 +226,41 @@ pub fn single_line_json(value: &serde_json::Value) -> String {
     lines.join(" ")
 }
 
-/// Wraps text into lines of at most `width` characters. Breaks between words, or within a word that exceeds the
-/// width.
-pub fn wrap_text(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    let mut used = 0;
-    for word in text.split(' ') {
-        let mut rest: Vec<char> = word.chars().collect();
-        if used > 0 && used + 1 + rest.len() > width {
-            lines.push(String::new());
-            used = 0;
-        } else if used > 0 {
-            append_word(&mut lines, &[' ']);
-            used += 1;
-        }
-        while rest.len() > width {
-            let overflow = rest.split_off(width);
-            append_word(&mut lines, &rest);
-            lines.push(String::new());
-            rest = overflow;
-        }
-        append_word(&mut lines, &rest);
-        used += rest.len();
-    }
-    lines
+/// Replaces the API operations that an error's advice mentions with the equivalent commands.
+fn with_command_names(text: String) -> String {
+    let operations = [
+        "execution.get",
+        "hold.list",
+        "incident.list",
+        "policy.list",
+        "schedule.list",
+    ];
+    operations.iter().fold(text, |text, name| {
+        text.replace(
+            &format!("`{name}`"),
+            &format!("`controlplane {}`", name.replace('.', " ")),
+        )
+    })
 }
 
-fn append_word(lines: &mut [String], word: &[char]) {
-    if let Some(line) = lines.last_mut() {
-        line.extend(word);
+/// Wraps text into lines of at most `width` characters. Breaks between words, or within a word that exceeds the
+/// width.
+fn wrap_text(text: &str, width: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut line: Vec<char> = Vec::new();
+    for word in text.split(' ') {
+        if !line.is_empty() && line.len() + 1 + word.chars().count() > width {
+            lines.push(line.drain(..).collect());
+        } else if !line.is_empty() {
+            line.push(' ');
+        }
+        line.extend(word.chars());
+        while line.len() > width {
+            lines.push(line.drain(..width).collect());
+        }
     }
+    lines.push(line.into_iter().collect());
+    lines
 }
 
 pub fn truncate_text(text: &str, chars_max: usize) -> String {
@@ -277,10 +270,4 @@ pub fn truncate_text(text: &str, chars_max: usize) -> String {
     let mut short: String = text.chars().take(chars_max.saturating_sub(1)).collect();
     short.push('…');
     short
-}
-
-/// Indents every line but the first, so that none of them looks like a separate message.
-fn indent_continuation(text: &str) -> String {
-    let lines: Vec<String> = text.lines().map(sanitize_text).collect();
-    lines.join("\n  ")
 }

@@ -120,19 +120,22 @@ impl GlobalArgs {
     /// selected one.
     fn context_file(&self) -> PathBuf {
         let default_file = PathBuf::from(DEFAULT_FILE);
-        let store = self.context_store().ok();
         match &self.context {
             Some(named) if named.exists() => named.clone(),
             Some(named) => {
                 let name = named.to_str().filter(|name| is_valid_name(name));
+                let store = self.context_store().ok();
                 let file = name.zip(store).map(|(name, store)| store.file(name));
                 file.unwrap_or_else(|| named.clone())
             }
             None if default_file.exists() => default_file,
-            None => store
-                .and_then(|store| Some(store.file(&store.selected()?)))
-                .unwrap_or(default_file),
+            None => self.selected_file().unwrap_or(default_file),
         }
+    }
+
+    fn selected_file(&self) -> Option<PathBuf> {
+        let store = self.context_store().ok()?;
+        Some(store.file(&store.selected()?))
     }
 
     pub fn write_context(&self, context: &Context) -> anyhow::Result<()> {
@@ -170,28 +173,16 @@ impl GlobalArgs {
     }
 
     pub fn command_prefix_for(&self, context: &Path) -> String {
-        let program = std::env::args()
-            .next()
-            .unwrap_or_else(|| "controlplane".to_owned());
-        let default_file = PathBuf::from(DEFAULT_FILE);
-        let store = self.context_store().ok();
-        let is_selected = || {
-            let file = store.and_then(|store| Some(store.file(&store.selected()?)));
-            !default_file.exists() && file.is_some_and(|file| file == context)
-        };
-        let is_default = is_selected()
-            || context == default_file
-            || default_file
-                .canonicalize()
-                .is_ok_and(|default_file| default_file == context);
-        let program = shell_quote(&program);
+        let program = std::env::args().next();
+        let program = shell_quote(program.as_deref().unwrap_or("controlplane"));
+        let default_file = Path::new(DEFAULT_FILE);
+        let is_default = context == default_file
+            || default_file.canonicalize().is_ok_and(|it| it == context)
+            || (!default_file.exists() && self.selected_file().is_some_and(|it| it == context));
         if is_default {
-            program
-        } else {
-            format!(
-                "{program} --context {}",
-                shell_quote(&context.to_string_lossy())
-            )
+            return program;
         }
+        let context = shell_quote(&context.to_string_lossy());
+        format!("{program} --context {context}")
     }
 }

@@ -10,7 +10,7 @@ use journal::{
 };
 use tokio::sync::OnceCell;
 
-use super::{REQUEST_TIMEOUT, parse_rejection};
+use super::{REQUEST_TIMEOUT, rejection};
 use crate::{
     context::{Context, Identity},
     failure::Failure,
@@ -62,36 +62,22 @@ impl Nats {
         );
         let response = request.await.map_err(|error| self.request_error(&error))?;
         let status = response.header(micro::STATUS);
-        match status.and_then(|status| status.parse().ok()) {
-            Some(200..300) => Ok(response.payload.into()),
-            status => {
-                let rejection =
-                    parse_rejection(status.unwrap_or(500), &self.url, &response.payload);
-                Err(Failure::Rejected(Box::new(rejection)))
-            }
+        match status.and_then(|status| status.parse().ok()).unwrap_or(500) {
+            200..300 => Ok(response.payload.into()),
+            status => Err(rejection(status, &self.url, &response.payload)),
         }
     }
 
     async fn connect(&self) -> Result<Caller, Failure> {
-        let password = fs::read_to_string(&self.password_file).map_err(|source| {
-            Failure::unreachable(
-                format!("cannot read `{}`", self.password_file.display()),
-                source,
-            )
+        let file = &self.password_file;
+        let password = fs::read_to_string(file).map_err(|source| {
+            Failure::unreachable(format!("cannot read `{}`", file.display()), source)
         })?;
-        Caller::connect_with_tls(
-            &self.url,
-            self.tls.clone(),
-            &self.workspace,
-            &self.principal,
-            password.trim_end(),
-        )
-        .await
-        .map_err(|source| {
-            Failure::unreachable(
-                format!("cannot reach the broker at `{}`", self.url),
-                journal::format_error_chain(&source),
-            )
+        let (url, tls, password) = (&self.url, self.tls.clone(), password.trim_end());
+        let caller = Caller::connect_with_tls(url, tls, &self.workspace, &self.principal, password);
+        caller.await.map_err(|source| {
+            let message = format!("cannot reach the broker at `{url}`");
+            Failure::unreachable(message, journal::format_error_chain(&source))
         })
     }
 

@@ -1,4 +1,7 @@
 //! Checks the trust and expiry of the certificates presented by the API, the services and the broker.
+//!
+//! No X.509 parser such as `x509-parser` is needed, because rustls already parses the certificate and reports its
+//! expiry (see [`RecordingVerifier`]).
 
 use std::{
     fs, io,
