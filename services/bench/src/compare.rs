@@ -1,17 +1,21 @@
-//! Compares two benchmark reports.
+//! `bench compare`: compares two benchmark reports.
 
+use std::{fs, path::Path};
+
+use client::failure::Failure;
 use serde::Serialize;
+use terminal::screen::Screen;
 
 use crate::report::Report;
 
 /// The values of one metric in the two reports, and their ratio.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct FigureComparison {
-    pub figure: &'static str,
-    pub before: f64,
-    pub after: f64,
-    pub ratio: f64,
+struct FigureComparison {
+    figure: &'static str,
+    before: f64,
+    after: f64,
+    ratio: f64,
 }
 
 /// The name of a metric and a function that reads the metric from a report.
@@ -38,8 +42,38 @@ const FIGURES: [NamedFigure; 12] = [
     }),
 ];
 
+pub fn run(before: &Path, after: &Path, screen: Screen) -> Result<(), Failure> {
+    let (old, new) = (read(before)?, read(after)?);
+    let compared = figures(&old, &new);
+    screen.print_result(&compared, || {
+        let row = |it: &FigureComparison| {
+            let numbers = [it.before, it.after, it.ratio].map(|number| format!("{number:.3}"));
+            [it.figure.to_owned()].into_iter().chain(numbers).collect()
+        };
+        let rows: Vec<Vec<String>> = compared.iter().map(row).collect();
+        let table = screen.table(&["figure", "before", "after", "after/before"], &rows);
+        if conditions(&old) == conditions(&new) {
+            table
+        } else {
+            format!("{table}\nthe runs were measured under different conditions: see both reports")
+        }
+    });
+    Ok(())
+}
+
+fn read(file: &Path) -> Result<Report, Failure> {
+    let bytes = fs::read(file)
+        .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))?;
+    serde_json::from_slice(&bytes).map_err(|error| {
+        Failure::Usage(format!(
+            "`{}` is not a `bench --json` report: {error}",
+            file.display()
+        ))
+    })
+}
+
 /// Compares the metrics that are present in both reports.
-pub fn figures(before: &Report, after: &Report) -> Vec<FigureComparison> {
+fn figures(before: &Report, after: &Report) -> Vec<FigureComparison> {
     let both = FIGURES.iter().filter_map(|(figure, of)| {
         let (before, after) = (of(before)?, of(after)?);
         Some(FigureComparison {
@@ -50,11 +84,6 @@ pub fn figures(before: &Report, after: &Report) -> Vec<FigureComparison> {
         })
     });
     both.collect()
-}
-
-/// Returns true if both reports were measured under the same conditions.
-pub fn is_comparable(before: &Report, after: &Report) -> bool {
-    conditions(before) == conditions(after)
 }
 
 /// Returns the conditions that must match for a fair comparison.

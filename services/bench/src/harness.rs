@@ -10,11 +10,9 @@
 //! * [`load`]: submits executions at a fixed concurrency or rate and tracks each to completion
 //! * [`baseline`], [`worker`]: the baseline processes and the worker
 //! * [`cluster`]: a three-server broker
-//! * [`compare`]: compares two reports
 
 mod baseline;
 mod cluster;
-mod compare;
 mod conditions;
 mod load;
 mod worker;
@@ -29,9 +27,9 @@ use anyhow::Context as _;
 use auth::principals::{Credential, Document, token_hash};
 use client::{
     api::{Api, ApiTransport},
-    context::{Context, Identity, NatsTls},
+    context::{Context, Identity},
     failure::Failure,
-    secrets::{random_secret, write_private},
+    secrets::{random_secret, write_private_json},
 };
 use contracts::{
     event::Service,
@@ -47,7 +45,7 @@ use ops::{
     install::DurabilityLevel,
     users::{Passwords, WORKER},
 };
-use terminal::{listener::TlsArgs, screen::Screen, session::GlobalArgs, stop::Stop};
+use terminal::{screen::Screen, session::GlobalArgs, stop::Stop};
 
 use self::{
     cluster::ServerCount,
@@ -55,10 +53,11 @@ use self::{
     load::{Load, Pace},
 };
 use crate::{
+    compare,
     pattern::{ConsumerState, Pattern, PatternEvent},
     plan::{self, StepRunner},
     process::{self, RoleArgs},
-    report::{self, Machine, Measurement, Report, Round},
+    report::{self, Measurement, Report, Round},
     timings::LogSize,
     usage::Usage,
     worker::{self as worker_process, WorkerArgs},
@@ -123,7 +122,8 @@ impl Run {
         initial_size: LogSize,
     ) -> report::Conditions {
         let conditions = &self.conditions;
-        let machine = Machine::now();
+        let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
+        let is_debug = cfg!(debug_assertions);
         report::Conditions {
             executions: conditions.executions,
             concurrency: self.rate.is_none().then_some(conditions.concurrency),
@@ -140,9 +140,9 @@ impl Run {
             streams: conditions.streams.get(),
             consumer_state: self.consumer_state,
             events_before: initial_size.events,
-            cores: machine.cores,
-            machine_load: machine.load,
-            build: machine.build,
+            cores: std::thread::available_parallelism().map_or(0, usize::from),
+            machine_load: load.split(' ').next().unwrap_or_default().to_owned(),
+            build: if is_debug { "debug" } else { "release" }.to_owned(),
         }
     }
 }
@@ -186,19 +186,15 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     let temporary = temporary.context("cannot create a temporary directory")?;
     let directory = Directory::open(&temporary.path().join("data"))?;
+    let screen = global.screen().with_notes_to_stderr();
     let mut environment = BenchEnvironment {
-        screen: global.screen(),
+        screen,
         directory,
-        services: Children::new(global.screen().with_notes_to_stderr(), stop.force_token()),
-        baseline: Children::new(global.screen().with_notes_to_stderr(), stop.force_token()),
+        services: Children::new(screen, stop.force_token()),
+        baseline: Children::new(screen, stop.force_token()),
     };
-    let measured = stop
-        .run_until_stopped(Box::pin(environment.measure(
-            &run,
-            only_floor,
-            global.transport(),
-        )))
-        .await;
+    let measuring = environment.measure(&run, only_floor, global.transport());
+    let measured = stop.run_until_stopped(Box::pin(measuring)).await;
     environment.finish().await;
     let report = measured?;
     global.screen().print_result(&report, || report.to_string());
@@ -221,7 +217,7 @@ impl BenchEnvironment {
         transport: ApiTransport,
     ) -> Result<Report, Failure> {
         let conditions = &run.conditions;
-        let screen = self.screen.with_notes_to_stderr();
+        let screen = self.screen;
         let submitters = self.submitters()?;
         let plane = Box::pin(self.start_control_plane(conditions)).await?;
         if conditions.through == StepRunner::Nats {
@@ -244,42 +240,37 @@ impl BenchEnvironment {
             ),
         )
         .await?;
-        let at_once = Pace::Concurrent(conditions.concurrency as usize);
+        let concurrent = Pace::Concurrent(conditions.concurrency as usize);
         screen.note("warm-up", &format!("{} executions", conditions.warm_up));
         let warm_up = conditions.warm_up.max(1) as usize;
-        load.run(warm_up, at_once).await?;
+        load.run(warm_up, concurrent).await?;
         self.prefill(&mut load, run.prefill).await?;
         let stored = load.log_size().await?;
         let mut report = Report::new(run.report_conditions(transport, stored), stored);
-        let mut baseline_generator = if run.no_floor {
-            None
-        } else {
+        let mut generator = None;
+        if !run.no_floor {
             let pattern = run.pattern(load.pattern().await?);
-            let baseline_generator =
-                baseline::start(&self.directory, conditions, &pattern, &mut self.baseline).await?;
-            Some(baseline_generator)
-        };
-        if let Some(baseline_generator) = &mut baseline_generator {
-            baseline_generator
-                .generate(warm_up, conditions.concurrency)
-                .await?;
-            report.raw_appends_per_second = Some(baseline_generator.measure_append_rate().await?);
+            let started =
+                baseline::start(&self.directory, conditions, &pattern, &mut self.baseline);
+            let generator = generator.insert(started.await?);
+            generator.generate(warm_up, conditions.concurrency).await?;
+            report.raw_appends_per_second = Some(generator.measure_append_rate().await?);
         }
-        let per_unit = conditions.executions.div_ceil(conditions.rounds);
-        let pace = run.rate.map_or(at_once, Pace::PerSecond);
+        let per_round = conditions.executions.div_ceil(conditions.rounds) as usize;
+        let pace = run.rate.map_or(concurrent, Pace::PerSecond);
         for number in 1..=conditions.rounds {
             screen.note("round", &format!("{number} of {}", conditions.rounds));
             let mut round = Round::default();
             if !only_floor {
                 let before = Usage::now()?;
-                let timings = load.run(per_unit as usize, pace).await?;
+                let timings = load.run(per_round, pace).await?;
                 load.wait_for_read_model().await?;
                 round.services = Some(Measurement::compute(&timings, &before, &Usage::now()?));
             }
-            if let Some(baseline_generator) = &mut baseline_generator {
+            if let Some(generator) = &mut generator {
                 let before = Usage::now()?;
-                let timings = baseline_generator
-                    .generate(per_unit as usize, conditions.concurrency)
+                let timings = generator
+                    .generate(per_round, conditions.concurrency)
                     .await?;
                 round.floor = Some(Measurement::compute(&timings, &before, &Usage::now()?));
             }
@@ -293,7 +284,7 @@ impl BenchEnvironment {
         &mut self,
         conditions: &Conditions,
     ) -> Result<LocalControlPlane, Failure> {
-        let screen = self.screen.with_notes_to_stderr();
+        let screen = self.screen;
         let args = up_args(conditions, self.directory.root())?;
         match conditions.servers {
             ServerCount::One => up::start(&self.directory, &args, screen, &mut self.services).await,
@@ -307,18 +298,18 @@ impl BenchEnvironment {
 
     /// Fills the log by running executions, which is the only way to get a consistent log.
     async fn prefill(&self, load: &mut Load, events: u64) -> Result<(), Failure> {
-        const AT_ONCE: usize = 64;
+        const CONCURRENCY: usize = 64;
         const SLICE: u64 = 30_000;
-        let screen = self.screen.with_notes_to_stderr();
+        let screen = self.screen;
         loop {
             let stored = load.log_size().await?;
             if stored.events >= events {
                 break;
             }
-            let per_unit = load.events_per_execution().await?;
-            let missing = (events - stored.events).min(SLICE).div_ceil(per_unit);
+            let per_execution = load.events_per_execution().await?;
+            let missing = (events - stored.events).min(SLICE).div_ceil(per_execution);
             let number = usize::try_from(missing).unwrap_or(usize::MAX);
-            load.run(number, Pace::Concurrent(AT_ONCE)).await?;
+            load.run(number, Pace::Concurrent(CONCURRENCY)).await?;
             screen.note("prefill", &format!("{} of {events} events", stored.events));
         }
         load.wait_for_read_model().await
@@ -351,20 +342,14 @@ impl BenchEnvironment {
                 token,
             });
         }
-        let bytes = serde_json::to_vec_pretty(&document).map_err(anyhow::Error::new)?;
-        write_private(&self.directory.principals(), &bytes)
+        write_private_json(&self.directory.principals(), &document)
             .context("cannot write the principals file")?;
         Ok(submitters)
     }
 
     async fn finish(self) {
         self.baseline.stop().await;
-        up::shut_down(
-            &self.directory,
-            self.screen.with_notes_to_stderr(),
-            self.services,
-        )
-        .await;
+        up::shut_down(&self.directory, self.screen, self.services).await;
     }
 }
 
@@ -375,22 +360,13 @@ fn workspace() -> Result<WorkspaceId, Failure> {
 fn up_args(conditions: &Conditions, data: &Path) -> Result<up::Args, Failure> {
     Ok(up::Args {
         data: data.to_owned(),
-        nats_url: None,
-        nats_tls: NatsTls::default(),
-        nats_passwords: None,
         nats_server: conditions.nats_server.clone(),
         streams: Some(conditions.streams),
         durability: Some(conditions.durability),
         listen: Some(up::ANY_ADDRESS),
-        encryption: TlsArgs::default(),
-        tls_ca: None,
         workspace: Some(workspace()?),
-        bridges: Vec::new(),
         serves: vec![plan::ENTRY_POINT.to_owned()],
-        republish: None,
-        notices: None,
-        console_url: None,
-        trust: Vec::new(),
+        ..up::Args::default()
     })
 }
 

@@ -10,8 +10,6 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow};
-use contracts::ids::ExecutionId;
-use host::clock::{Ambient as _, System};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines, stdin},
@@ -50,12 +48,8 @@ fn parse_role(text: &str) -> Result<ProcessRole, String> {
 /// A command for the intake process, sent as one line on its standard input.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 enum GeneratorCommand {
-    Generate { number: usize, at_once: usize },
+    Generate { number: usize, concurrency: usize },
     AppendOnly { number: usize, in_flight: usize },
-}
-
-fn new_id() -> ExecutionId {
-    System.execution_id()
 }
 
 /// Runs one baseline process.
@@ -78,10 +72,10 @@ pub async fn run(args: RoleArgs) -> anyhow::Result<()> {
         let generated = match command {
             GeneratorCommand::Generate {
                 number,
-                at_once: concurrency,
-            } => traffic.generate(number, concurrency, new_id).await,
+                concurrency,
+            } => traffic.generate(number, concurrency).await,
             GeneratorCommand::AppendOnly { number, in_flight } => {
-                let took = traffic.measure_appends(number, in_flight, new_id).await;
+                let took = traffic.measure_appends(number, in_flight).await;
                 took.map(|took| GeneratorResult {
                     took,
                     ..GeneratorResult::default()
@@ -126,12 +120,12 @@ impl Generator {
         let mut process = command
             .spawn()
             .context("cannot start the baseline load generator")?;
-        let (orders, answers) = (process.stdin.take(), process.stdout.take());
+        let pipes = process.stdin.take().zip(process.stdout.take());
+        let (commands, responses) = pipes.context("the load generator has no pipes")?;
         let mut generator = Self {
             _process: process,
-            commands: orders.context("the load generator has no stdin pipe")?,
-            responses: BufReader::new(answers.context("the load generator has no stdout pipe")?)
-                .lines(),
+            commands,
+            responses: BufReader::new(responses).lines(),
         };
         generator.read_response().await?;
         Ok(generator)
@@ -139,12 +133,11 @@ impl Generator {
 
     pub async fn generate(&mut self, number: usize, concurrency: u32) -> anyhow::Result<Timings> {
         let concurrency = concurrency as usize;
-        let generated = self
-            .request(GeneratorCommand::Generate {
-                number,
-                at_once: concurrency,
-            })
-            .await?;
+        let command = GeneratorCommand::Generate {
+            number,
+            concurrency,
+        };
+        let generated = self.request(command).await?;
         Ok(Timings {
             elapsed: generated.took,
             completion_times: generated.latencies,

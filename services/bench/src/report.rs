@@ -29,7 +29,7 @@ pub struct Report {
     pub memory_mib: BTreeMap<String, f64>,
     pub rounds: Vec<Round>,
     #[serde(skip)]
-    at_first: LogSize,
+    initial_size: LogSize,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -59,25 +59,6 @@ pub struct Conditions {
     pub machine_load: String,
     /// `release` or `debug`.
     pub build: String,
-}
-
-/// The machine and build that a benchmark runs on.
-pub struct Machine {
-    pub cores: usize,
-    pub load: String,
-    pub build: String,
-}
-
-impl Machine {
-    pub fn now() -> Self {
-        let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-        let is_debug = cfg!(debug_assertions);
-        Self {
-            cores: std::thread::available_parallelism().map_or(0, usize::from),
-            load: load.split(' ').next().unwrap_or_default().to_owned(),
-            build: if is_debug { "debug" } else { "release" }.to_owned(),
-        }
-    }
 }
 
 /// Returns the server count for older reports, which do not have the field.
@@ -205,7 +186,7 @@ impl Report {
             stored_bytes_per_execution: 0.0,
             memory_mib: BTreeMap::new(),
             rounds: Vec::new(),
-            at_first: initial_size,
+            initial_size,
         }
     }
 
@@ -215,7 +196,7 @@ impl Report {
         let services = self.rounds.iter().filter_map(|it| it.services.as_ref());
         let number = services.map(|it| it.executions).sum::<u64>() as f64;
         if number > 0.0 {
-            self.events_per_execution = (stored.events - self.at_first.events) as f64 / number;
+            self.events_per_execution = (stored.events - self.initial_size.events) as f64 / number;
             self.stored_bytes_per_execution = stored.bytes_per_event() * self.events_per_execution;
         }
         let memory = |(name, used): (&String, &ProcessUsage)| (name.clone(), used.memory_mib);
@@ -233,6 +214,9 @@ impl Figures {
             .filter_map(|round| Some((round.services.as_ref()?, round.floor.as_ref()?)));
         let cpu = |it: &Measurement| it.cpu_ms_per_execution;
         let rate = |it: &Measurement| it.executions_per_second;
+        let ratio = |of: fn(&Measurement) -> f64| {
+            median(both.clone().map(|(ours, baseline)| of(ours) / of(baseline)))
+        };
         Self {
             executions_per_second: median(services.clone().map(rate)),
             cpu_ms_per_execution: median(services.clone().map(cpu)),
@@ -248,14 +232,8 @@ impl Figures {
             floor_cpu_ms_per_execution: median(floors.clone().map(cpu)),
             floor_cpu_ms_by_process: by_process(&floors),
             floor_latency_ms: Percentiles::median(floors.filter_map(|it| it.latency_ms)),
-            cpu_ratio: median(
-                both.clone()
-                    .map(|(ours, baseline)| cpu(ours) / cpu(baseline)),
-            ),
-            throughput_ratio: median(
-                both.clone()
-                    .map(|(ours, baseline)| rate(ours) / rate(baseline)),
-            ),
+            cpu_ratio: ratio(cpu),
+            throughput_ratio: ratio(rate),
             latency_ratio: median(both.filter_map(|(ours, baseline)| {
                 Some(ours.latency_ms?.p50 / baseline.latency_ms?.p50)
             })),

@@ -115,19 +115,11 @@ impl Display for Report {
                 row(f, label, [number.to_string(), String::new(), String::new()])?;
             }
         }
-        write_comparison(
-            f,
-            "raw appends per second",
-            None,
-            self.raw_appends_per_second,
-        )?;
+        let appends = self.raw_appends_per_second;
+        write_comparison(f, "raw appends per second", None, appends)?;
         let some = |figure: f64| Some(figure).filter(|figure| *figure > 0.0);
-        write_comparison(
-            f,
-            "events per execution",
-            some(self.events_per_execution),
-            None,
-        )?;
+        let events = some(self.events_per_execution);
+        write_comparison(f, "events per execution", events, None)?;
         let bytes = some(self.stored_bytes_per_execution);
         write_comparison(f, "bytes stored per execution", bytes, None)?;
         for (name, memory) in &self.memory_mib {

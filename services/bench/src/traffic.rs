@@ -26,6 +26,7 @@ use contracts::{
     subject::AggregateId,
 };
 use futures::StreamExt as _;
+use host::clock::{Ambient as _, System};
 use journal::{
     jetstream::{ConnectOptions, GroupAppendOutcome, GroupCommitClient, header_map},
     layout::{StreamCount, event_filter},
@@ -37,7 +38,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::pattern::{Pattern, ProcessRole};
+use crate::pattern::{Pattern, PatternEvent, ProcessRole};
 
 /// The maximum number of unacknowledged appends per process.
 const IN_FLIGHT_MAX: usize = 4096;
@@ -94,22 +95,20 @@ impl Traffic {
             .backpressure_on_inflight(true)
             .build(client.clone());
         let count = StreamCount::try_new(pattern.streams)?;
-        let gathering = if pattern.grouped {
+        let batching = if pattern.grouped {
             let options = ConnectOptions::new(url, part.as_str()).streams(count);
             Some(GroupCommitClient::open(&options).await?)
         } else {
             None
         };
+        let payloads = pattern.events.iter().map(|it| it.payload.clone().into());
+        let payloads = payloads.collect();
         Ok(Arc::new(Self {
             client,
             jetstream,
-            batching: gathering,
+            batching,
             count,
-            payloads: pattern
-                .events
-                .iter()
-                .map(|event| Bytes::from(event.payload.clone()))
-                .collect(),
+            payloads,
             pattern,
             workspace: "floor".parse()?,
         }))
@@ -128,15 +127,14 @@ impl Traffic {
         }
     }
 
-    /// Starts `number` executions, at most `at_once` at a time, and waits until all have finished.
+    /// Starts `number` executions, at most `concurrency` at a time, and waits until all have finished.
     pub async fn generate(
         self: &Arc<Self>,
         number: usize,
-        at_once: usize,
-        new_id: fn() -> ExecutionId,
+        concurrency: usize,
     ) -> anyhow::Result<GeneratorResult> {
         let mut ended = self.completions().await?;
-        let semaphore = Arc::new(Semaphore::new(at_once));
+        let semaphore = Arc::new(Semaphore::new(concurrency));
         let (started, mut start_times) = mpsc::unbounded_channel();
         let start = Instant::now();
         let producer = {
@@ -146,7 +144,7 @@ impl Traffic {
                     semaphore.acquire().await?.forget();
                     let (traffic, started) = (Arc::clone(&traffic), started.clone());
                     tokio::spawn(async move {
-                        let id = new_id();
+                        let id = System.execution_id();
                         // The receiver is dropped only if the measurement has already failed.
                         let _ = started.send((id.to_string(), Instant::now()));
                         if let Err(error) = traffic.append(&id, 0).await {
@@ -219,15 +217,11 @@ impl Traffic {
     async fn consume(
         self: Arc<Self>,
         trigger_index: usize,
-        at_once: usize,
+        concurrency: usize,
         part: ProcessRole,
         ready: impl Fn(),
     ) -> anyhow::Result<()> {
-        let trigger = self
-            .pattern
-            .events
-            .get(trigger_index)
-            .context("the pattern has too few events")?;
+        let trigger = self.event(trigger_index)?;
         let mut consumers = JoinSet::new();
         for stream in self.log_streams() {
             let config = pull::Config {
@@ -250,7 +244,7 @@ impl Traffic {
                 .await?;
             let traffic = Arc::clone(&self);
             consumers.spawn(async move {
-                let semaphore = Arc::new(Semaphore::new(at_once));
+                let semaphore = Arc::new(Semaphore::new(concurrency));
                 while let Some(message) = messages.next().await {
                     let message = message?;
                     let permit = Arc::clone(&semaphore).acquire_owned().await?;
@@ -320,11 +314,7 @@ impl Traffic {
     }
 
     async fn append(&self, id: &ExecutionId, index: usize) -> anyhow::Result<()> {
-        let event = self
-            .pattern
-            .events
-            .get(index)
-            .context("the pattern has too few events")?;
+        let event = self.event(index)?;
         let aggregate = AggregateId::execution(self.workspace.clone(), *id);
         let version = index as u64 + 1;
         let guard = if version == 1 {
@@ -400,6 +390,11 @@ impl Traffic {
         Ok(())
     }
 
+    fn event(&self, index: usize) -> anyhow::Result<&PatternEvent> {
+        let event = self.pattern.events.get(index);
+        event.context("the pattern has too few events")
+    }
+
     fn log_streams(&self) -> impl Iterator<Item = StreamId> {
         let streams = self.count.streams().into_iter();
         streams.filter(|stream| *stream != StreamId::Catalogue)
@@ -411,7 +406,6 @@ impl Traffic {
         self: &Arc<Self>,
         number: usize,
         in_flight: usize,
-        new_id: fn() -> ExecutionId,
     ) -> anyhow::Result<Duration> {
         let semaphore = Arc::new(Semaphore::new(in_flight));
         let last = self.pattern.events.len().saturating_sub(1);
@@ -424,7 +418,7 @@ impl Traffic {
                 ended??;
             }
             appends.spawn(async move {
-                let stored = traffic.append(&new_id(), last).await;
+                let stored = traffic.append(&System.execution_id(), last).await;
                 drop(permit);
                 stored
             });

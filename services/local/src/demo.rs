@@ -20,7 +20,7 @@ use audit::verification::replay_silently;
 use client::{
     api::{Api, ApiTransport},
     calls,
-    context::{Context, NatsTls},
+    context::Context,
     failure::Failure,
 };
 use contracts::{
@@ -33,7 +33,6 @@ use replay::{Selection, Source};
 use serde_json::json;
 use skills::signature::Validity;
 use terminal::{
-    listener::TlsArgs,
     screen::{Screen, count},
     session::GlobalArgs,
     stop::Stop,
@@ -100,10 +99,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         embedded::extract(&files).with_context(|| format!("cannot write `{}`", files.display()))?;
         let mut script = Script::read(&files)?;
         if !args.all && !screen.is_json() {
-            let first = script
-                .intents
-                .into_iter()
-                .find(script::DemoCase::is_approved);
+            let mut intents = script.intents.into_iter();
+            let first = intents.find(script::DemoCase::is_approved);
             script.intents = first.into_iter().collect();
         }
         script
@@ -189,24 +186,14 @@ impl<'a> DemoEnvironment<'a> {
     /// Replaces a version conflict error with advice. The conflict means that another build of the demo installed
     /// different content under the same skill version.
     fn explain_version_conflict(&self, failure: Failure) -> Failure {
-        match &failure {
-            Failure::Rejected(rejection)
-                if rejection.code == Code::SkillVersionConflict.as_str() =>
-            {
-                Failure::Unsuccessful(format!(
-                    "`{}` was created by a different build with different skills: remove it, or specify \
-                     another directory with `--data`",
-                    self.directory.root().display()
-                ))
-            }
-            Failure::Rejected(_)
-            | Failure::Unsuccessful(_)
-            | Failure::Usage(_)
-            | Failure::Unreachable { .. }
-            | Failure::Inconclusive(_)
-            | Failure::Interrupted
-            | Failure::Other(_) => failure,
+        if !failure.has_code(Code::SkillVersionConflict) {
+            return failure;
         }
+        Failure::Unsuccessful(format!(
+            "`{}` was created by a different build with different skills: remove it, or specify \
+             another directory with `--data`",
+            self.directory.root().display()
+        ))
     }
 
     /// Runs each intent in turn and then replays the log. Returns the unexpected outcomes.
@@ -258,31 +245,21 @@ fn up_args(args: &Args, script: &Script, data: &Path) -> up::Args {
     // With `--once`, listen on any free port to avoid conflicts with other processes.
     up::Args {
         data: data.to_owned(),
-        nats_url: None,
-        nats_tls: NatsTls::default(),
-        nats_passwords: None,
         nats_server: args.nats_server.clone(),
-        streams: None,
-        durability: None,
         listen: args.once.then_some(up::ANY_ADDRESS),
-        encryption: TlsArgs::default(),
-        tls_ca: None,
         workspace: Some(script.workspace_id.clone()),
-        bridges: Vec::new(),
         serves: script.entry_points(),
-        republish: None,
         notices: args.notices.clone(),
-        console_url: None,
         trust: vec![script.publisher.clone()],
+        ..up::Args::default()
     }
 }
 
 fn differences(case: &script::DemoCase, outcome: &IntentOutcome) -> Vec<String> {
-    let expect = &case.expect;
+    let (expect, record, title) = (&case.expect, &outcome.record, &case.title);
     let mut differences = Vec::new();
-    let mut compare = |label: &str, wanted: String, found: String| {
+    let mut compare = |label: &str, wanted: &str, found: &str| {
         if wanted != found {
-            let title = &case.title;
             differences.push(format!(
                 "{title}: the {label} is {found}, expected {wanted}"
             ));
@@ -290,52 +267,35 @@ fn differences(case: &script::DemoCase, outcome: &IntentOutcome) -> Vec<String> 
     };
     compare(
         "status",
-        expect.status.to_string(),
-        outcome.record.status.to_string(),
+        &expect.status.to_string(),
+        &record.status.to_string(),
     );
     if let Some(wanted) = expect.verdict {
-        let found = outcome
-            .record
-            .verdict
-            .map_or("none", |verdict| verdict.as_str());
-        compare("verdict", wanted.as_str().to_owned(), found.to_owned());
+        let found = record.verdict.map_or("none", |verdict| verdict.as_str());
+        compare("verdict", wanted.as_str(), found);
     }
     if let Some(wanted) = &expect.error_code {
-        let found = outcome
-            .record
-            .failure
-            .as_ref()
-            .map(|failure| failure.code.clone());
-        compare(
-            "error",
-            wanted.clone(),
-            found.unwrap_or_else(|| "none".to_owned()),
-        );
+        let found = record.failure.as_ref().map_or("none", |it| &it.code);
+        compare("error", wanted, found);
     }
     if let Some(wanted) = &expect.findings {
         let mut wanted = wanted.clone();
-        let findings = outcome.record.findings.iter().flatten();
+        let findings = record.findings.iter().flatten();
         let mut found: Vec<_> = findings.map(|finding| finding.code.clone()).collect();
         wanted.sort();
         found.sort();
-        compare("list of findings", wanted.join(", "), found.join(", "));
+        compare("list of findings", &wanted.join(", "), &found.join(", "));
     }
     if let Some(wanted) = &expect.undone {
-        let steps = outcome.record.steps.iter().flatten();
+        let steps = record.steps.iter().flatten();
         let found = steps.filter(|step| step.status == StepStatus::Compensated);
         let found: Vec<&str> = found.map(|step| step.id.as_str()).collect();
         let wanted: Vec<&str> = wanted.iter().map(StepId::as_str).collect();
-        compare(
-            "list of compensated steps",
-            wanted.join(", "),
-            found.join(", "),
-        );
+        let (wanted, found) = (wanted.join(", "), found.join(", "));
+        compare("list of compensated steps", &wanted, &found);
     }
-    compare(
-        "number of votes",
-        case.votes.len().to_string(),
-        outcome.votes.to_string(),
-    );
+    let (wanted, found) = (case.votes.len().to_string(), outcome.votes.to_string());
+    compare("number of votes", &wanted, &found);
     differences
 }
 

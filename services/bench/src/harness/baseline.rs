@@ -46,12 +46,9 @@ pub async fn start(
             continue;
         }
         let (url, file) = (url.clone(), file.clone());
-        let spec = ChildSpec {
-            name: format!("floor-{}", role.as_str()),
-            log: directory.log(&format!("floor-{}", role.as_str())),
-            readiness: ReadinessCheck::Logged(READY),
-            command: Box::new(move || command(role, &url, &file)),
-        };
+        let name = format!("floor-{}", role.as_str());
+        let command = move || command(role, &url, &file);
+        let spec = ChildSpec::new(directory, &name, ReadinessCheck::Logged(READY), command);
         children.start_other(spec).ready().await?;
     }
     let mut intake = command(ProcessRole::Intake, &url, &file);
@@ -90,15 +87,9 @@ async fn start_broker(
     let file = root.join("nats-server.conf");
     fs::write(&file, config(&root.join("data")))
         .context("cannot write the broker configuration")?;
-    let spec = ChildSpec {
-        name: NAME.to_owned(),
-        log: directory.log(NAME),
-        readiness: ReadinessCheck::Broker { run: run.clone() },
-        command: Box::new({
-            let run = run.clone();
-            move || server::command(&binary, &file, &run)
-        }),
-    };
+    let readiness = ReadinessCheck::Broker { run: run.clone() };
+    let command = move || server::command(&binary, &file, &run);
+    let spec = ChildSpec::new(directory, NAME, readiness, command);
     children.start_broker(spec).ready().await?;
-    broker_address(&run)
+    broker_address(&root.join("run"))
 }

@@ -99,16 +99,11 @@ impl Cluster {
             write_private(&file, text.as_bytes())
                 .context("cannot write the broker configuration")?;
             let name = format!("{}-{own}", self.name);
-            children.start_broker(ChildSpec {
-                log: directory.log(&name),
-                name,
-                readiness: ReadinessCheck::Clustered { run: run.clone() },
-                command: Box::new({
-                    let (binary, run) = (self.binary.clone(), run.clone());
-                    move || broker::command(&binary, &file, &run)
-                }),
-            });
-            runs.push(run);
+            let binary = self.binary.clone();
+            let readiness = ReadinessCheck::Clustered { run: run.clone() };
+            runs.push(run.clone());
+            let command = move || broker::command(&binary, &file, &run);
+            children.start_broker(ChildSpec::new(directory, &name, readiness, command));
         }
         for child in children.brokers() {
             child.ready().await?;

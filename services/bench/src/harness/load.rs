@@ -72,18 +72,18 @@ impl Load {
         body: Value,
     ) -> Result<Self, Failure> {
         let after = last_positions(&journal).await?;
-        let ends = Arc::new(Completions::default());
+        let completions = Arc::new(Completions::default());
         // Follow a single event type, as the baseline does. Several types would cost the broker more.
         let scope = Scope::Live(vec![EventName::ExecutionCompleted]);
         let tail = journal.tail(&after, scope).await;
         let tail = tail.map_err(|error| Failure::unreachable("cannot follow the log", error))?;
         let mut reader = JoinSet::new();
-        reader.spawn(read_completions(tail, Arc::clone(&ends)));
+        reader.spawn(read_completions(tail, Arc::clone(&completions)));
         Ok(Self {
             submitters,
             journal,
             body: Arc::new(body),
-            completions: ends,
+            completions,
             _reader: reader,
         })
     }
@@ -136,7 +136,7 @@ impl Load {
         while let Some(joined) = executions.join_next().await {
             match joined.map_err(anyhow::Error::new)? {
                 Ok((response_time, completion_time)) => timings.add(response_time, completion_time),
-                Err(failure) if is_rate_limited(&failure) => timings.rate_limited += 1,
+                Err(failure) if failure.status() == Some(429) => timings.rate_limited += 1,
                 Err(Failure::Unreachable { .. }) => timings.timed_out += 1,
                 Err(failure) => return Err(failure),
             }
@@ -145,11 +145,7 @@ impl Load {
     }
 
     fn submitter(&self, user: usize) -> Submitter {
-        let api = self
-            .submitters
-            .iter()
-            .cycle()
-            .nth(user % self.submitters.len().max(1));
+        let api = self.submitters.get(user % self.submitters.len().max(1));
         Submitter {
             api: api.cloned(),
             body: Arc::clone(&self.body),
@@ -189,8 +185,8 @@ impl Load {
             match response {
                 Ok(_) => return Ok(()),
                 // The query timed out while it waited for the read model to catch up, so retry it.
-                Err(Failure::Rejected(rejection))
-                    if rejection.status == 503 && started.elapsed() < COMPLETION_TIMEOUT => {}
+                Err(failure)
+                    if failure.status() == Some(503) && started.elapsed() < COMPLETION_TIMEOUT => {}
                 Err(failure) => return Err(failure),
             }
         }
@@ -284,7 +280,7 @@ impl Completions {
     }
 }
 
-async fn read_completions(mut tail: Box<dyn Tail>, ends: Arc<Completions>) {
+async fn read_completions(mut tail: Box<dyn Tail>, completions: Arc<Completions>) {
     loop {
         let entry = tail.next().await;
         let now = Instant::now();
@@ -294,7 +290,7 @@ async fn read_completions(mut tail: Box<dyn Tail>, ends: Arc<Completions>) {
         let Some(id) = recorded.subject.aggregate.execution_id() else {
             continue;
         };
-        let mut waiting = ends.lock();
+        let mut waiting = completions.lock();
         waiting.last = Some((entry.position.stream, entry.position.sequence));
         match waiting.awaited.remove(&id) {
             // The submitter may have stopped waiting.
@@ -317,7 +313,9 @@ impl Submitter {
         let mut retries = 0;
         loop {
             match self.execute().await {
-                Err(failure) if is_rate_limited(&failure) && retries < RETRIES_MAX => retries += 1,
+                Err(failure) if failure.status() == Some(429) && retries < RETRIES_MAX => {
+                    retries += 1;
+                }
                 done => return done,
             }
             tokio::time::sleep(RETRY_DELAY).await;
@@ -338,8 +336,4 @@ impl Submitter {
         let at = self.completions.wait_for(id).await.ok_or_else(timed_out)?;
         Ok((response_time, at.duration_since(started)))
     }
-}
-
-fn is_rate_limited(failure: &Failure) -> bool {
-    matches!(failure, Failure::Rejected(rejection) if rejection.status == 429)
 }

@@ -38,19 +38,19 @@ pub async fn start(
             "the broker has no worker user".to_owned(),
         ));
     };
-    let spec = ChildSpec {
-        name: WORKER.to_owned(),
-        log: directory.log(WORKER),
-        readiness: ReadinessCheck::Logged(READY),
-        command: Box::new(move || {
+    let spec = ChildSpec::new(
+        directory,
+        WORKER,
+        ReadinessCheck::Logged(READY),
+        move || {
             let mut command = Command::new(std::env::current_exe().unwrap_or_default());
             command
                 .args(["bench", "worker", "--url", &url, "--workspace", &workspace])
                 .arg("--password-file")
                 .arg(&user.password_file);
             command
-        }),
-    };
+        },
+    );
     children.start_other(spec).ready().await?;
     let manifest = manifest(PUBLISHER, DEVELOPMENT);
     let manifest: SkillManifest = serde_json::from_value(manifest).map_err(anyhow::Error::new)?;

@@ -2,14 +2,14 @@
 
 use std::{fs, io, path::Path};
 
-macro_rules! carried {
+macro_rules! embed {
     ($($name:literal),+ $(,)?) => {
         [$(($name, include_str!(concat!("../../../../deploy/demo/", $name)))),+]
     };
 }
 
 /// Paths relative to `deploy/demo` and the contents of those files.
-const FILES: [(&str, &str); 13] = carried![
+const FILES: [(&str, &str); 13] = embed![
     "demo.json",
     "intents/1-order-status.json",
     "intents/2-refund.json",

@@ -22,6 +22,9 @@ use terminal::screen::{Screen, count, pretty_json, sanitize_text};
 
 use super::script::{Choice, DemoCase, Script};
 
+/// The indentation of text that continues below a label.
+const INDENT: &str = "             ";
+
 /// The identities that submit, vote and observe.
 pub struct DemoClients {
     submitter: Api,
@@ -81,11 +84,8 @@ pub async fn run_intent(
 ) -> Result<IntentOutcome, Failure> {
     screen.line(&format!("  {}", screen.faint(&case.story)));
     let request = script.request(case)?;
-    let text = request
-        .get("text")
-        .and_then(Value::as_str)
-        .unwrap_or_default();
-    print_labeled(screen, "asked", &format!("“{}”", sanitize_text(text)));
+    let text = sanitized(request.get("text"));
+    print_labeled(screen, "asked", &format!("“{text}”"));
     let execution = submit(script, case, clients).await?;
     print_labeled(screen, "execution", &execution.to_string());
 
@@ -127,67 +127,50 @@ fn print_labeled(screen: Screen, topic: &str, text: &str) {
             "end" => "status",
             other => other,
         };
-        screen.line(&format!(
-            "  {} {text}",
-            screen.bold(&format!("{label:<10}"))
-        ));
+        let label = screen.bold(&format!("{label:<10}"));
+        screen.line(&format!("  {label} {text}"));
     }
 }
 
 fn print_event(screen: Screen, event: &CloudEvent) {
-    let text = |field: &str| sanitize_text(event.string_field(field).unwrap_or_default());
-    let step = text("stepId");
+    let text = |field: &str| sanitized(event.data.get(field));
+    let print = |topic: &str, text: String| print_labeled(screen, topic, &text);
+    let step = format!("`{}`", text("stepId"));
+    let step_and_reason = format!("{step}: {}", text("reason"));
     match event.event_name() {
         Some(EventName::PlanCompiled) => print_plan(screen, event),
         Some(EventName::PlanVerified) => print_verdict(screen, event),
         Some(EventName::PlanRejected) => {
-            print_labeled(screen, "refused", &screen.alert(&text("cause")));
+            print("refused", screen.alert(&text("cause")));
             let findings = array_items(event.data.get("findings")).iter();
             let findings: Vec<Finding> = findings
                 .filter_map(|finding| Finding::deserialize(finding).ok())
                 .collect();
             for line in format_findings(findings.iter()) {
-                print_labeled(screen, "", &line);
+                print("", line);
             }
         }
         Some(EventName::StepJudged) => {
             let verdict = screen.state(&text("verdict"));
             let tier = screen.state(&text("tier"));
             let line =
-                format!("`{step}` re-evaluated with its actual inputs: {verdict}, risk {tier}");
-            print_labeled(screen, "judged", &line);
+                format!("{step} re-evaluated with its actual inputs: {verdict}, risk {tier}");
+            print("judged", line);
         }
-        Some(EventName::StepBlocked) => {
-            print_labeled(
-                screen,
-                "waits",
-                &screen.waiting(&format!("`{step}`: {}", text("reason"))),
-            );
-        }
-        Some(EventName::StepStarted) => print_labeled(screen, "runs", &format!("`{step}`")),
+        Some(EventName::StepBlocked) => print("waits", screen.waiting(&step_and_reason)),
+        Some(EventName::StepStarted) => print("runs", step),
         Some(EventName::StepCompleted) => {
-            let output = event.data.get("output").cloned().unwrap_or(Value::Null);
-            print_labeled(
-                screen,
-                "did",
-                &format!("`{step}`: {}", sanitize_text(&output.to_string())),
-            );
+            let output = event.data.get("output").unwrap_or(&Value::Null).to_string();
+            print("did", format!("{step}: {}", sanitize_text(&output)));
         }
-        Some(EventName::StepSkipped) => {
-            print_labeled(screen, "skipped", &format!("`{step}`: {}", text("reason")));
-        }
-        Some(EventName::StepCompensated) => {
-            print_labeled(screen, "undone", &screen.success(&format!("`{step}`")));
-        }
+        Some(EventName::StepSkipped) => print("skipped", step_and_reason),
+        Some(EventName::StepCompensated) => print("undone", screen.success(&step)),
         Some(EventName::StepFailed) => {
-            let prefix = if event.string_field("outcome") == Some("unknown") {
-                "outcome unknown; "
-            } else {
-                ""
-            };
+            let is_unknown = event.string_field("outcome") == Some("unknown");
+            let prefix = if is_unknown { "outcome unknown; " } else { "" };
             let (code, message) = (text("errorCode"), text("errorMessage"));
-            let description = format!("`{step}`: {prefix}{code} {message}");
-            print_labeled(screen, "failed", &screen.alert(&description));
+            let description = format!("{step}: {prefix}{code} {message}");
+            print("failed", screen.alert(&description));
         }
         // Other events are reported elsewhere or appear only in the trace.
         Some(_) | None => {}
@@ -196,24 +179,16 @@ fn print_event(screen: Screen, event: &CloudEvent) {
 
 fn print_plan(screen: Screen, event: &CloudEvent) {
     let steps = array_items(event.data.get("plan").and_then(|plan| plan.get("steps")));
-    let hash = sanitize_text(event.string_field("deterministicHash").unwrap_or_default());
+    let hash = sanitized(event.data.get("deterministicHash"));
+    let hash = hash.get(..16).unwrap_or(&hash);
     let number = count(steps.len() as u64, "step");
-    print_labeled(
-        screen,
-        "plan",
-        &format!("{number}, hash {}", hash.get(..16).unwrap_or(&hash)),
-    );
+    print_labeled(screen, "plan", &format!("{number}, hash {hash}"));
     let ids = steps.iter().filter_map(|step| step.get("id")?.as_str());
     let width = column_width(ids);
     for step in steps {
-        let field =
-            |name| sanitize_text(step.get(name).and_then(Value::as_str).unwrap_or_default());
-        let uses = field("uses");
+        let [id, uses, action] = ["id", "uses", "action"].map(|name| sanitized(step.get(name)));
         let uses = uses.split('#').next().unwrap_or_default();
-        let needs: Vec<_> = array_items(step.get("needs"))
-            .iter()
-            .filter_map(Value::as_str)
-            .collect();
+        let needs = strings(step.get("needs"));
         let after = if let Some(compensated) = step.get("undoes").and_then(Value::as_str) {
             format!("  compensates {}", sanitize_text(compensated))
         } else if needs.is_empty() {
@@ -221,46 +196,23 @@ fn print_plan(screen: Screen, event: &CloudEvent) {
         } else {
             format!("  after {}", sanitize_text(&needs.join(", ")))
         };
-        print_labeled(
-            screen,
-            "",
-            &format!("{:<width$} {uses}/{}{after}", field("id"), field("action")),
-        );
+        print_labeled(screen, "", &format!("{id:<width$} {uses}/{action}{after}"));
     }
 }
 
 fn print_verdict(screen: Screen, event: &CloudEvent) {
-    let text = |field: &str| sanitize_text(event.string_field(field).unwrap_or_default());
-    let verdict = screen.state(&text("verdict"));
-    print_labeled(
-        screen,
-        "verdict",
-        &format!("{verdict}, risk {}", screen.state(&text("riskTier"))),
-    );
+    let verdict = screen.state(&sanitized(event.data.get("verdict")));
+    let tier = screen.state(&sanitized(event.data.get("riskTier")));
+    print_labeled(screen, "verdict", &format!("{verdict}, risk {tier}"));
     let Some(Value::Object(steps)) = event.data.get("steps") else {
         return;
     };
     let width = column_width(steps.keys().map(String::as_str));
     for (id, step) in steps {
-        let verdict = sanitize_text(
-            step.get("verdict")
-                .and_then(Value::as_str)
-                .unwrap_or_default(),
-        );
-        let reasons: Vec<_> = array_items(step.get("reasons"))
-            .iter()
-            .filter_map(Value::as_str)
-            .collect();
-        let reasons = sanitize_text(&reasons.join("; "));
-        print_labeled(
-            screen,
-            "",
-            &format!(
-                "{:<width$} {}: {reasons}",
-                sanitize_text(id),
-                screen.state(&verdict)
-            ),
-        );
+        let id = sanitize_text(id);
+        let verdict = screen.state(&sanitized(step.get("verdict")));
+        let reasons = sanitize_text(&strings(step.get("reasons")).join("; "));
+        print_labeled(screen, "", &format!("{id:<width$} {verdict}: {reasons}"));
     }
 }
 
@@ -281,11 +233,8 @@ async fn vote_on(
     };
     let ballot = votes::find(&clients.approver, execution, Some(&planned.step), position).await?;
     if let Some(details) = &ballot.details {
-        print_labeled(
-            screen,
-            "inputs",
-            pretty_json(&details.inputs, "             ").trim_start(),
-        );
+        let inputs = pretty_json(&details.inputs, INDENT);
+        print_labeled(screen, "inputs", inputs.trim_start());
     }
     let note = planned.note.clone();
     let vote_text = format!("by {}: “{note}”", clients.approver.principal);
@@ -303,20 +252,14 @@ async fn vote_on(
 }
 
 fn print_outcome(screen: Screen, record: &ExecutionRecord, entries: &[TraceEntry]) {
-    let failure = record
-        .failure
-        .as_ref()
-        .map(|failure| format!(": {}", sanitize_text(&failure.code)));
-    let text = format!(
-        "{}{}",
-        screen.state(record.status.as_str()),
-        failure.unwrap_or_default()
-    );
-    print_labeled(screen, "end", &text);
-    let took = match (entries.first(), entries.last()) {
-        (Some(first), Some(last)) => last.timestamp.since_ms(first.timestamp),
-        (Some(_) | None, None) | (None, Some(_)) => 0,
+    let status = screen.state(record.status.as_str());
+    let text = match &record.failure {
+        Some(failure) => format!("{status}: {}", sanitize_text(&failure.code)),
+        None => status,
     };
+    print_labeled(screen, "end", &text);
+    let span = entries.first().zip(entries.last());
+    let took = span.map_or(0, |(first, last)| last.timestamp.since_ms(first.timestamp));
     let summary = format!(
         "{} in {took} ms, linked in a hash chain",
         count(entries.len() as u64, "event")
@@ -326,7 +269,7 @@ fn print_outcome(screen: Screen, record: &ExecutionRecord, entries: &[TraceEntry
         .iter()
         .filter_map(|entry| entry.event.as_deref())
         .collect();
-    screen.line(&screen.faint(&wrap_words(&names.join(" → "), 100, "             ")));
+    screen.line(&screen.faint(&wrap_words(&names.join(" → "), 100)));
 }
 
 /// Returns the column width needed for these names.
@@ -335,27 +278,29 @@ fn column_width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
 }
 
 /// Wraps text at spaces into lines of about `width` characters.
-fn wrap_words(text: &str, width: usize, indent: &str) -> String {
-    let mut lines = vec![String::new()];
+fn wrap_words(text: &str, width: usize) -> String {
+    let mut lines = Vec::new();
+    let mut line = String::new();
     for word in text.split(' ') {
-        let full = lines
-            .last()
-            .is_some_and(|line| line.len() + word.len() > width);
-        if full {
-            lines.push(String::new());
+        if line.len() + word.len() > width {
+            lines.push(std::mem::take(&mut line));
+        } else if !line.is_empty() {
+            line.push(' ');
         }
-        if let Some(line) = lines.last_mut() {
-            if !line.is_empty() {
-                line.push(' ');
-            }
-            line.push_str(word);
-        }
+        line.push_str(word);
     }
-    lines
-        .iter()
-        .map(|line| format!("{indent}{line}"))
-        .collect::<Vec<_>>()
-        .join("\n")
+    lines.push(line);
+    INDENT.to_owned() + &lines.join(&format!("\n{INDENT}"))
+}
+
+/// Returns a string value that is safe to print, or an empty string for any other value.
+fn sanitized(value: Option<&Value>) -> String {
+    sanitize_text(value.and_then(Value::as_str).unwrap_or_default())
+}
+
+fn strings(value: Option<&Value>) -> Vec<&str> {
+    let items = array_items(value).iter();
+    items.filter_map(Value::as_str).collect()
 }
 
 fn array_items(value: Option<&Value>) -> &[Value] {

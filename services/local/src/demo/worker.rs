@@ -41,11 +41,11 @@ pub async fn start(
         env.push(("CP_NATS_PASSWORD", passwords.read_or_generate(WORKER)?));
     }
     let program = script.worker_program();
-    let spec = ChildSpec {
-        name: WORKER.to_owned(),
-        log: directory.log(WORKER),
-        readiness: ReadinessCheck::Logged(READY),
-        command: Box::new(move || {
+    let spec = ChildSpec::new(
+        directory,
+        WORKER,
+        ReadinessCheck::Logged(READY),
+        move || {
             let mut command = Command::new("python3");
             command
                 .arg(&program)
@@ -53,13 +53,11 @@ pub async fn start(
                 .env("PYTHONDONTWRITEBYTECODE", "1")
                 .envs(env.iter().map(|(name, value)| (*name, value)));
             command
-        }),
-    };
-    children.start_other(spec).ready().await?;
-    screen.note(
-        "worker",
-        &format!("serving {}", script.entry_points().join(", ")),
+        },
     );
+    children.start_other(spec).ready().await?;
+    let text = format!("serving {}", script.entry_points().join(", "));
+    screen.note("worker", &text);
     Ok(())
 }
 
@@ -91,13 +89,8 @@ async fn ensure_packages(
 async fn install(requirements: &Path, target: &Path) -> Result<(), Failure> {
     let mut command = Command::new("python3");
     command
-        .args([
-            "-m",
-            "pip",
-            "install",
-            "--quiet",
-            "--disable-pip-version-check",
-        ])
+.args(["-m", "pip", "install"])
+.args(["--quiet", "--disable-pip-version-check"])
         .args(["--no-deps", "--require-hashes", "--no-input", "--target"])
         .arg(target)
         .arg("--requirement")

@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::secrets::write_private;
+use client::secrets::write_private_json;
 use host::clock::{Ambient as _, System};
 use terminal::screen::Screen;
 use tokio::{
@@ -78,19 +78,19 @@ pub async fn listen(
     let address = listener
         .local_addr()
         .context("cannot determine the listen address")?;
-    let text = match (before, usual) {
-        (Some(before), _) if before != address => Some(format!(
-            "the previous {} address {before} is in use: now listening on {address}, so update any clients \
+    match (before, usual) {
+        (Some(before), _) if before != address => {
+            let text = format!(
+                "the previous {} address {before} is in use: now listening on {address}, so update any clients \
              that connect to it",
-            component.as_str()
-        )),
-        (None, Some(usual)) if usual != address => {
-            Some(format!("{usual} is in use: using {address}"))
+                component.as_str()
+            );
+            screen.note("address", &text);
         }
-        (_, _) => None,
-    };
-    if let Some(text) = text {
-        screen.note("address", &text);
+        (None, Some(usual)) if usual != address => {
+            screen.note("address", &format!("{usual} is in use: using {address}"));
+        }
+        (_, _) => {}
     }
     save(directory, component, address)?;
     Ok(listener)
@@ -104,8 +104,7 @@ pub fn save(
 ) -> anyhow::Result<()> {
     let mut saved = read(directory);
     if saved.insert(component.as_str().to_owned(), address) != Some(address) {
-        let bytes = serde_json::to_vec_pretty(&saved)?;
-        write_private(&directory.addresses(), &bytes).context("cannot save the addresses")?;
+        write_private_json(&directory.addresses(), &saved).context("cannot save the addresses")?;
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use journal::layout::StreamCount;
 use ops::install::{DurabilityLevel, Switch, parse_stream_count};
 use terminal::listener::{TlsArgs, parse_listen_address};
 
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub struct Args {
     /// Data directory
     #[arg(
@@ -95,10 +95,6 @@ impl Notices {
     /// Returns the absolute path of the file, or `None` for `off`. The path is absolute because it is also used
     /// from other working directories.
     pub fn file(&self) -> Result<Option<PathBuf>, Failure> {
-        absolute(
-            Some(&self.0)
-                .filter(|file| file.as_os_str() != "off")
-                .map(PathBuf::as_path),
-        )
+        absolute(Some(self.0.as_path()).filter(|file| file.as_os_str() != "off"))
     }
 }

@@ -56,16 +56,12 @@ pub async fn policy(
         return Ok(());
     }
     let admin = Api::new(context, "admin", ApiTransport::Http)?;
-    let output = calls::activate_policy(&admin, bundle).await?;
+    let hash = calls::activate_policy(&admin, bundle).await?.hash;
     let text = match active {
-        Some(_) => format!(
-            "activated bundle {}: the previous bundle plus the new trusted keys",
-            output.hash
-        ),
-        None => format!(
-            "no bundle was active; activated the default bundle {}",
-            output.hash
-        ),
+        Some(_) => {
+            format!("activated bundle {hash}: the previous bundle plus the new trusted keys")
+        }
+        None => format!("no bundle was active; activated the default bundle {hash}"),
     };
     screen.note("policy", &text);
     Ok(())
@@ -85,11 +81,7 @@ fn add_trusted_key(
     };
     let mut added = false;
     for key in trusted.keys {
-        if !known
-            .keys
-            .iter()
-            .any(|other| other.public_key == key.public_key)
-        {
+        if !known.keys.iter().any(|it| it.public_key == key.public_key) {
             known.keys.push(key);
             added = true;
         }

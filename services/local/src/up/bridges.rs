@@ -10,11 +10,10 @@ use terminal::{input::InputText, screen::Screen};
 use tokio::process::Command;
 
 use super::{
-    child::{ChildSpec, Children},
+    child::{ChildSpec, Children, current_executable},
     directory::Directory,
     readiness::ReadinessCheck,
 };
-use crate::up::child;
 
 /// The log line that signals that the bridge is ready.
 pub const READY: &str = "the bridge serves";
@@ -51,36 +50,27 @@ pub async fn start(
             .any(|skill| matches!(skill.tools, Tools::Mcp(_)));
         let read_error =
             |error| Failure::Usage(format!("cannot read `{}`: {error}", path.display()));
+        let file = fs::canonicalize(path).map_err(read_error)?;
         let mut arguments = vec![
             "bridge".to_owned(),
             if is_mcp { "mcp" } else { "http" }.to_owned(),
-            fs::canonicalize(path)
-                .map_err(read_error)?
-                .display()
-                .to_string(),
+            file.display().to_string(),
             format!("--nats-url={}", settings.nats_url),
             format!("--workspace={}", settings.workspace),
         ];
         if let Some(passwords) = settings.passwords {
             arguments.push(format!("--nats-user={WORKER}"));
-            arguments.push(format!(
-                "--nats-password-file={}",
-                passwords.file(WORKER).display()
-            ));
+            let file = passwords.file(WORKER);
+            arguments.push(format!("--nats-password-file={}", file.display()));
         }
         arguments.extend(settings.nats_tls.cli_args());
         let name = format!("bridge-{}", index + 1);
-        let program = child::current_executable()?;
-        let spec = ChildSpec {
-            log: directory.log(&name),
-            name,
-            readiness: ReadinessCheck::Logged(READY),
-            command: Box::new(move || {
-                let mut command = Command::new(&program);
-                command.args(&arguments);
-                command
-            }),
-        };
+        let program = current_executable()?;
+        let spec = ChildSpec::new(directory, &name, ReadinessCheck::Logged(READY), move || {
+            let mut command = Command::new(&program);
+            command.args(&arguments);
+            command
+        });
         children.start_other(spec).ready().await?;
         let skills: Vec<String> = skills
             .iter()

@@ -58,23 +58,19 @@ const GC_PERCENT: &str = "200";
 /// Finds nats-server: the specified binary, the one on PATH if it is recent enough, or a downloaded one.
 pub async fn find(named: Option<&Path>, screen: Screen) -> Result<PathBuf, Failure> {
     if let Some(named) = named {
-        return match version(named.as_os_str()).await {
-            Ok(found) if found >= VERSION_MIN => Ok(named.to_owned()),
-            Ok((major, minor)) => Err(Failure::Unsuccessful(format!(
-                "`{}` is nats-server {major}.{minor}, but 2.12 or newer is required: {UNUSABLE_ADVICE}",
-                named.display()
-            ))),
-            Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
-                Err(Failure::Unsuccessful(format!(
-                    "`{}` is not an executable for this platform: {UNUSABLE_ADVICE}",
-                    named.display()
-                )))
+        let file = named.display();
+        let problem = match version(named.as_os_str()).await {
+            Ok(found) if found >= VERSION_MIN => return Ok(named.to_owned()),
+            Ok((major, minor)) => {
+                format!("`{file}` is nats-server {major}.{minor}, but 2.12 or newer is required")
             }
-            Err(error) => Err(Failure::Unsuccessful(format!(
-                "cannot run `{}` as nats-server ({error}): {UNUSABLE_ADVICE}",
-                named.display()
-            ))),
+            Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
+                format!("`{file}` is not an executable for this platform")
+            }
+            Err(error) => format!("cannot run `{file}` as nats-server ({error})"),
         };
+        let message = format!("{problem}: {UNUSABLE_ADVICE}");
+        return Err(Failure::Unsuccessful(message));
     }
     let on_path = version(OsStr::new("nats-server")).await;
     if on_path.is_ok_and(|found| found >= VERSION_MIN) {
@@ -134,17 +130,11 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     write_private(&config_file, config.render().as_bytes())
         .context("cannot write the broker's configuration")?;
     let run = directory.run();
-    let spec = ChildSpec {
-        name: "nats-server".to_owned(),
-        log: directory.log("nats-server"),
-        readiness: ReadinessCheck::Broker { run: run.clone() },
-        command: Box::new({
-            let run = run.clone();
-            move || command(&binary, &config_file, &run)
-        }),
-    };
+    let readiness = ReadinessCheck::Broker { run: run.clone() };
+    let command = move || command(&binary, &config_file, &run);
+    let spec = ChildSpec::new(directory, "nats-server", readiness, command);
     children.start_broker(spec).ready().await?;
-    let url = broker_address(&run)?;
+    let url = broker_address(&directory.run())?;
     let (streams, durability) = (settings.streams, settings.durability.as_str());
     let text = format!("{url}, streams {streams}, durability {durability}");
     setup.screen.note("nats-server", &text);
@@ -215,25 +205,17 @@ pub fn command(binary: &Path, config_file: &Path, run: &Path) -> Command {
 fn migrate_streams(store: &Path) -> anyhow::Result<()> {
     /// The name of the broker's default account.
     const UNNAMED: &str = "$G";
-    let (unnamed, named) = (
-        store.join("jetstream").join(UNNAMED),
-        store.join("jetstream").join(ACCOUNT),
-    );
+    let accounts = store.join("jetstream");
+    let (unnamed, named) = (accounts.join(UNNAMED), accounts.join(ACCOUNT));
     if unnamed.exists() {
+        let (from, to) = (unnamed.display(), named.display());
         // Both directories exist if an older version ran after the migration.
         anyhow::ensure!(
             !named.exists(),
-            "both `{}` and `{}` contain streams: keep only the directory whose log you want to use",
-            unnamed.display(),
-            named.display()
+            "both `{from}` and `{to}` contain streams: keep only the directory whose log you want to use"
         );
-        fs::rename(&unnamed, &named).with_context(|| {
-            format!(
-                "cannot rename `{}` to `{}`",
-                unnamed.display(),
-                named.display()
-            )
-        })?;
+        fs::rename(&unnamed, &named)
+            .with_context(|| format!("cannot rename `{from}` to `{to}`"))?;
     }
     Ok(())
 }
@@ -281,9 +263,7 @@ async fn download() -> Result<PathBuf, Failure> {
         .await
         .context("cannot wait for python3")?;
     if output.status.success() {
-        Ok(PathBuf::from(
-            String::from_utf8_lossy(&output.stdout).trim(),
-        ))
+        Ok(String::from_utf8_lossy(&output.stdout).trim().into())
     } else {
         let stderr = String::from_utf8_lossy(&output.stderr);
         Err(Failure::Unsuccessful(format!(

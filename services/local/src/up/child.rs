@@ -23,7 +23,10 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::readiness::{ReadinessCheck, log_since};
+use super::{
+    directory::Directory,
+    readiness::{ReadinessCheck, log_since},
+};
 
 /// Returns the path of this executable. On Linux, it refers to the running binary even if a newer version has
 /// replaced it on disk.
@@ -71,6 +74,23 @@ pub struct ChildSpec {
     /// previous run.
     pub command: Box<dyn Fn() -> Command + Send + Sync>,
     pub readiness: ReadinessCheck,
+}
+
+impl ChildSpec {
+    /// Describes a child that logs to a file in `directory`.
+    pub fn new(
+        directory: &Directory,
+        name: &str,
+        readiness: ReadinessCheck,
+        command: impl Fn() -> Command + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            name: name.to_owned(),
+            log: directory.log(name),
+            command: Box::new(command),
+            readiness,
+        }
+    }
 }
 
 /// A supervised child.
@@ -135,12 +155,12 @@ impl Children {
 
     pub fn start_broker(&mut self, spec: ChildSpec) -> &Child {
         let child = self.start(spec);
-        push_child(&mut self.brokers, child)
+        self.brokers.push_mut(child)
     }
 
     pub fn start_other(&mut self, spec: ChildSpec) -> &Child {
         let child = self.start(spec);
-        push_child(&mut self.others, child)
+        self.others.push_mut(child)
     }
 
     /// Starts a task that finishes before any child is stopped.
@@ -208,19 +228,7 @@ impl Children {
     }
 }
 
-fn push_child(children: &mut Vec<Child>, child: Child) -> &Child {
-    children.push(child);
-    // A child was just pushed, so there is a last one.
-    children
-        .last()
-        .unwrap_or_else(|| unreachable!("a child was pushed"))
-}
-
 impl Child {
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
     pub fn watch_restarts(&self) -> RestartWatcher {
         let mut run_state = self.state.clone();
         run_state.mark_unchanged();
@@ -242,23 +250,16 @@ impl Child {
 
     async fn startup_timeout(&self) {
         sleep(SLOW_START_WARNING_AFTER).await;
-        let text = format!(
-            "for `{}` to be ready; see {}",
-            self.name,
-            self.log.display()
-        );
+        let (name, log) = (&self.name, self.log.display());
+        let text = format!("for `{name}` to be ready; see {log}");
         self.screen.note("waiting", &text);
         sleep(READY_TIMEOUT.saturating_sub(SLOW_START_WARNING_AFTER)).await;
     }
 
     fn failure(&self, reason: &str) -> Failure {
         let log_from = self.state.borrow().log_offset;
-        Failure::Unsuccessful(format!(
-            "`{}` {reason}; last lines of {}:\n{}",
-            self.name,
-            self.log.display(),
-            tail(&self.log, log_from)
-        ))
+        let (name, log, tail) = (&self.name, self.log.display(), tail(&self.log, log_from));
+        Failure::Unsuccessful(format!("`{name}` {reason}; last lines of {log}:\n{tail}"))
     }
 }
 
@@ -268,12 +269,8 @@ pub struct RestartWatcher(watch::Receiver<RunState>);
 impl RestartWatcher {
     /// Waits until the child is ready again. Returns `false` if it will not be restarted.
     pub async fn next(&mut self) -> bool {
-        self.0.changed().await.is_ok()
-            && self
-                .0
-                .wait_for(|run_state| run_state.stage == Stage::Ready)
-                .await
-                .is_ok()
+        let is_ready = |state: &RunState| state.stage == Stage::Ready;
+        self.0.changed().await.is_ok() && self.0.wait_for(is_ready).await.is_ok()
     }
 }
 
@@ -346,11 +343,8 @@ impl Supervisor {
         self.state_sender
             .send_modify(|run_state| run_state.stage = Stage::Ready);
         if let Some(since) = down_since.take() {
-            let text = format!(
-                "`{}` is ready again, {} ms after it exited",
-                spec.name,
-                since.elapsed().as_millis()
-            );
+            let (name, elapsed) = (&spec.name, since.elapsed().as_millis());
+            let text = format!("`{name}` is ready again, {elapsed} ms after it exited");
             self.screen.note("ready", &text);
         }
         pending().await

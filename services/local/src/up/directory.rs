@@ -11,11 +11,11 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::{failure::Failure, secrets::write_private};
+use client::{failure::Failure, secrets::write_private_json};
 use contracts::ids::WorkspaceId;
 use journal::layout::StreamCount;
 use ops::install::DurabilityLevel;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::args::Args;
 
@@ -83,18 +83,13 @@ fn first_format() -> u32 {
 
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Failure> {
-        Self::prepare(path).map_err(|failure| match failure {
-            // `Failure::Other` is a file system error here, so suggest another directory.
-            Failure::Other(error) => Failure::Unsuccessful(format!(
-                "{error:#}\nspecify a writable directory with `--data`"
-            )),
-            other @ (Failure::Rejected(_)
-            | Failure::Unsuccessful(_)
-            | Failure::Usage(_)
-            | Failure::Unreachable { .. }
-            | Failure::Inconclusive(_)
-            | Failure::Interrupted) => other,
-        })
+        let prepared = Self::prepare(path);
+        // `Failure::Other` is a file system error here, so suggest another directory.
+        if let Err(Failure::Other(error)) = prepared {
+            let message = format!("{error:#}\nspecify a writable directory with `--data`");
+            return Err(Failure::Unsuccessful(message));
+        }
+        prepared
     }
 
     fn prepare(path: &Path) -> Result<Self, Failure> {
@@ -119,17 +114,11 @@ impl Directory {
         remove_addresses(&directory.run()).context("cannot clear `run`")?;
         fs::write(directory.example(), EXAMPLE).context("cannot write the example")?;
         // Add a `.gitignore`, because the directory contains secrets and may be inside a Git checkout.
-        match File::create_new(directory.root.join(".gitignore")) {
-            Ok(mut file) => file
-                .write_all(b"*\n")
-                .context("cannot write `.gitignore`")?,
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            Err(error) => {
-                return Err(anyhow::Error::new(error)
-                    .context("cannot write `.gitignore`")
-                    .into());
-            }
-        }
+        let written = match File::create_new(directory.root.join(".gitignore")) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+            created => created.and_then(|mut file| file.write_all(b"*\n")),
+        };
+        written.context("cannot write `.gitignore`")?;
         Ok(directory)
     }
 
@@ -224,19 +213,10 @@ impl Settings {
     /// `--workspace` cannot be changed after the first start.
     pub fn load_or_create(directory: &Directory, args: &Args) -> Result<Self, Failure> {
         let file = directory.settings();
-        let before: Option<Self> = match fs::read(&file) {
-            Ok(bytes) => Some(
-                serde_json::from_slice(&bytes)
-                    .with_context(|| format!("cannot parse `{}`", file.display()))?,
-            ),
-            Err(_) => None,
-        };
+        let before: Option<Self> = read_json(&file)?;
+        let default_workspace = "demo".parse().map_err(anyhow::Error::new)?;
         let mut settings = before.clone().unwrap_or(Self {
-            workspace: args
-                .workspace
-                .clone()
-                .map_or_else(|| "demo".parse(), Ok)
-                .map_err(|error: contracts::ids::InvalidId| Failure::Usage(error.to_string()))?,
+            workspace: args.workspace.clone().unwrap_or(default_workspace),
             streams: args.streams.unwrap_or(StreamCount::ONE).get(),
             durability: DurabilityLevel::Process,
             serves: Vec::new(),
@@ -269,8 +249,7 @@ impl Settings {
         settings.serves.sort();
         settings.serves.dedup();
         if before.as_ref() != Some(&settings) {
-            let bytes = serde_json::to_vec_pretty(&settings).map_err(anyhow::Error::new)?;
-            write_private(&file, &bytes).context("cannot write the settings")?;
+            write_private_json(&file, &settings).context("cannot write the settings")?;
         }
         Ok(settings)
     }
@@ -278,6 +257,14 @@ impl Settings {
     pub fn stream_count(&self) -> Result<StreamCount, Failure> {
         StreamCount::try_new(self.streams).map_err(|error| Failure::Usage(error.to_string()))
     }
+}
+
+/// Reads a JSON file. Returns `None` if it is missing or unreadable.
+pub(super) fn read_json<T: DeserializeOwned>(file: &Path) -> anyhow::Result<Option<T>> {
+    let parsed = fs::read(file).ok().map(|it| serde_json::from_slice(&it));
+    parsed
+        .transpose()
+        .with_context(|| format!("cannot parse `{}`", file.display()))
 }
 
 fn make_private(path: &Path) -> Result<(), Failure> {
@@ -327,11 +314,11 @@ fn check_usable(root: &Path) -> Result<(), Failure> {
 /// Returns true if the directory has a newer format than this version supports.
 fn is_newer(root: &Path) -> bool {
     #[derive(Deserialize)]
-    struct Made {
+    struct Versioned {
         format: u32,
     }
     let settings = fs::read(root.join(SETTINGS)).unwrap_or_default();
-    serde_json::from_slice::<Made>(&settings).is_ok_and(|stored| stored.format > FORMAT)
+    serde_json::from_slice::<Versioned>(&settings).is_ok_and(|stored| stored.format > FORMAT)
 }
 
 /// Finds a file that does not belong to a control plane. Returns `None` if the directory is empty or is a control

@@ -115,7 +115,7 @@ pub async fn serve(
     codes: Codes,
     listener: TcpListener,
     tls: Option<Arc<Tls>>,
-    backends: Upstreams,
+    upstreams: Upstreams,
     mcp_endpoint: McpEndpoint,
     stop: CancellationToken,
 ) {
@@ -127,7 +127,7 @@ pub async fn serve(
         .pool_max_idle_per_host(0)
         .build(connector);
     let gateway = Gateway {
-        upstreams: backends,
+        upstreams,
         codes,
         is_encrypted: tls.is_some(),
         client,
@@ -149,35 +149,9 @@ pub async fn serve(
 }
 
 async fn forward(State(gateway): State<Gateway>, request: Request) -> Response {
-    let rejection_context = RejectionContext::of(&request);
-    let path = request.uri().path();
-    if path == routing::SESSION && request.method() == Method::POST {
-        return match gateway.sign_in(request).await {
-            Ok(response) => response,
-            Err(rejection) => rejection_context.annotate_response(rejection.into_response()),
-        };
-    }
-    let address = match routing::request_kind(request.method().as_str(), path) {
-        Some(Kind::Command) => gateway.upstreams.intake,
-        Some(Kind::Query) => gateway.upstreams.projector,
-        None if routing::is_console_path(path) => gateway.upstreams.projector,
-        None => {
-            let (method, uri) = (request.method().clone(), request.uri().clone());
-            return rejection_context
-                .annotate_response(fallback(method, uri).await.into_response());
-        }
-    };
-    if let Some(length) = oversized_length(&request) {
-        return rejection_context.annotate_response(
-            HttpRejection::from(discard(request, length).await).into_response(),
-        );
-    }
-    match gateway.proxy(request, address).await {
-        Ok(response) => response,
-        Err(problem) => {
-            rejection_context.annotate_response(HttpRejection::from(problem).into_response())
-        }
-    }
+    let context = RejectionContext::of(&request);
+    let response = gateway.route(request).await;
+    response.unwrap_or_else(|rejection| context.annotate_response(rejection.into_response()))
 }
 
 /// Returns the declared body length if it exceeds the services' limit.
@@ -200,6 +174,23 @@ async fn discard(request: Request, length: usize) -> Problem {
 }
 
 impl Gateway {
+    async fn route(&self, request: Request) -> Result<Response, HttpRejection> {
+        let path = request.uri().path();
+        if path == routing::SESSION && request.method() == Method::POST {
+            return self.sign_in(request).await;
+        }
+        let address = match routing::request_kind(request.method().as_str(), path) {
+            Some(Kind::Command) => self.upstreams.intake,
+            Some(Kind::Query) => self.upstreams.projector,
+            None if routing::is_console_path(path) => self.upstreams.projector,
+            None => return Err(fallback(request.method().clone(), request.uri().clone()).await),
+        };
+        if let Some(length) = oversized_length(&request) {
+            return Err(discard(request, length).await.into());
+        }
+        Ok(self.proxy(request, address).await?)
+    }
+
     /// Forwards a sign-in request to the projector. If the request contains a one-time code, the code is replaced
     /// with the user's token. The code stays valid if the projector is unreachable or returns a server error.
     async fn sign_in(&self, request: Request) -> Result<Response, HttpRejection> {

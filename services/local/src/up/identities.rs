@@ -1,21 +1,18 @@
 //! The three principals that a new control plane creates on its first start. The services see only the hashes of
 //! their tokens.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-};
+use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use auth::principals::{Credential, Document, token_hash};
 use client::{
     context::Identity,
     failure::Failure,
-    secrets::{random_secret, write_private},
+    secrets::{random_secret, write_private_json},
 };
 use contracts::{facts::ActorType, ids::WorkspaceId, registry::Role};
 
-use super::directory::Directory;
+use super::directory::{Directory, read_json};
 
 /// The roles of the three principals. Each principal is named after its role.
 const DEFAULT_ROLES: [Role; 3] = [Role::Submitter, Role::Approver, Role::Admin];
@@ -27,11 +24,7 @@ pub fn load_or_create(
     workspace: &WorkspaceId,
 ) -> Result<BTreeMap<String, Identity>, Failure> {
     let file = directory.credentials();
-    let mut identities: BTreeMap<String, Identity> = match fs::read(&file) {
-        Ok(bytes) => serde_json::from_slice(&bytes)
-            .with_context(|| format!("cannot parse `{}`", file.display()))?,
-        Err(_) => BTreeMap::new(),
-    };
+    let mut identities: BTreeMap<String, Identity> = read_json(&file)?.unwrap_or_default();
     let existing_count = identities.len();
     for role in DEFAULT_ROLES {
         if !identities.contains_key(role.as_str()) {
@@ -44,8 +37,7 @@ pub fn load_or_create(
         }
     }
     if identities.len() > existing_count {
-        let bytes = serde_json::to_vec_pretty(&identities).map_err(anyhow::Error::new)?;
-        write_private(&file, &bytes)
+        write_private_json(&file, &identities)
             .with_context(|| format!("cannot write `{}`", file.display()))?;
     }
     if identities.len() > existing_count || !directory.principals().exists() {
@@ -67,7 +59,7 @@ fn write_principals(
             kind: ActorType::User,
             workspace: workspace.clone(),
             roles: [role].into(),
-            grants: BTreeSet::new(),
+            grants: [].into(),
             token_hash: token_hash(&identity.token),
             not_after: None,
         })
@@ -75,16 +67,14 @@ fn write_principals(
     let mut document =
         Document::read_unexpanded(&directory.principals()).map_err(anyhow::Error::new)?;
     let is_ours = |entry: &Credential| {
-        entry.workspace == *workspace
-            && DEFAULT_ROLES
-                .iter()
-                .any(|role| role.as_str() == entry.id.as_str())
+        let is_default = |role: &Role| role.as_str() == entry.id.as_str();
+        entry.workspace == *workspace && DEFAULT_ROLES.iter().any(is_default)
     };
     document.principals.retain(|entry| !is_ours(entry));
     document
         .principals
         .extend(DEFAULT_ROLES.into_iter().filter_map(credential));
-    let bytes = serde_json::to_vec_pretty(&document).map_err(anyhow::Error::new)?;
-    write_private(&directory.principals(), &bytes).context("cannot write the principals file")?;
+    write_private_json(&directory.principals(), &document)
+        .context("cannot write the principals file")?;
     Ok(())
 }

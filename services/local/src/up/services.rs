@@ -18,12 +18,11 @@ use tokio::process::Command;
 
 use super::{
     addresses::ANY_ADDRESS,
-    child::{ChildSpec, Children},
+    child::{ChildSpec, Children, current_executable},
     directory::Directory,
     gateway::Upstreams,
     readiness::ReadinessCheck,
 };
-use crate::up::child;
 
 /// The settings of the services.
 pub struct ServiceSettings<'a> {
@@ -53,44 +52,31 @@ pub async fn start(
     settings: &ServiceSettings<'_>,
     children: &mut Children,
 ) -> Result<ServiceAddresses, Failure> {
-    let mut waits = Vec::new();
-    let http = api::client()?;
-    let program = child::current_executable()?;
+    let (http, program) = (api::client()?, current_executable()?);
     let is_wanted = |service: &Service| *service != Service::Notifier || settings.notices.is_some();
-    for service in Service::ALL.into_iter().filter(is_wanted) {
-        let file = address_file(settings.directory, service);
+    let services = Service::ALL.into_iter().filter(is_wanted);
+    let already_started = children.others().len();
+    for service in services.clone() {
         children.start_other(child_spec(settings, service, program.clone(), http.clone()));
-        waits.push((service, file));
     }
     let mut all = BTreeMap::new();
-    let mut backends = Upstreams {
-        intake: ANY_ADDRESS,
-        projector: ANY_ADDRESS,
-    };
-    for (service, file) in waits {
-        let found = children
-            .others()
-            .iter()
-            .find(|child| child.name() == service.as_str());
-        let Some(child) = found else { continue };
+    for (service, child) in services.zip(children.others().iter().skip(already_started)) {
         child.ready().await?;
+        let file = address_file(settings.directory, service);
         let text = fs::read_to_string(&file)
             .with_context(|| format!("cannot read `{}`", file.display()))?;
         let address = text
             .parse()
             .with_context(|| format!("`{}` does not contain a valid address", file.display()))?;
         all.insert(service, address);
-        match service {
-            Service::Intake => backends.intake = address,
-            Service::Projector => backends.projector = address,
-            Service::Planner | Service::Verifier | Service::Executor | Service::Notifier => {}
-        }
     }
     write_targets(settings.directory, &all)?;
-    Ok(ServiceAddresses {
-        upstreams: backends,
-        all,
-    })
+    let address_of = |service| all.get(&service).copied().unwrap_or(ANY_ADDRESS);
+    let upstreams = Upstreams {
+        intake: address_of(Service::Intake),
+        projector: address_of(Service::Projector),
+    };
+    Ok(ServiceAddresses { upstreams, all })
 }
 
 /// Writes the service addresses for Prometheus file-based service discovery.
@@ -112,31 +98,32 @@ fn child_spec(
     program: PathBuf,
     http: reqwest::Client,
 ) -> ChildSpec {
-    let mut env: Vec<(&'static str, String)> = vec![
-        (names::NATS_URL, settings.nats_url.to_owned()),
-        (names::STREAMS, settings.streams.get().to_string()),
-        (names::DURABILITY, settings.durability.as_str().to_owned()),
-    ];
-    if let Some(passwords) = settings.passwords {
-        env.push((names::NATS_USER, service.to_string()));
-        env.push((
-            names::NATS_PASSWORD_FILE,
-            passwords.file(service.as_str()).display().to_string(),
-        ));
-    }
-    let NatsTls {
-        ca_file,
-        cert_file,
-        key_file,
-    } = settings.nats_tls;
-    for (name, file) in [
-        (names::NATS_CA_FILE, ca_file),
-        (names::NATS_CERT_FILE, cert_file),
-        (names::NATS_KEY_FILE, key_file),
-    ] {
-        env.extend(file.as_ref().map(|file| (name, file.display().to_string())));
-    }
-    let directory = settings.directory;
+    let env = environment(settings, service);
+    let address_file = address_file(settings.directory, service);
+    let readiness = ReadinessCheck::Service {
+        http,
+        address: address_file.clone(),
+    };
+    ChildSpec::new(settings.directory, service.as_str(), readiness, move || {
+        let mut command = Command::new(&program);
+        command.arg0(service.as_str());
+        // After a restart, the service must keep the address that its clients know.
+        let listen = fs::read_to_string(&address_file).unwrap_or_else(|_| ANY_ADDRESS.to_string());
+        command
+                // Do not pass the TLS settings to the service: the gateway terminates TLS and forwards plain HTTP.
+                .env_remove(names::TLS_CERT_FILE)
+                .env_remove(names::TLS_KEY_FILE)
+                .env_remove(names::TLS_CLIENT_CA_FILE)
+                .env(names::LISTEN, listen)
+                .env(names::ADDRESS_FILE, &address_file)
+                .envs(env.iter().map(|(name, value)| (*name, value)));
+        command
+    })
+}
+
+fn environment(settings: &ServiceSettings<'_>, service: Service) -> Vec<(&'static str, String)> {
+    let (directory, tls) = (settings.directory, settings.nats_tls);
+    let password_file = |user| settings.passwords.map(|passwords| passwords.file(user));
     // Enable the NATS API only on a broker whose users `up` configured. That API relies on the broker's
     // authentication, and only the operator of an external broker knows whether its users can be trusted.
     let nats_api = if settings.has_principal_users {
@@ -144,61 +131,45 @@ fn child_spec(
     } else {
         "off"
     };
-    env.push((names::NATS_API, nats_api.to_owned()));
-    let principals = (
-        names::PRINCIPALS_FILE,
-        directory.principals().display().to_string(),
-    );
-    let session_key = (
-        names::SESSION_KEY_FILE,
-        directory.session_key().display().to_string(),
-    );
+    let mut env = vec![
+        (names::NATS_URL, settings.nats_url.to_owned()),
+        (names::STREAMS, settings.streams.get().to_string()),
+        (names::DURABILITY, settings.durability.as_str().to_owned()),
+        (names::NATS_API, nats_api.to_owned()),
+    ];
+    if settings.passwords.is_some() {
+        env.push((names::NATS_USER, service.to_string()));
+    }
+    let mut files = vec![
+        (names::NATS_PASSWORD_FILE, password_file(service.as_str())),
+        (names::NATS_CA_FILE, tls.ca_file.clone()),
+        (names::NATS_CERT_FILE, tls.cert_file.clone()),
+        (names::NATS_KEY_FILE, tls.key_file.clone()),
+    ];
+    let authentication = [
+        (names::PRINCIPALS_FILE, Some(directory.principals())),
+        (names::SESSION_KEY_FILE, Some(directory.session_key())),
+    ];
     match service {
-        Service::Intake => env.extend([principals, session_key]),
+        Service::Intake => files.extend(authentication),
         Service::Projector => {
-            env.extend([principals, session_key]);
+            files.extend(authentication);
+            files.push((names::CHECKPOINT_KEY_FILE, Some(directory.checkpoint_key())));
+            files.push((names::ARCHIVER_PASSWORD_FILE, password_file(archive::USER)));
             let file = directory.read_model();
             env.push((names::DATABASE_URL, format!("sqlite://{}", file.display())));
-            let key = directory.checkpoint_key().display().to_string();
-            env.push((names::CHECKPOINT_KEY_FILE, key));
             env.push((names::CHECKPOINT_NAME, Checkpoints::default().name));
-            let password = settings.passwords.map(|known| known.file(archive::USER));
-            env.extend(
-                password.map(|file| (names::ARCHIVER_PASSWORD_FILE, file.display().to_string())),
-            );
         }
         Service::Notifier => {
-            let file = settings.notices.map(|file| file.display().to_string());
-            env.extend(file.map(|file| (names::NOTICES_FILE, file)));
+            files.push((names::NOTICES_FILE, settings.notices.map(Path::to_owned)));
             env.push((names::CONSOLE_URL, settings.console_url.to_owned()));
         }
         Service::Planner | Service::Verifier | Service::Executor => {}
     }
-    let address_file = address_file(directory, service);
-    env.push((names::ADDRESS_FILE, address_file.display().to_string()));
-    ChildSpec {
-        name: service.to_string(),
-        log: directory.log(service.as_str()),
-        readiness: ReadinessCheck::Service {
-            http,
-            address: address_file.clone(),
-        },
-        command: Box::new(move || {
-            let mut command = Command::new(&program);
-            command.arg0(service.as_str());
-            // After a restart, the service must keep the address that its clients know.
-            let listen =
-                fs::read_to_string(&address_file).unwrap_or_else(|_| ANY_ADDRESS.to_string());
-            command
-                // Do not pass the TLS settings to the service: the gateway terminates TLS and forwards plain HTTP.
-                .env_remove(names::TLS_CERT_FILE)
-                .env_remove(names::TLS_KEY_FILE)
-                .env_remove(names::TLS_CLIENT_CA_FILE)
-                .env(names::LISTEN, listen)
-                .envs(env.iter().map(|(name, value)| (*name, value)));
-            command
-        }),
+    for (name, file) in files {
+        env.extend(file.map(|file| (name, file.display().to_string())));
     }
+    env
 }
 
 fn address_file(directory: &Directory, service: Service) -> PathBuf {

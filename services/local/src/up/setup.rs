@@ -48,7 +48,7 @@ impl<'a> LocalSetup<'a> {
         args: &'a Args,
         screen: Screen,
     ) -> Result<Self, Failure> {
-        let (nats_tls, encryption) = (broker_tls_files(args)?, args.encryption.load(args.listen)?);
+        let (nats_tls, tls) = (broker_tls_files(args)?, args.encryption.load(args.listen)?);
         if let Some(notices) = &args.notices {
             // Validate first, so that an invalid file is not saved in the settings.
             check_destinations(notices.file()?.as_deref())?;
@@ -66,7 +66,7 @@ impl<'a> LocalSetup<'a> {
             screen.note("traces", &text);
         }
         let listener = listener(directory, args.listen, screen).await?;
-        let local_identities = identities::load_or_create(directory, &settings.workspace)?;
+        let identities = identities::load_or_create(directory, &settings.workspace)?;
         let principals = Document::read(&directory.principals()).map_err(anyhow::Error::new)?;
         Ok(Self {
             directory,
@@ -74,9 +74,9 @@ impl<'a> LocalSetup<'a> {
             screen,
             settings,
             nats_tls,
-            tls: encryption,
+            tls,
             listener,
-            identities: local_identities,
+            identities,
             principals,
         })
     }
