@@ -3,7 +3,7 @@
 use contracts::registry::cloud_events::{ID_CHARS_MAX, OPERATION, SOURCE_CHARS_MAX};
 use serde_json::{Map, Value, json};
 
-use crate::components::{component_name, reference};
+use crate::components::{component_name, reference, with_field};
 
 /// Returns the supported attributes, each with its schema and description.
 pub fn attributes() -> [(&'static str, Value, &'static str); 5] {
@@ -40,13 +40,10 @@ pub fn attributes() -> [(&'static str, Value, &'static str); 5] {
 pub fn structured_schema() -> Value {
     let mut properties: Map<String, Value> = attributes()
         .into_iter()
-        .map(|(name, mut schema, description)| {
-            if let Some(fields) = schema.as_object_mut() {
-                let mut description = description.to_owned();
-                description.get_mut(..1).map(str::make_ascii_uppercase);
-                fields.insert("description".to_owned(), description.into());
-            }
-            (name.to_owned(), schema)
+        .map(|(name, schema, description)| {
+            let mut text = description.to_owned();
+            text.get_mut(..1).map(str::make_ascii_uppercase);
+            (name.to_owned(), with_field(schema, "description", text))
         })
         .collect();
     properties.insert(

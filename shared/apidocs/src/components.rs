@@ -74,6 +74,14 @@ pub(super) fn reference(name: &str) -> Value {
     json!({ "$ref": format!("{COMPONENTS}{name}") })
 }
 
+/// Returns an object with one more field.
+pub(super) fn with_field(mut object: Value, name: &str, value: impl Into<Value>) -> Value {
+    if let Some(fields) = object.as_object_mut() {
+        fields.insert(name.to_owned(), value.into());
+    }
+    object
+}
+
 pub(super) fn rewrite_references(value: &mut Value) {
     match value {
         Value::Object(fields) => {

@@ -22,8 +22,10 @@ use contracts::{
 };
 use serde_json::{Map, Value, json};
 
-use self::parts::{JSON, error_responses, remove_null, traceparent, tracestate};
-use crate::components::{Components, component_name, reference, rewrite_references};
+use self::parts::{
+    JSON, error_responses, header, json_response, remove_null, traceparent, tracestate,
+};
+use crate::components::{Components, component_name, reference, rewrite_references, with_field};
 
 /// Returns the complete document.
 pub fn document() -> Value {
@@ -151,17 +153,13 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
             "schema": schema,
         });
         // Omit examples for objects, to discourage putting documents in a query string.
-        let example_value = example.get(field).filter(|value| !value.is_object());
-        if let (Some(example_value), Some(parameter)) = (example_value, parameter.as_object_mut()) {
-            parameter.insert("example".to_owned(), example_value.clone());
+        if let Some(value) = example.get(field).filter(|value| !value.is_object()) {
+            parameter = with_field(parameter, "example", value.clone());
         }
         parameters.push(parameter);
     }
     let mut described = describe_operation(name, suffix, &parameters, output, None);
-    if let Some(responses) = described
-        .pointer_mut("/responses")
-        .and_then(Value::as_object_mut)
-    {
+    if let Some(Value::Object(responses)) = described.get_mut("responses") {
         let unchanged = "The caller's cached response is still current. No body is returned.";
         responses.insert(
             "304".to_owned(),
@@ -172,12 +170,9 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
 }
 
 fn if_none_match() -> Value {
-    json!({
-        "name": "If-None-Match",
-        "in": "header",
-        "description": "The `ETag` of a cached response. If the response has not changed, the server returns 304.",
-        "schema": { "type": "string" },
-    })
+    let text =
+        "The `ETag` of a cached response. If the response has not changed, the server returns 304.";
+    header("If-None-Match", text)
 }
 
 fn etag() -> Value {
@@ -199,12 +194,6 @@ fn describe_operation(
     let entry = name.entry();
     let schema = entry.input().to_value();
     let text = schema.get("description").and_then(Value::as_str);
-    let body = input.map(|(input, example)| {
-        json!({
-            "required": true,
-            "content": { JSON: { "schema": input, "example": example } },
-        })
-    });
     let mut described = json!({
         "operationId": format!("{}{suffix}", name.short_name()),
         "tags": [tag(name)],
@@ -215,17 +204,19 @@ fn describe_operation(
         "x-grant": entry.grant.as_str(),
         "x-emits": entry.emits.iter().map(ToString::to_string).collect::<Vec<_>>(),
     });
-    if let (Some(fields), Some(body)) = (described.as_object_mut(), body) {
-        fields.insert("requestBody".to_owned(), body);
+    if let Some((input, example)) = input {
+        let content = json!({ JSON: { "schema": input, "example": example } });
+        let body = json!({ "required": true, "content": content });
+        described = with_field(described, "requestBody", body);
     }
     described
 }
 
 fn responses(name: OperationName, output: &Value) -> Value {
-    let success = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
+    let success = |description| json_response(description, output);
     let mut response = success("The request succeeded.");
-    if let (Kind::Query, Some(fields)) = (name.entry().kind, response.as_object_mut()) {
-        fields.insert("headers".to_owned(), etag());
+    if name.entry().kind == Kind::Query {
+        response = with_field(response, "headers", etag());
     }
     let mut responses = Map::from_iter([("200".to_owned(), response)]);
     if name == OperationName::IntentSubmit {

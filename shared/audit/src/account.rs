@@ -24,8 +24,8 @@ use serde_json::Value;
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditReport {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    asked: Option<Request>,
+    #[serde(rename = "asked", skip_serializing_if = "Option::is_none")]
+    request: Option<Request>,
     #[serde(skip_serializing_if = "Option::is_none")]
     plan: Option<PlanRecord>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -177,12 +177,9 @@ impl<'a> ReportBuilder<'a> {
             }
             Event::PlanCompiled(event) => self.plan = Some(event),
             Event::PlanVerified(event) => {
-                self.rules.extend(
-                    event
-                        .steps
-                        .iter()
-                        .map(|(step, verdict)| (step.clone(), verdict)),
-                );
+                for (step, verdict) in &event.steps {
+                    self.rules.insert(step.clone(), verdict);
+                }
                 self.verdict = Some(PlanEvaluation {
                     verdict: event.verdict,
                     risk_tier: event.risk_tier,
@@ -276,7 +273,7 @@ impl<'a> ReportBuilder<'a> {
         }
     }
 
-    fn finish(mut self, record: Option<ExecutionRecord>) -> AuditReport {
+    fn finish(self, record: Option<ExecutionRecord>) -> AuditReport {
         let status = record.as_ref().map(|record| record.status.as_str());
         let failure = record.as_ref().and_then(|record| record.failure.as_ref());
         let failure = failure.map(|it| it.message.clone().unwrap_or_else(|| it.code.clone()));
@@ -296,13 +293,13 @@ impl<'a> ReportBuilder<'a> {
         });
         AuditReport {
             steps: steps.collect(),
-            asked: self.request.take(),
+            request: self.request,
             plan: self.plan.map(|plan| PlanRecord {
                 plan_hash: plan.deterministic_hash,
                 at: plan.compiled_at,
                 source: serde_json::to_value(&plan.source).unwrap_or_default(),
             }),
-            verdict: self.verdict.take(),
+            verdict: self.verdict,
             votes: self.votes,
             status,
             failure,

@@ -32,11 +32,8 @@ impl Keys {
         // An evidence file also contains a checkpoint.
         let evidence = serde_json::from_str::<GetOutput>(&note);
         let note = evidence.map_or(note, |evidence| evidence.checkpoint);
-        verify_note(
-            &self.require_trusted(global)?,
-            &note,
-            &file.display().to_string(),
-        )
+        let trusted_keys = self.require_trusted(global)?;
+        verify_note(&trusted_keys, &note, &file.display().to_string())
     }
 
     pub fn require_trusted(&self, global: &GlobalArgs) -> Result<Vec<Verifier>, Failure> {
@@ -56,16 +53,12 @@ pub fn verify_note(
     note: &str,
     subject: &str,
 ) -> Result<Checkpoint, Failure> {
-    let mut last_error = None;
+    let mut cause = "no key is available".to_owned();
     for verifier in trusted_keys {
         match verifier.open(note) {
             Ok(checkpoint) => return Ok(checkpoint),
-            Err(error) => last_error = Some(error),
+            Err(error) => cause = error.to_string(),
         }
     }
-    let cause = last_error.map_or_else(
-        || "no key is available".to_owned(),
-        |error| error.to_string(),
-    );
     Err(Failure::Unsuccessful(format!("{subject}: {cause}")))
 }

@@ -52,29 +52,20 @@ pub fn events(entries: Vec<Proved>) -> Result<Vec<EvidenceEntry>, Failure> {
 }
 
 fn parse_entry(proved: Proved) -> Result<EvidenceEntry, InvalidLine> {
-    let Proved {
-        stream,
-        sequence,
-        subject,
-        headers,
-        payload,
-        proof,
-        stored_at,
-    } = proved;
     let line = Line {
-        stream,
-        sequence,
-        subject,
-        headers,
-        payload,
-        stored_at,
+        stream: proved.stream,
+        sequence: proved.sequence,
+        subject: proved.subject,
+        headers: proved.headers,
+        payload: proved.payload,
+        stored_at: proved.stored_at,
         check: None,
     };
     let entry = line.entry()?;
     Ok(EvidenceEntry {
         hash: entry.raw.hash(),
         entry,
-        proof,
+        proof: proved.proof,
     })
 }
 
@@ -98,13 +89,8 @@ impl EvidenceEntry {
 
     /// Returns the event's sort key. Catalog events come first because decisions depend on them.
     fn sort_key(&self) -> (Option<StreamId>, u64) {
-        match self.entry.position {
-            Position {
-                stream: StreamId::Catalogue,
-                sequence,
-            } => (None, sequence),
-            Position { stream, sequence } => (Some(stream), sequence),
-        }
+        let Position { stream, sequence } = self.entry.position;
+        ((stream != StreamId::Catalogue).then_some(stream), sequence)
     }
 }
 
@@ -163,11 +149,9 @@ fn list_differences(
         .iter()
         .filter(|item| !item.is_included_in(checkpoint));
     let changed: Vec<_> = changed.map(EvidenceEntry::location).collect();
-    lines.extend(
-        changed
-            .iter()
-            .map(|event_location| format!("{event_location}: the event was modified or inserted")),
-    );
+    for location in &changed {
+        lines.push(format!("{location}: the event was modified or inserted"));
+    }
     let pairs = entries.windows(2);
     lines.extend(pairs.filter_map(|pair| match pair {
         [one, other] if one.sort_key() == other.sort_key() => {

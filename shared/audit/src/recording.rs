@@ -72,11 +72,7 @@ impl Recording {
             let kind = tokens.next();
             kind == Some(AggregateKind::Execution.as_str()) && tokens.nth(1) == Some(id.as_str())
         };
-        while let Some(Message {
-            entry,
-            is_modified: is_changed,
-        }) = self.next().await?
-        {
+        while let Some(Message { entry, is_modified }) = self.next().await? {
             if !is_named(&entry.raw.subject) {
                 if let Ok(recorded) = &entry.recorded {
                     activations.apply(recorded);
@@ -84,7 +80,7 @@ impl Recording {
                 continue;
             }
             let recorded = match entry.recorded {
-                Ok(recorded) if !is_changed => recorded,
+                Ok(recorded) if !is_modified => recorded,
                 Ok(_) | Err(_) => return Err(broken_history_error(&entry.raw.subject)),
             };
             let aggregate = &recorded.subject.aggregate;

@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 
 use super::parts::{
     self, Parts, const_schema, description, headers, inline_schema, message_references,
-    optional_header, required_header, security, string_schema, tag_list,
+    optional_header, required_header, security, string_schema, tag_list, tracestate,
 };
-use crate::components::{pascal_case, reference};
+use crate::components::{pascal_case, reference, with_field};
 
 pub(super) const TAG: (&str, &str) = (
     "event",
@@ -128,11 +128,7 @@ fn event_headers() -> Value {
             string_schema(),
             "W3C trace context, as received.",
         ),
-        optional_header(
-            "tracestate",
-            string_schema(),
-            "W3C trace state: vendor-specific trace data added by upstream systems.",
-        ),
+        tracestate(),
         optional_header(
             "ce-causationid",
             inline_schema::<EventId>(),
@@ -175,11 +171,8 @@ fn event_headers() -> Value {
             "The time the broker stored the event. Set on republished events.",
         ),
     ];
-    let mut schema = headers(own.into_iter().chain(republished));
-    if let Some(fields) = schema.as_object_mut() {
-        let text = "Values are percent-encoded, as CloudEvents specifies. Other headers that start with `ce-` are \
+    let text = "Values are percent-encoded, as CloudEvents specifies. Other headers that start with `ce-` are \
          extensions from a newer writer, and those that start with `Nats-` are set by the broker.";
-        fields.insert("description".to_owned(), text.into());
-    }
-    schema
+    let schema = headers(own.into_iter().chain(republished));
+    with_field(schema, "description", text)
 }

@@ -3,7 +3,7 @@
 use schemars::{JsonSchema, Schema};
 use serde_json::{Map, Value, json};
 
-use crate::components::Components;
+use crate::components::{Components, with_field};
 
 pub(super) const JSON: &str = "application/json";
 
@@ -53,8 +53,8 @@ impl Parts {
             .filter_map(|token| token.strip_prefix('{')?.strip_suffix('}'))
             .map(|it| (it.to_owned(), reference(&["components", "parameters", it])))
             .collect();
-        if let (false, Some(fields)) = (parameters.is_empty(), channel.as_object_mut()) {
-            fields.insert("parameters".to_owned(), parameters.into());
+        if !parameters.is_empty() {
+            channel = with_field(channel, "parameters", parameters);
         }
         self.channels.insert(name.to_owned(), channel);
     }
@@ -103,13 +103,13 @@ pub(super) fn required_header(
 pub(super) fn optional_header(
     name: impl Into<String>,
     schema: Value,
-    what: &'static str,
+    description: &'static str,
 ) -> Header {
     Header {
         name: name.into(),
         is_required: false,
         schema,
-        description: what,
+        description,
     }
 }
 
@@ -137,10 +137,7 @@ pub(super) fn headers(headers: impl IntoIterator<Item = Header>) -> Value {
         if header.is_required {
             required.push(header.name.clone());
         }
-        let mut schema = header.schema;
-        if let Some(fields) = schema.as_object_mut() {
-            fields.insert("description".to_owned(), header.description.into());
-        }
+        let schema = with_field(header.schema, "description", header.description);
         properties.insert(header.name, schema);
     }
     json!({ "type": "object", "properties": properties, "required": required })

@@ -12,7 +12,7 @@ use super::parts::{
     self, Header, JSON, Parts, REPLY_TO, headers, inline_schema, message_references,
     optional_header, required_header, security, tag_list, traceparent, tracestate,
 };
-use crate::components::reference;
+use crate::components::{reference, with_field};
 
 pub(super) const TAG: (&str, &str) = (
     "skill",
@@ -165,12 +165,7 @@ impl ReplyMessage {
 }
 
 fn call_schema() -> Value {
-    let with_description = |mut schema: Value, description: &str| {
-        if let Some(fields) = schema.as_object_mut() {
-            fields.insert("description".to_owned(), description.into());
-        }
-        schema
-    };
+    let with_description = |schema, text: &str| with_field(schema, "description", text);
     let attempt = json!({ "type": "integer", "minimum": 1, "maximum": u32::MAX });
     let properties = json!({
         "workspace": inline_schema::<WorkspaceId>(),

@@ -6,10 +6,10 @@ use contracts::registry::{
 };
 use serde_json::{Map, Value, json};
 
-use super::parts::{JSON, error_responses, traceparent, tracestate};
+use super::parts::{JSON, add_method, error_responses, json_response, traceparent, tracestate};
 use crate::{
     cloud_events::{attributes, structured_schema},
-    components::{Components, component_name, reference},
+    components::{Components, component_name, reference, with_field},
 };
 
 pub(super) const TAG: &str = "intent";
@@ -24,25 +24,19 @@ const DESCRIPTION: &str = "Submits an intent as a `CloudEvent`. The event type i
 pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
     components.define("CloudEvent", structured_schema());
     components.define("CloudEventBatchOutput", batch_output());
-    let methods = paths.entry(PATH).or_insert_with(|| json!({}));
-    if let Some(methods) = methods.as_object_mut() {
-        methods.insert("post".to_owned(), post());
-    }
+    add_method(paths, PATH, "post", post());
 }
 
 fn post() -> Value {
     let output = reference(&component_name(OPERATION, "Output"));
-    let single_response = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
-    let duplicate_or_batch = json!({
-        "description": "The event was already accepted, or the request was a batch.",
-        "content": { JSON: { "schema": { "anyOf": [output, reference("CloudEventBatchOutput")] } } },
-    });
+    let duplicate_or_batch = json_response(
+        "The event was already accepted, or the request was a batch.",
+        &json!({ "anyOf": [output, reference("CloudEventBatchOutput")] }),
+    );
+    let created = json_response("An execution was created.", &output);
     let mut responses = Map::from_iter([
         ("200".to_owned(), duplicate_or_batch),
-        (
-            "201".to_owned(),
-            single_response("An execution was created."),
-        ),
+        ("201".to_owned(), created),
     ]);
     responses.extend(error_responses(errors()));
     let mut parameters = vec![traceparent(), tracestate()];
@@ -55,8 +49,8 @@ fn post() -> Value {
             "description": format!("Used in binary mode, percent-encoded: {what}"),
             "schema": schema,
         });
-        if let (Some(example), Some(fields)) = (event.get(name), parameter.as_object_mut()) {
-            fields.insert("example".to_owned(), example.clone());
+        if let Some(example) = event.get(name) {
+            parameter = with_field(parameter, "example", example.clone());
         }
         parameter
     }));

@@ -3,7 +3,7 @@
 use contracts::registry::{FEED_ERRORS, Feed, FeedName, Parameter, ParameterLocation};
 use serde_json::{Map, Value, json};
 
-use super::parts::{add_get, error_responses, remove_null};
+use super::parts::{add_method, error_responses, remove_null};
 use crate::components::Components;
 
 pub(super) const TAG: &str = "feed";
@@ -18,7 +18,7 @@ const READING_INSTRUCTIONS: &str = "Each message contains one `CloudEvent` as JS
 pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
     for feed in FeedName::ALL.map(FeedName::entry) {
         let described = describe_feed(feed, components);
-        add_get(paths, feed.path, described);
+        add_method(paths, feed.path, "get", described);
     }
 }
 

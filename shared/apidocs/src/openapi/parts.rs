@@ -9,14 +9,26 @@ use crate::components::reference;
 
 pub(super) const JSON: &str = "application/json";
 
-/// Adds a `GET` method alongside the path's other methods.
-pub(super) fn add_get(paths: &mut Map<String, Value>, path: &str, described: Value) {
-    let methods = paths
-        .entry(path)
-        .or_insert_with(|| Value::Object(Map::new()));
-    if let Value::Object(methods) = methods {
-        methods.insert("get".to_owned(), described);
+/// Adds a method alongside the path's other methods.
+pub(super) fn add_method(
+    paths: &mut Map<String, Value>,
+    path: &str,
+    method: &str,
+    described: Value,
+) {
+    if let Value::Object(methods) = paths.entry(path).or_insert_with(|| json!({})) {
+        methods.insert(method.to_owned(), described);
     }
+}
+
+/// Describes a successful response with a JSON body.
+pub(super) fn json_response(description: &str, schema: &Value) -> Value {
+    json!({ "description": description, "content": { JSON: { "schema": schema } } })
+}
+
+/// Describes an optional request header.
+pub(super) fn header(name: &str, description: &str) -> Value {
+    json!({ "name": name, "in": "header", "description": description, "schema": { "type": "string" } })
 }
 
 /// Removes `null` from a schema. A parameter can be omitted, but a query string cannot express `null`.
@@ -52,19 +64,11 @@ pub(super) fn error_responses(codes: impl Iterator<Item = Code>) -> Map<String, 
 }
 
 pub(super) fn traceparent() -> Value {
-    json!({
-        "name": "traceparent",
-        "in": "header",
-        "description": "W3C trace context. Events caused by this request become part of this trace.",
-        "schema": { "type": "string" },
-    })
+    let text = "W3C trace context. Events caused by this request become part of this trace.";
+    header("traceparent", text)
 }
 
 pub(super) fn tracestate() -> Value {
-    json!({
-        "name": "tracestate",
-        "in": "header",
-        "description": "W3C trace state: vendor-specific trace data added by upstream systems.",
-        "schema": { "type": "string" },
-    })
+    let text = "W3C trace state: vendor-specific trace data added by upstream systems.";
+    header("tracestate", text)
 }

@@ -3,7 +3,8 @@
 use contracts::problem::Code;
 use serde_json::{Map, Value, json};
 
-use super::parts::{add_get, error_responses};
+use super::parts::{add_method, error_responses, json_response};
+use crate::components::with_field;
 
 pub(super) const TAG: &str = "service";
 
@@ -74,7 +75,7 @@ static SERVICE_ENDPOINTS: [ServiceEndpoint; 6] = [
 
 pub(super) fn add(paths: &mut Map<String, Value>) {
     for endpoint in &SERVICE_ENDPOINTS {
-        add_get(paths, endpoint.path, describe_endpoint(endpoint));
+        add_method(paths, endpoint.path, "get", describe_endpoint(endpoint));
     }
 }
 
@@ -82,10 +83,7 @@ fn describe_endpoint(endpoint: &ServiceEndpoint) -> Value {
     let documented = endpoint.responses.iter();
     let mut responses: Map<String, Value> = documented
         .map(|(status, description)| {
-            let response = json!({
-                "description": description,
-                "content": { "application/json": { "schema": { "type": "object" } } },
-            });
+            let response = json_response(description, &json!({ "type": "object" }));
             (status.to_string(), response)
         })
         .collect();
@@ -95,13 +93,10 @@ fn describe_endpoint(endpoint: &ServiceEndpoint) -> Value {
         "summary": endpoint.key,
         "description": endpoint.description,
     });
-    if let Some(fields) = described.as_object_mut() {
-        if endpoint.requires_credential {
-            responses.extend(error_responses(AUTHENTICATION_ERRORS.into_iter()));
-        } else {
-            fields.insert("security".to_owned(), json!([]));
-        }
-        fields.insert("responses".to_owned(), responses.into());
+    if endpoint.requires_credential {
+        responses.extend(error_responses(AUTHENTICATION_ERRORS.into_iter()));
+    } else {
+        described = with_field(described, "security", json!([]));
     }
-    described
+    with_field(described, "responses", responses)
 }

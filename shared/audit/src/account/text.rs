@@ -4,7 +4,7 @@ use contracts::{facts::Actor, operations::execution::StepSummary};
 use serde_json::Value;
 use terminal::screen::{Screen, single_line_json, truncate_text};
 
-use super::{AuditReport, PlanEvaluation, PolicyActivation, Step, Vote};
+use super::{AuditReport, PlanEvaluation, PlanRecord, PolicyActivation, Step, Vote};
 
 /// The maximum length of a value in text output. JSON output is not truncated.
 const VALUE_CHARS_MAX: usize = 2000;
@@ -14,25 +14,18 @@ impl AuditReport {
     pub fn lines(&self, screen: Screen) -> Vec<String> {
         let mut lines = Vec::new();
         let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
-        if let Some(request) = &self.asked {
+        if let Some(request) = &self.request {
             add_line("request", format!("“{}”", request.text));
-            add_line(
-                "requester",
-                format!("{}, at {}", describe_actor(&request.by), request.at),
-            );
+            let (by, at) = (describe_actor(&request.by), request.at);
+            add_line("requester", format!("{by}, at {at}"));
         }
-        if let Some(plan) = &self.plan {
-            add_line(
-                "plan",
-                format!("{}, compiled at {}", plan.plan_hash, plan.at),
-            );
+        if let Some(PlanRecord { plan_hash, at, .. }) = &self.plan {
+            add_line("plan", format!("{plan_hash}, compiled at {at}"));
         }
         if let Some(evaluation) = &self.verdict {
             let (verdict, tier) = (evaluation.verdict.as_str(), evaluation.risk_tier.as_str());
-            add_line(
-                "verdict",
-                format!("{verdict}, risk {tier}, at {}", evaluation.at),
-            );
+            let at = evaluation.at;
+            add_line("verdict", format!("{verdict}, risk {tier}, at {at}"));
             add_line("policy", evaluation.rules());
         }
         for step in &self.steps {
@@ -57,10 +50,8 @@ impl PlanEvaluation {
             (None, _) => "no active policy (denied by default)".to_owned(),
             (Some(hash), None) => format!("version {hash}"),
             (Some(hash), Some(PolicyActivation { by, at })) => {
-                format!(
-                    "version {hash}, activated by {} at {at}",
-                    describe_actor(by)
-                )
+                let by = describe_actor(by);
+                format!("version {hash}, activated by {by} at {at}")
             }
         }
     }
