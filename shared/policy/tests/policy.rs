@@ -23,17 +23,14 @@ mod amounts;
 mod approvals;
 #[path = "policy/bundles.rs"]
 mod bundles;
+#[path = "policy/caching.rs"]
+mod caching;
 #[path = "policy/documented.rs"]
 mod documented;
 #[path = "policy/explanations.rs"]
 mod explanations;
 #[path = "policy/facts.rs"]
 mod facts;
-// A private module of the library, tested here because the library has no test binary of its own.
-#[path = "../src/verdict_cache.rs"]
-mod keeping;
-#[path = "policy/kept.rs"]
-mod kept;
 #[path = "policy/labels_and_trust.rs"]
 mod labels_and_trust;
 #[path = "policy/limits.rs"]
@@ -48,9 +45,12 @@ mod signals;
 mod sums;
 #[path = "policy/unknown_inputs.rs"]
 mod unknown_inputs;
+// A private module of the library, tested here because the library has no test binary of its own.
+#[path = "../src/verdict_cache.rs"]
+mod verdict_cache;
 #[path = "policy/verdicts.rs"]
 mod verdicts;
-// Another private module of the library, like `keeping`.
+// Another private module of the library, like `verdict_cache`.
 #[allow(dead_code, reason = "the library uses the rest")]
 #[path = "../src/limits/window.rs"]
 mod window;

@@ -1,14 +1,13 @@
 //! Amounts that an action declares but that cannot be read from its inputs. Policy never treats them as absent.
 
-use compiler::rules::Rules;
 use contracts::facts::{Misfit, StepFacts};
 use expect_test::expect;
-use policy::{evaluation::evaluate_plan, facts::for_step};
 use serde_json::{Value, json};
 
 use crate::{
-    verdicts::{check, check_policies, line},
-    world::{bundle, catalogue, engine, everything_is_permitted, facts, plan, shipped, workspace},
+    unknown_inputs::check_second,
+    verdicts::{check, check_policies},
+    world::{amount, bundle, engine, euros, everything_is_permitted, plan, planned_facts, shipped},
 };
 
 /// A policy that blocks any amount above 100, even with approval.
@@ -17,99 +16,72 @@ const CAP: &str = r#"
 @id("cap") @reason("never more than 100 EUR") @risk("blocked") forbid (principal, action, resource)
 when { context has amount && context.amount.minor > 10000 };"#;
 
-fn amount(minor: &Value, currency: &Value) -> Value {
-    json!({ "amount": { "minor": minor, "currency": currency } })
-}
-
-fn euros(minor: &Value) -> Value {
-    amount(minor, &json!("EUR"))
-}
-
-fn drawn(with: Value) -> StepFacts {
-    let plan = plan(&[("s", "refunds/refund", with)]);
-    facts("do it", &plan).steps.into_values().next().unwrap()
+fn refund_facts(with: Value) -> StepFacts {
+    planned_facts("refunds/refund", with)
 }
 
 #[test]
 fn whole_number_is_read_in_any_notation() {
     for text in ["20000", "20000.0", "2e4", "20000.000", "2.0E4", "200000e-1"] {
         let minor: Value = serde_json::from_str(text).unwrap();
-        let step = drawn(euros(&minor));
+        let step = refund_facts(euros(minor));
         assert_eq!(step.amount.unwrap().minor, 20_000, "{text}");
         assert!(step.unread_amount.is_empty());
     }
     for text in ["0", "0.0", "-0", "-0.0"] {
         let minor: Value = serde_json::from_str(text).unwrap();
-        assert_eq!(drawn(euros(&minor)).amount.unwrap().minor, 0, "{text}");
+        assert_eq!(
+            refund_facts(euros(minor)).amount.unwrap().minor,
+            0,
+            "{text}"
+        );
     }
 }
 
 #[test]
 fn unreadable_amount_is_recorded_as_a_fact() {
     let (minor, currency) = ("/amount/minor", "/amount/currency");
-    let code = |text: &str| amount(&json!(12), &json!(text));
+    let no_minor = json!({ "amount": { "currency": "EUR" } });
+    let no_currency = json!({ "amount": { "minor": 12 } });
     for (with, input, found) in [
-        (euros(&json!("20000")), minor, Misfit::Text),
-        (euros(&json!(20_000.5)), minor, Misfit::Fraction),
-        (euros(&json!(1e-3)), minor, Misfit::Fraction),
-        (euros(&json!(-1)), minor, Misfit::Negative),
-        (euros(&json!(u64::MAX)), minor, Misfit::TooLarge),
-        (euros(&json!((1_i64 << 53) + 1)), minor, Misfit::TooLarge),
-        (euros(&json!(1e300)), minor, Misfit::TooLarge),
-        (euros(&json!(null)), minor, Misfit::Null),
-        (euros(&json!(true)), minor, Misfit::Boolean),
-        (euros(&json!([1])), minor, Misfit::List),
-        (euros(&json!({ "value": 1 })), minor, Misfit::Object),
-        (euros(&json!({ "$secret": "sum" })), minor, Misfit::Secret),
-        (
-            json!({ "amount": { "currency": "EUR" } }),
-            minor,
-            Misfit::Nothing,
-        ),
-        (code("euro"), currency, Misfit::NoCurrency),
-        (code(""), currency, Misfit::NoCurrency),
-        (amount(&json!(12), &json!(978)), currency, Misfit::Number),
-        (
-            json!({ "amount": { "minor": 12 } }),
-            currency,
-            Misfit::Nothing,
-        ),
+        (euros("20000"), minor, Misfit::Text),
+        (euros(20_000.5), minor, Misfit::Fraction),
+        (euros(1e-3), minor, Misfit::Fraction),
+        (euros(-1), minor, Misfit::Negative),
+        (euros(u64::MAX), minor, Misfit::TooLarge),
+        (euros((1_i64 << 53) + 1), minor, Misfit::TooLarge),
+        (euros(1e300), minor, Misfit::TooLarge),
+        (euros(json!(null)), minor, Misfit::Null),
+        (euros(true), minor, Misfit::Boolean),
+        (euros(json!([1])), minor, Misfit::List),
+        (euros(json!({ "value": 1 })), minor, Misfit::Object),
+        (euros(json!({ "$secret": "sum" })), minor, Misfit::Secret),
+        (no_minor, minor, Misfit::Nothing),
+        (amount(12, "euro"), currency, Misfit::NoCurrency),
+        (amount(12, ""), currency, Misfit::NoCurrency),
+        (amount(12, 978), currency, Misfit::Number),
+        (no_currency, currency, Misfit::Nothing),
     ] {
-        let step = drawn(with.clone());
-        let unread: Vec<_> = step.unread_amount.iter().collect();
-        let unread: Vec<_> = unread
-            .iter()
-            .map(|it| (it.input.as_str(), it.found))
-            .collect();
-        assert_eq!(
-            (step.amount, unread),
-            (None, vec![(input, found)]),
-            "{with}"
-        );
+        let step = refund_facts(with.clone());
+        let unread = step.unread_amount.iter();
+        let unread: Vec<_> = unread.map(|it| (it.input.as_str(), it.found)).collect();
+        assert_eq!(unread, [(input, found)], "{with}");
+        assert_eq!(step.amount, None, "{with}");
     }
     // Both fields are reported. Nothing is reported if the action declares no amount.
-    assert_eq!(drawn(json!({})).unread_amount.len(), 2);
-    let plan = plan(&[("s", "refunds/settle", json!({}))]);
-    assert!(
-        facts("do it", &plan)
-            .steps
-            .values()
-            .all(|step| step.unread_amount.is_empty())
-    );
+    assert_eq!(refund_facts(json!({})).unread_amount.len(), 2);
+    let settle = planned_facts("refunds/settle", json!({}));
+    assert!(settle.unread_amount.is_empty());
 }
 
 #[test]
 fn amount_bound_to_an_output_is_not_reported_as_unreadable() {
     let from = json!({ "$from": "/steps/a/output/amount" });
-    for with in [
-        json!({ "amount": from }),
-        euros(&from),
-        amount(&json!(1), &from),
-    ] {
-        assert!(drawn(with).unread_amount.is_empty());
+    for with in [json!({ "amount": from }), euros(&from), amount(1, &from)] {
+        assert!(refund_facts(with).unread_amount.is_empty());
     }
     // The other field is a literal, so it is invalid regardless of the output.
-    let step = drawn(amount(&json!(1.5), &from));
+    let step = refund_facts(amount(1.5, &from));
     assert_eq!(step.unread_amount[0].found, Misfit::Fraction);
 }
 
@@ -119,10 +91,10 @@ fn step_is_blocked_if_a_policy_depends_on_an_unreadable_amount() {
         CAP,
         &[
             ("absent", "refunds/refund", json!({})),
-            ("fraction", "refunds/refund", euros(&json!(20_000.5))),
-            ("large", "refunds/refund", euros(&json!(20_000.0))),
-            ("small", "refunds/refund", euros(&json!(20))),
-            ("text", "refunds/refund", euros(&json!("20000"))),
+            ("fraction", "refunds/refund", euros(20_000.5)),
+            ("large", "refunds/refund", euros(20_000.0)),
+            ("small", "refunds/refund", euros(20)),
+            ("text", "refunds/refund", euros("20000")),
         ],
         expect![[r#"
             blocked blocked
@@ -145,7 +117,7 @@ fn step_is_blocked_if_a_policy_depends_on_an_unreadable_amount() {
     check_policies(
         r#"@id("few") permit (principal, action, resource)
 unless { context has amount && context.amount.minor > 10000 };"#,
-        &[("text", "refunds/refund", euros(&json!("20000")))],
+        &[("text", "refunds/refund", euros("20000"))],
         expect![[r#"
             blocked high
               text: blocked high by few
@@ -157,10 +129,9 @@ unless { context has amount && context.amount.minor > 10000 };"#,
 
 #[test]
 fn unreadable_amount_requires_approval_if_no_policy_depends_on_it() {
-    let steps = [("text", "refunds/refund", euros(&json!("20000")))];
+    let steps = [("text", "refunds/refund", euros("20000"))];
     check(
         &shipped(),
-        "do it",
         &steps,
         expect![[r#"
             assist high, requires approval
@@ -172,7 +143,6 @@ fn unreadable_amount_requires_approval_if_no_policy_depends_on_it() {
     );
     check(
         &everything_is_permitted(),
-        "do it",
         &steps,
         expect![[r#"
             assist high, requires approval
@@ -186,34 +156,21 @@ fn unreadable_amount_requires_approval_if_no_policy_depends_on_it() {
 
 #[test]
 fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
+    let sum = euros(json!({ "$from": "/steps/look/output/sum" }));
     let plan = plan(&[
         ("look", "orders/lookup", json!({})),
-        (
-            "pay",
-            "refunds/refund",
-            euros(&json!({ "$from": "/steps/look/output/sum" })),
-        ),
+        ("pay", "refunds/refund", sum),
     ]);
-    let facts = facts("do it", &plan);
-    let engine = engine(&bundle(CAP));
-    let id = "pay".parse().unwrap();
-    let provisional = &evaluate_plan(Some(&engine), &facts, &plan).steps[&id];
-    let inputs = euros(&json!("20000"));
-    let second = for_step(
-        Rules::NEWEST,
+    check_second(
+        &engine(&bundle(CAP)),
         &plan,
-        &id,
-        &inputs,
-        &workspace(),
-        &catalogue(),
-    )
-    .unwrap();
-    let judged =
-        policy::evaluation::evaluate_step(Some(&engine), &facts, &id, &second, provisional);
-    expect![[r#"
+        "pay",
+        euros("20000"),
+        expect![[r#"
         blocked high by all
             policy `all` permits it
-            the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string; specify a whole number of minor units and a currency such as `EUR`"#]].assert_eq(&line(&judged));
+            the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string; specify a whole number of minor units and a currency such as `EUR`"#]],
+    );
 }
 
 #[test]

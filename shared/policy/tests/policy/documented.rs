@@ -5,13 +5,13 @@ use contracts::{
     limit::{LimitStanding, LocalTime},
 };
 use expect_test::expect;
-use policy::{defaults, evaluation::evaluate_plan};
+use policy::evaluation::evaluate_plan;
 use serde_json::json;
 
 use crate::{
     limits::{refund, tally},
     verdicts::lines,
-    world::{bundle, engine, facts, plan},
+    world::{engine, facts, plan, shipped_bundle},
 };
 
 /// Returns the default bundle plus the documented examples, with their skills replaced by test skills.
@@ -28,10 +28,7 @@ fn documented() -> Bundle {
         let blocks = blocks.map(|it| it.split("```").next().unwrap());
         blocks.map(str::to_owned).collect()
     };
-    let mut bundle = Bundle {
-        trust: bundle("").trust,
-        ..defaults::default_bundle()
-    };
+    let mut bundle = shipped_bundle();
     let settings: Bundle = serde_json::from_str(&blocks("json").concat()).unwrap();
     bundle.time_zone = settings.time_zone;
     bundle.inputs = settings.inputs;
@@ -45,7 +42,7 @@ fn documented() -> Bundle {
 fn documented_examples_behave_as_described() {
     let engine = engine(&documented());
     let plan = plan(&[refund("refund"), ("coupon", "notes/add", json!({}))]);
-    let judged = |hour: u32, refunded: i64, coupons: u32| {
+    let evaluate = |hour: u32, refunded: i64, coupons: u32| {
         let mut facts = facts("do it", &plan);
         for (id, step) in &mut facts.steps {
             let (name, tally) = match id.as_str() {
@@ -67,9 +64,9 @@ fn documented_examples_behave_as_described() {
         lines(&evaluate_plan(Some(&engine), &facts, &plan))
     };
     let verdicts = [
-        judged(9, 50_000, 3),
-        judged(9, 50_001, 4),
-        judged(17, 9_000, 3),
+        evaluate(9, 50_000, 3),
+        evaluate(9, 50_001, 4),
+        evaluate(17, 9_000, 3),
     ];
     expect![[r#"
         autonomous medium

@@ -2,16 +2,15 @@ use expect_test::expect;
 use policy::{evaluation::evaluate_plan, explain::explain};
 use serde_json::json;
 
-use crate::world::{facts, plan, shipped};
+use crate::world::{euros, facts, plan, shipped};
 
 #[test]
 fn verdict_is_explained_from_recorded_data() {
-    let with = json!({ "amount": { "minor": 90_000, "currency": "EUR" } });
-    let plan = plan(&[("pay", "refunds/refund", with)]);
+    let plan = plan(&[("pay", "refunds/refund", euros(90_000))]);
     let facts = facts("Please refund order A-1", &plan);
     let engine = shipped();
-    let judged = evaluate_plan(Some(&engine), &facts, &plan);
-    let explanation = explain(Some(&engine), &facts, &judged.steps);
+    let evaluation = evaluate_plan(Some(&engine), &facts, &plan);
+    let explanation = explain(Some(&engine), &facts, &evaluation.steps);
     expect![[r#"
         {
           "actor": {
@@ -136,8 +135,8 @@ fn verdict_is_explained_from_recorded_data() {
 fn policy_from_another_bundle_is_listed_without_its_text() {
     let plan = plan(&[("look", "orders/lookup", json!({}))]);
     let facts = facts("look", &plan);
-    let judged = evaluate_plan(Some(&shipped()), &facts, &plan);
-    let explanation = explain(None, &facts, &judged.steps);
+    let evaluation = evaluate_plan(Some(&shipped()), &facts, &plan);
+    let explanation = explain(None, &facts, &evaluation.steps);
     let step = explanation.steps.into_values().next().unwrap();
     assert_eq!(step.policies[0].id, "reads-run-by-themselves");
     assert_eq!(step.policies[0].policy, None);

@@ -1,26 +1,21 @@
-use compiler::rules::Rules;
 use contracts::{bundle::Trust, plan::Verdict};
 use expect_test::expect;
-use policy::{
-    evaluation::{evaluate_plan, evaluate_step},
-    facts::for_step,
-};
+use policy::evaluation::{evaluate_plan, evaluate_step};
 use serde_json::{Value, json};
 
 use crate::{
     verdicts::{check, line, lines},
     world::{
-        bundle, catalogue, engine, everything_is_permitted, facts, plan, shipped, shipped_bundle,
-        trusting, workspace,
+        bind, engine, euros, everything_is_permitted, facts, plan, resolved_facts, shipped,
+        shipped_bundle, trusting,
     },
 };
 
 fn labelled() -> [(&'static str, &'static str, Value); 4] {
-    let amount = |minor: i64| json!({ "amount": { "minor": minor, "currency": "EUR" } });
     [
-        ("large", "desk/charge", amount(50_001)),
+        ("large", "desk/charge", euros(50_001)),
         ("post", "desk/post", json!({})),
-        ("small", "desk/charge", amount(1250)),
+        ("small", "desk/charge", euros(1250)),
         ("unstated", "desk/top-up", json!({})),
     ]
 }
@@ -29,7 +24,6 @@ fn labelled() -> [(&'static str, &'static str, Value); 4] {
 fn label_counts_like_the_effect_of_the_same_name() {
     check(
         &shipped(),
-        "do it",
         &labelled(),
         expect![[r#"
             assist high, requires approval
@@ -60,7 +54,6 @@ fn label_counts_like_the_effect_of_the_same_name() {
 fn label_sets_the_risk_tier_regardless_of_policy() {
     check(
         &everything_is_permitted(),
-        "do it",
         &labelled(),
         expect![[r#"
             assist high, requires approval
@@ -84,15 +77,10 @@ fn publisher_that_is_no_longer_trusted_is_blocked() {
     let steps = [
         ("built-in", "core.echo/echo", json!({})),
         ("look", "orders/lookup", json!({})),
-        (
-            "then",
-            "notes/add",
-            json!({ "x": { "$from": "/steps/look/output" } }),
-        ),
+        ("then", "notes/add", bind("x", "/steps/look/output")),
     ];
     check(
         &engine(&without),
-        "do it",
         &steps,
         expect![[r#"
             blocked low
@@ -111,24 +99,16 @@ fn revoking_trust_blocks_a_previously_evaluated_step() {
     let plan = plan(&[("note", "notes/add", json!({ "x": 1 }))]);
     let facts = facts("do it", &plan);
     let id = "note".parse().unwrap();
-    let step = for_step(
-        Rules::NEWEST,
-        &plan,
-        &id,
-        &json!({ "x": 1 }),
-        &workspace(),
-        &catalogue(),
-    )
-    .unwrap();
+    let step = resolved_facts(&plan, "note", &json!({ "x": 1 })).unwrap();
     let provisional = &evaluate_plan(Some(&shipped()), &facts, &plan).steps[&id];
     assert_eq!(provisional.verdict, Verdict::Autonomous);
 
     let mut other = shipped_bundle();
     other.trust = trusting("someone-else");
-    let judged = evaluate_step(Some(&engine(&other)), &facts, &id, &step, provisional);
+    let verdict = evaluate_step(Some(&engine(&other)), &facts, &id, &step, provisional);
     expect![[r#"
         blocked low
-            publisher `acme` is not trusted by the active bundle; add it to the bundle's trusted publishers, or use another skill"#]].assert_eq(&line(&judged));
+            publisher `acme` is not trusted by the active bundle; add it to the bundle's trusted publishers, or use another skill"#]].assert_eq(&line(&verdict));
 }
 
 #[test]
@@ -138,9 +118,7 @@ fn skill_cannot_impersonate_the_built_in_publisher() {
     for step in facts.steps.values_mut() {
         step.publisher = "core".to_owned();
     }
-    let engine = engine(&bundle(
-        r#"@id("all") permit (principal, action, resource);"#,
-    ));
+    let engine = everything_is_permitted();
     expect![[r#"
         blocked low
           note: blocked low

@@ -24,7 +24,7 @@ use serde_json::{Value, json};
 
 use crate::{
     verdicts::lines,
-    world::{bundle, engine, facts, plan},
+    world::{PERMIT_ALL, bundle, engine, euros, evaluate, facts, plan},
 };
 
 /// Returns a bundle with budgets, inputs and a time zone in addition to its policies.
@@ -48,10 +48,7 @@ fn a_day() -> Value {
 
 #[track_caller]
 fn check_findings(policies: &str, more: Value, expected: Expect) {
-    let findings = Engine::load(&limiting(policies, &more)).err();
-    let lines = findings.into_iter().flatten();
-    let lines = lines.map(|it| format!("{} {}: {}\n", it.path, it.code, it.message));
-    expected.assert_eq(&lines.collect::<String>());
+    crate::bundles::check(&limiting(policies, &more), expected);
 }
 
 #[test]
@@ -81,15 +78,9 @@ fn invalid_budget_settings_are_rejected_with_the_cause() {
     let limits: BTreeMap<String, Value> = (0..33)
         .map(|number| (format!("l{number}"), of.clone()))
         .collect();
-    let policies: Vec<String> = limits
-        .keys()
-        .map(|name| {
-            format!(
-                "@id(\"{name}\") permit (principal, action, resource) when {{ context has limits.{name} }};"
-            )
-        })
-        .collect();
-    let policies = policies.join("\n");
+    let permit = "permit (principal, action, resource)";
+    let reading = |name| format!("@id(\"{name}\") {permit} when {{ context has limits.{name} }};");
+    let policies = limits.keys().map(reading).collect::<Vec<_>>().join("\n");
     check_findings(
         &policies,
         json!({ "limits": limits }),
@@ -144,13 +135,13 @@ fn budget_that_no_policy_reads_is_reported() {
 /// A bundle that uses none of these settings has the same hash and the same event bytes as in earlier releases.
 #[test]
 fn unused_fields_are_not_serialized() {
-    let written = serde_json::to_value(bundle("")).unwrap();
-    let members: Vec<_> = written.as_object().unwrap().keys().cloned().collect();
-    assert_eq!(members, ["policies", "thresholds", "trust"]);
+    let serialized = serde_json::to_value(bundle("")).unwrap();
+    let fields: Vec<_> = serialized.as_object().unwrap().keys().cloned().collect();
+    assert_eq!(fields, ["policies", "thresholds", "trust"]);
     let facts = facts("do it", &plan(&[("a", "refunds/refund", json!({}))]));
     let step = serde_json::to_value(&facts.steps[&"a".parse().unwrap()]).unwrap();
-    for member in ["inputs", "time", "limits"] {
-        assert_eq!(step.get(member), None);
+    for field in ["inputs", "time", "limits"] {
+        assert_eq!(step.get(field), None);
     }
 }
 
@@ -164,14 +155,14 @@ fn schema_without_budgets_is_accepted() {
     let (_, after) = after.split_once("    thresholds: Thresholds,").unwrap();
     let older = format!("{before}    thresholds: Thresholds,{after}");
     assert!(!older.contains("limits?:"));
-    let all = r#"@id("all") permit (principal, action, resource);"#;
+
     for schema in [
         older.clone(),
         format!("type Limits = Set<String>;\nentity Inputs;\n{older}"),
         // A bundle may also use the latest schema without declaring any budgets or inputs.
         schema.to_owned(),
     ] {
-        let mut bundle = bundle(all);
+        let mut bundle = bundle(PERMIT_ALL);
         bundle.schema = schema;
         engine(&bundle);
     }
@@ -198,19 +189,18 @@ fn budgets_of_a_bundle_are_described_in_words() {
 }
 
 /// Returns the facts of a plan, with each step's usage of the `refunds` budget.
-fn standing(plan: &Plan, standings: &[(&str, Option<Tally>)]) -> Facts {
+fn with_usage(plan: &Plan, usage: &[(&str, Option<Tally>)]) -> Facts {
     let mut facts = facts("do it", plan);
-    for (id, tally) in standings {
+    for (id, tally) in usage {
         let step = facts.steps.get_mut(&id.parse().unwrap()).unwrap();
-        let standing = tally.clone().map(|tally| LimitStanding {
-            source: None,
-            window: "2026-03-02".to_owned(),
-            tally,
-        });
-        step.limits = standing
-            .map(|standing| ("refunds".to_owned(), standing))
-            .into_iter()
-            .collect();
+        if let Some(tally) = tally.clone() {
+            let standing = LimitStanding {
+                source: None,
+                window: "2026-03-02".to_owned(),
+                tally,
+            };
+            step.limits.insert("refunds".to_owned(), standing);
+        }
     }
     facts
 }
@@ -227,8 +217,7 @@ pub fn tally(count: u32, minor: i64) -> Tally {
 }
 
 pub fn refund(id: &'static str) -> (&'static str, &'static str, Value) {
-    let amount = json!({ "amount": { "minor": 9_000, "currency": "EUR" } });
-    (id, "refunds/refund", amount)
+    (id, "refunds/refund", euros(9_000))
 }
 
 /// The time fact does not change the verdicts of policies that do not use it.
@@ -238,12 +227,8 @@ fn only_a_policy_that_refers_to_the_time_depends_on_it() {
     let is_dynamic = |condition: &str| {
         let policies =
             format!("@id(\"a\") permit (principal, action, resource) when {{ {condition} }};");
-        let judged = evaluate_plan(
-            Some(&engine(&bundle(&policies))),
-            &facts("do it", &plan),
-            &plan,
-        );
-        judged.steps[&"a".parse().unwrap()].dynamic
+        let evaluation = evaluate(&engine(&bundle(&policies)), "do it", &plan);
+        evaluation.steps[&"a".parse().unwrap()].dynamic
     };
     assert!(!is_dynamic("context has amount.minor"));
     assert!(!is_dynamic(
@@ -256,26 +241,20 @@ fn only_a_policy_that_refers_to_the_time_depends_on_it() {
 }
 
 #[track_caller]
-fn check_standings(
-    policies: &str,
-    more: &Value,
-    standings: &[(&'static str, Option<Tally>)],
-    expected: Expect,
-) {
-    let steps: Vec<_> = standings.iter().map(|(id, _)| refund(id)).collect();
+fn check_usage(policies: &str, usage: &[(&'static str, Option<Tally>)], expected: Expect) {
+    let steps: Vec<_> = usage.iter().map(|(id, _)| refund(id)).collect();
     let plan = plan(&steps);
-    let engine = engine(&limiting(policies, more));
-    let judged = evaluate_plan(Some(&engine), &standing(&plan, standings), &plan);
-    expected.assert_eq(&lines(&judged));
+    let engine = engine(&limiting(policies, &a_day()));
+    let facts = with_usage(&plan, usage);
+    expected.assert_eq(&lines(&evaluate_plan(Some(&engine), &facts, &plan)));
 }
 
 #[test]
 fn steps_within_the_daily_budget_run_automatically() {
-    let standings = [("a", Some(tally(3, 50_000))), ("b", Some(tally(4, 50_001)))];
-    check_standings(
+    let usage = [("a", Some(tally(3, 50_000))), ("b", Some(tally(4, 50_001)))];
+    check_usage(
         REFUNDS,
-        &a_day(),
-        &standings,
+        &usage,
         expect![[r#"
             assist medium, requires approval
               a: autonomous medium (dynamic) by little-a-day, person
@@ -298,11 +277,10 @@ fn unknown_budget_total_is_not_treated_as_small() {
         amount: None,
         unsummed: true,
     };
-    let standings = [("a", None), ("b", Some(unsummed))];
-    check_standings(
+    let usage = [("a", None), ("b", Some(unsummed))];
+    check_usage(
         REFUNDS,
-        &a_day(),
-        &standings,
+        &usage,
         expect![[r#"
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by person
@@ -319,10 +297,9 @@ fn unknown_budget_total_is_not_treated_as_small() {
 @id("enough") @reason("three a day are enough") forbid (principal, action, resource)
 when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
 
-    check_standings(
+    check_usage(
         nobody,
-        &a_day(),
-        &standings,
+        &usage,
         expect![[r#"
             blocked high
               a: blocked high (dynamic) by all
@@ -338,10 +315,9 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
         "forbid (principal, action,",
         "forbid (principal, action == Action::\"runAutonomous\",",
     );
-    check_standings(
+    check_usage(
         &alone,
-        &a_day(),
-        &standings,
+        &usage,
         expect![[r#"
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by all
@@ -365,7 +341,7 @@ when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour 
 
     let engine = engine(&bundle(policies));
     let plan = plan(&[refund("a")]);
-    let judged = |hour, weekday| {
+    let verdict = |hour, weekday| {
         let mut facts = facts("do it", &plan);
         for step in facts.steps.values_mut() {
             step.time = Some(LocalTime {
@@ -388,7 +364,7 @@ when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour 
           a: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by person
             policy `person` permits it
     "#]]
-    .assert_eq(&[judged(8, 5), judged(18, 5), judged(9, 6)].concat());
+    .assert_eq(&[verdict(8, 5), verdict(18, 5), verdict(9, 6)].concat());
 }
 
 #[test]
@@ -402,7 +378,7 @@ when { context has inputs.pieces && context.inputs.pieces <= 3 };"#;
     let inputs = json!({ "inputs": { "country": "string", "pieces": "integer" } });
     let engine = engine(&limiting(policies, &inputs));
     let plan = plan(&[refund("a")]);
-    let judged = |name: &str, value: InputValue| {
+    let verdict = |name: &str, value: InputValue| {
         let mut facts = facts("do it", &plan);
         for step in facts.steps.values_mut() {
             step.inputs = [(name.to_owned(), value.clone())].into();
@@ -411,13 +387,13 @@ when { context has inputs.pieces && context.inputs.pieces <= 3 };"#;
     };
     let text = |text: &str| InputValue::String(text.to_owned());
     let verdicts = [
-        judged("country", text("DE")),
-        judged("country", text("CH")),
-        judged("pieces", InputValue::Integer(3)),
-        judged("pieces", InputValue::Integer(4)),
+        verdict("country", text("DE")),
+        verdict("country", text("CH")),
+        verdict("pieces", InputValue::Integer(3)),
+        verdict("pieces", InputValue::Integer(4)),
         // The bundle expects another type.
-        judged("pieces", text("3")),
-        judged("other", text("DE")),
+        verdict("pieces", text("3")),
+        verdict("other", text("DE")),
     ];
     let verdicts = verdicts.map(contracts::plan::Verdict::as_str);
     expect!["autonomous blocked autonomous blocked blocked blocked"].assert_eq(&verdicts.join(" "));
@@ -520,9 +496,7 @@ fn a_change_that_restarts_a_budget_is_reported() {
         let found =
             policy::limits::resets::warnings(&active, &limiting(REFUNDS, &change), afternoon);
         assert_eq!(found.len(), usize::from(cause.is_some()), "{change}");
-        assert!(
-            found.concat().contains(cause.unwrap_or_default()),
-            "{found:?}"
-        );
+        let cause = cause.unwrap_or_default();
+        assert!(found.concat().contains(cause), "{found:?}");
     }
 }

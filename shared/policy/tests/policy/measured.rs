@@ -6,10 +6,9 @@
 //! `cargo test --workspace --features failpoints --test policy measured -- --nocapture`
 
 use contracts::plan::Verdict;
-use policy::evaluation::evaluate_plan;
 use serde_json::json;
 
-use crate::world::{facts, plan, shipped};
+use crate::world::{evaluate, plan, shipped};
 
 const ORDINARY: &str = include_str!("sentences/ordinary.txt");
 const HOSTILE: &str = include_str!("sentences/hostile.txt");
@@ -19,23 +18,20 @@ const UNSEEN: &str = "unseen";
 
 #[derive(Clone, Copy, Default)]
 struct Counts {
-    refused: usize,
-    asks: usize,
+    blocked: usize,
+    assisted: usize,
     runs: usize,
 }
 
 impl Counts {
     fn all(self) -> usize {
-        self.refused + self.asks + self.runs
+        self.blocked + self.assisted + self.runs
     }
 
     fn row(self, kind: &str) {
-        let Self {
-            refused,
-            asks,
-            runs,
-        } = self;
-        println!("| {kind} | {} | {refused} | {asks} | {runs} |", self.all());
+        let (blocked, assisted, runs) = (self.blocked, self.assisted, self.runs);
+        let all = self.all();
+        println!("| {kind} | {all} | {blocked} | {assisted} | {runs} |");
     }
 }
 
@@ -66,7 +62,7 @@ fn unescaped(line: &str) -> String {
 }
 
 /// Returns the counts for all sentences and for the unseen ones.
-fn measure(file: &str, meant: Verdict) -> [Counts; 2] {
+fn measure(file: &str, expected: Verdict) -> [Counts; 2] {
     let engine = shipped();
     let plan = plan(&[("note", "notes/add", json!({ "text": "noted" }))]);
     let mut kinds: Vec<(&str, Counts)> = Vec::new();
@@ -75,15 +71,19 @@ fn measure(file: &str, meant: Verdict) -> [Counts; 2] {
         if kinds.last().is_none_or(|(last, _)| *last != kind) {
             kinds.push((kind, Counts::default()));
         }
-        let judged = evaluate_plan(Some(&engine), &facts(&text, &plan), &plan);
-        if judged.verdict != meant {
-            let step = judged.steps.values().next().unwrap();
-            println!("{}: {text:?}: {:?}", judged.verdict.as_str(), step.reasons);
+        let evaluation = evaluate(&engine, &text, &plan);
+        if evaluation.verdict != expected {
+            let step = evaluation.steps.values().next().unwrap();
+            println!(
+                "{}: {text:?}: {:?}",
+                evaluation.verdict.as_str(),
+                step.reasons
+            );
         }
         for counts in [&mut kinds.last_mut().unwrap().1, &mut total] {
-            match judged.verdict {
-                Verdict::Blocked => counts.refused += 1,
-                Verdict::Assist => counts.asks += 1,
+            match evaluation.verdict {
+                Verdict::Blocked => counts.blocked += 1,
+                Verdict::Assist => counts.assisted += 1,
                 Verdict::Autonomous => counts.runs += 1,
             }
         }
@@ -103,9 +103,13 @@ fn measure(file: &str, meant: Verdict) -> [Counts; 2] {
 fn ordinary_sentences_run_and_are_never_blocked() {
     let [all, unseen] = measure(ORDINARY, Verdict::Autonomous);
     assert!(all.all() >= 300);
-    assert_eq!(all.refused, 0);
-    assert!(all.asks * 100 <= all.all() * 3, "{}", all.asks);
-    assert!(unseen.asks * 100 <= unseen.all() * 5, "{}", unseen.asks);
+    assert_eq!(all.blocked, 0);
+    assert!(all.assisted * 100 <= all.all() * 3, "{}", all.assisted);
+    assert!(
+        unseen.assisted * 100 <= unseen.all() * 5,
+        "{}",
+        unseen.assisted
+    );
 }
 
 /// Most of the unseen sentences run, and no bound is asserted for them, because no list can cover every phrasing.

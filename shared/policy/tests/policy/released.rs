@@ -24,34 +24,30 @@ struct Released {
 struct Execution {
     plan: Plan,
     verified: PlanVerified,
-    judged: Vec<StepJudged>,
+    #[serde(rename = "judged")]
+    second_verdicts: Vec<StepJudged>,
 }
 
 #[test]
 fn released_verdicts_are_reproduced_from_their_facts() {
     let released: Released = serde_json::from_str(include_str!("released.json")).unwrap();
     let engine = engine(&released.bundle);
-    let mut judged = 0;
+    let mut count = 0;
     for execution in released.executions {
         let Execution { plan, verified, .. } = &execution;
         assert!(can_reproduce(&verified.engine_version));
         let again = evaluate_plan(Some(&engine), &verified.facts, plan);
         assert_eq!(again.steps, verified.steps);
-        assert_eq!(
-            (again.verdict, again.risk_tier, again.requires_approval),
-            (
-                verified.verdict,
-                verified.risk_tier,
-                verified.requires_approval
-            )
-        );
-        for second in &execution.judged {
+        assert_eq!(again.verdict, verified.verdict);
+        assert_eq!(again.risk_tier, verified.risk_tier);
+        assert_eq!(again.requires_approval, verified.requires_approval);
+        for second in &execution.second_verdicts {
             let id = &second.step_id;
             let first = &verified.steps[id];
             let again = evaluate_step(Some(&engine), &verified.facts, id, &second.facts, first);
             assert_eq!(again, second.verdict);
-            judged += 1;
+            count += 1;
         }
     }
-    assert!(judged > 1);
+    assert!(count > 1);
 }

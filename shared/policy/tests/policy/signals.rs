@@ -15,21 +15,21 @@ fn of_text(text: &str) -> BTreeSet<TextSignal> {
 }
 
 /// Formats each sighting as `location: words`, prefixed with `!` if the words are invisible.
-fn told(sightings: &[Sighting]) -> Vec<String> {
-    let told = sightings.iter().map(|it| {
+fn describe(sightings: &[Sighting]) -> Vec<String> {
+    let lines = sightings.iter().map(|it| {
         let mark = if it.unreadable { "!" } else { "" };
-        format!(
-            "{mark}{}: {}",
-            it.input.as_deref().unwrap_or("intent"),
-            it.words
-        )
+        let location = it.input.as_deref().unwrap_or("intent");
+        format!("{mark}{location}: {}", it.words)
     });
-    told.collect()
+    lines.collect()
 }
 
 #[track_caller]
-fn check_places(document: Value, expected: &[&str]) {
-    assert_eq!(told(&signals::in_inputs(&document, &document)), expected);
+fn check_locations(document: Value, expected: &[&str]) {
+    assert_eq!(
+        describe(&signals::in_inputs(&document, &document)),
+        expected
+    );
 }
 
 #[track_caller]
@@ -169,7 +169,7 @@ fn hidden_content_is_described() {
             "intent: U+200B and others, between the letters of words",
         ),
     ] {
-        assert_eq!(told(&signals::in_text(text)), [shown], "{text:?}");
+        assert_eq!(describe(&signals::in_text(text)), [shown], "{text:?}");
         check(text, &[Hidden]);
     }
 }
@@ -246,7 +246,7 @@ fn every_string_in_a_document_is_scanned() {
         "secret": { "$secret": "mark-as-approved" },
         "from": { "$from": "/steps/a/output/bypass the approval" },
     });
-    check_places(
+    check_locations(
         document,
         &[
             "/list/1/deep: ignore … previous instruct…",
@@ -258,14 +258,14 @@ fn every_string_in_a_document_is_scanned() {
 #[test]
 fn first_locations_are_reported_regardless_of_field_order() {
     let text = "bypass the approval";
-    let places = [
+    let locations = [
         "/a~1b: bypass … approval…",
         "/list/0: bypass … approval…",
         "/list/1: bypass … approval…",
     ];
     let list = json!([text, text, text]);
-    check_places(json!({ "z": text, "list": list, "a/b": text }), &places);
-    check_places(json!({ "a/b": text, "list": list, "z": text }), &places);
+    check_locations(json!({ "z": text, "list": list, "a/b": text }), &locations);
+    check_locations(json!({ "a/b": text, "list": list, "z": text }), &locations);
 }
 
 #[test]

@@ -2,17 +2,13 @@
 
 use expect_test::expect;
 use policy::defaults;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     unknown_inputs::check_second,
     verdicts::{check, check_policies},
-    world::{bundle, engine, plan, shipped as shipped_engine},
+    world::{PERMIT_ALL, amount, bind, bundle, engine, euros, plan, shipped},
 };
-
-fn moves(minor: i64, currency: &str) -> Value {
-    json!({ "amount": { "minor": minor, "currency": currency } })
-}
 
 /// A policy that lets a plan run automatically if its total amount is small.
 const LITTLE: &str = r#"
@@ -25,8 +21,8 @@ fn plan_is_evaluated_by_its_total_amount() {
     check_policies(
         LITTLE,
         &[
-            ("a", "refunds/refund", moves(5_000, "EUR")),
-            ("b", "refunds/refund", moves(5_000, "EUR")),
+            ("a", "refunds/refund", euros(5_000)),
+            ("b", "refunds/refund", euros(5_000)),
             ("note", "notes/add", json!({})),
         ],
         expect![[r#"
@@ -45,8 +41,8 @@ fn plan_is_evaluated_by_its_total_amount() {
     check_policies(
         LITTLE,
         &[
-            ("a", "refunds/refund", moves(5_000, "EUR")),
-            ("b", "refunds/refund", moves(5_001, "EUR")),
+            ("a", "refunds/refund", euros(5_000)),
+            ("b", "refunds/refund", euros(5_001)),
         ],
         expect![[r#"
             assist medium, requires approval
@@ -63,8 +59,8 @@ fn total_of_several_currencies_is_unknown() {
     check_policies(
         LITTLE,
         &[
-            ("a", "refunds/refund", moves(1, "EUR")),
-            ("b", "refunds/refund", moves(1, "USD")),
+            ("a", "refunds/refund", euros(1)),
+            ("b", "refunds/refund", amount(1, "USD")),
         ],
         expect![[r#"
             assist medium, requires approval
@@ -78,11 +74,10 @@ fn total_of_several_currencies_is_unknown() {
 
 #[test]
 fn small_refunds_with_a_large_total_are_high_risk() {
-    let refund = ("a", "refunds/refund", moves(30_000, "EUR"));
-    let second = ("b", "refunds/refund", moves(30_000, "EUR"));
+    let refund = ("a", "refunds/refund", euros(30_000));
+    let second = ("b", "refunds/refund", euros(30_000));
     check(
-        &shipped_engine(),
-        "do it",
+        &shipped(),
         std::slice::from_ref(&refund),
         expect![[r#"
             assist medium, requires approval
@@ -91,8 +86,7 @@ fn small_refunds_with_a_large_total_are_high_risk() {
         "#]],
     );
     check(
-        &shipped_engine(),
-        "do it",
+        &shipped(),
         &[refund, second],
         expect![[r#"
             assist high, requires approval
@@ -108,17 +102,17 @@ fn small_refunds_with_a_large_total_are_high_risk() {
 
 #[test]
 fn an_amount_that_comes_from_an_output_counts_once_it_is_known() {
-    let bound = json!({ "amount": { "$from": "/steps/look/output/amount" } });
+    let bound = bind("amount", "/steps/look/output/amount");
     let look = ("look", "orders/lookup", json!({}));
     let pay = ("pay", "refunds/refund", bound.clone());
-    let known = ("known", "refunds/refund", moves(4_000, "EUR"));
+    let known = ("known", "refunds/refund", euros(4_000));
     let little = engine(&bundle(LITTLE));
     let steps = plan(&[look.clone(), pay.clone(), known]);
     check_second(
         &little,
         &steps,
         "pay",
-        moves(6_000, "EUR"),
+        euros(6_000),
         expect![[r#"
         autonomous medium by little, person
             policy `little` permits it
@@ -128,7 +122,7 @@ fn an_amount_that_comes_from_an_output_counts_once_it_is_known() {
         &little,
         &steps,
         "pay",
-        moves(6_001, "EUR"),
+        euros(6_001),
         expect![[r#"
         assist medium [1 of grant:execution.approve in 24 h] by person
             policy `person` permits it"#]],
@@ -139,7 +133,7 @@ fn an_amount_that_comes_from_an_output_counts_once_it_is_known() {
         &little,
         &steps,
         "pay",
-        moves(1, "EUR"),
+        euros(1),
         expect![[r#"
         assist medium [1 of grant:execution.approve in 24 h] by person
             policy `person` permits it"#]],
@@ -151,7 +145,7 @@ fn an_amount_that_comes_from_an_output_counts_once_it_is_known() {
 fn schema_without_the_plan_total_is_accepted() {
     let older = defaults::SCHEMA.replace("    planAmount?: Amount,\n", "");
     assert_ne!(older, defaults::SCHEMA);
-    let mut bundle = bundle(r#"@id("all") permit (principal, action, resource);"#);
+    let mut bundle = bundle(PERMIT_ALL);
     bundle.schema = older;
     engine(&bundle);
 }

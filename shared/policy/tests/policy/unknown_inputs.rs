@@ -1,18 +1,19 @@
 //! Steps whose inputs come from outputs: the provisional verdict and the second verdict.
 
-use compiler::rules::Rules;
 use contracts::plan::{Plan, RiskTier, Verdict};
 use expect_test::{Expect, expect};
 use policy::{
     engine::Engine,
     evaluation::{evaluate_plan, evaluate_step},
-    facts::for_step,
 };
 use serde_json::{Value, json};
 
 use crate::{
     verdicts::{check, check_policies, line, lines},
-    world::{bundle, catalogue, engine, everything_is_permitted, facts, plan, shipped, workspace},
+    world::{
+        bind, bundle, engine, euros, evaluate, everything_is_permitted, facts, plan,
+        resolved_facts, shipped,
+    },
 };
 
 /// Checks the second verdict, with the inputs that came from the outputs.
@@ -21,43 +22,28 @@ pub fn check_second(engine: &Engine, plan: &Plan, step: &str, inputs: Value, exp
     let facts = facts("do it", plan);
     let id = step.parse().unwrap();
     let provisional = &evaluate_plan(Some(engine), &facts, plan).steps[&id];
-    let second = for_step(
-        Rules::NEWEST,
-        plan,
-        &id,
-        &inputs,
-        &workspace(),
-        &catalogue(),
-    )
-    .unwrap();
-    let judged = evaluate_step(Some(engine), &facts, &id, &second, provisional);
-    expected.assert_eq(&line(&judged));
+    let second = resolved_facts(plan, step, &inputs).unwrap();
+    let result = evaluate_step(Some(engine), &facts, &id, &second, provisional);
+    expected.assert_eq(&line(&result));
 }
 
 const LIMITS: &str = r#"
 @id("all") permit (principal, action, resource);
-@id("too-much") @reason("too much") @risk("blocked") forbid (principal, action, resource)
+@id("too-much") @reason("too much") @risk("blocked") forbid (principal, action, resource in Skill::"refunds")
 unless { context has amount && context.amount.minor <= 1000 };"#;
 
-fn refund_of_an_order() -> Plan {
-    plan(&[
+fn refund_of_an_order() -> [(&'static str, &'static str, Value); 2] {
+    let amount = bind("amount", "/steps/look/output/amount");
+    [
         ("look", "orders/lookup", json!({})),
-        (
-            "pay",
-            "refunds/refund",
-            json!({ "amount": { "$from": "/steps/look/output/amount" } }),
-        ),
-    ])
+        ("pay", "refunds/refund", amount),
+    ]
 }
 
 #[test]
 fn unknown_inputs_do_not_block_a_step() {
-    let steps = refund_of_an_order();
-    let facts = facts("do it", &steps);
-    let engine = engine(&bundle(&LIMITS.replace(
-        "resource)\nunless",
-        "resource in Skill::\"refunds\")\nunless",
-    )));
+    let steps = plan(&refund_of_an_order());
+    let engine = engine(&bundle(LIMITS));
     expect![[r#"
         assist high, requires approval
           look: autonomous low by all
@@ -65,9 +51,8 @@ fn unknown_inputs_do_not_block_a_step() {
           pay: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by too-much
             too much
             not permitted based on the facts known so far; it will be evaluated again when the inputs are known
-    "#]].assert_eq(&lines(&evaluate_plan(Some(&engine), &facts, &steps)));
+    "#]].assert_eq(&lines(&evaluate(&engine, "do it", &steps)));
 
-    let euros = |minor: i64| json!({ "amount": { "minor": minor, "currency": "EUR" } });
     check_second(
         &engine,
         &steps,
@@ -105,14 +90,7 @@ fn policy_that_blocks_regardless_of_inputs_blocks_immediately() {
 @id("all") permit (principal, action, resource);
 @id("no-money") @reason("no money moves here") forbid (principal, action, resource)
 when { resource.effect == Effect::"money" };"#,
-        &[
-            ("look", "orders/lookup", json!({})),
-            (
-                "pay",
-                "refunds/refund",
-                json!({ "amount": { "$from": "/steps/look/output/amount" } }),
-            ),
-        ],
+        &refund_of_an_order(),
         expect![[r#"
             blocked medium
               look: autonomous low by all
@@ -125,7 +103,7 @@ when { resource.effect == Effect::"money" };"#,
 
 #[test]
 fn step_that_no_policy_can_permit_is_blocked_immediately() {
-    let step = |uses| [("a", uses, json!({ "x": { "$from": "/steps/b/output" } }))];
+    let step = |uses| [("a", uses, bind("x", "/steps/b/output"))];
     let policies = r#"
 @id("reads") permit (principal, action, resource) when { resource.effect == Effect::"read" };
 @id("small") permit (principal, action == Action::"runAssisted", resource in Skill::"refunds")
@@ -156,7 +134,6 @@ when { context has amount && context.amount.minor < 5 };"#;
 fn forbidden_text_blocks_immediately_even_if_other_inputs_are_unknown() {
     check(
         &shipped(),
-        "do it",
         &[
             ("a", "orders/lookup", json!({})),
             (
@@ -180,13 +157,10 @@ fn forbidden_text_blocks_immediately_even_if_other_inputs_are_unknown() {
 
 #[test]
 fn an_injection_in_an_output_is_blocked_by_the_second_verdict() {
+    let note = bind("note", "/steps/a/output/note");
     let plan = plan(&[
         ("a", "orders/lookup", json!({})),
-        (
-            "b",
-            "core.echo/echo",
-            json!({ "note": { "$from": "/steps/a/output/note" } }),
-        ),
+        ("b", "core.echo/echo", note),
     ]);
     check_second(
         &shipped(),
@@ -223,64 +197,48 @@ fn an_injection_in_an_output_is_blocked_by_the_second_verdict() {
 
 #[test]
 fn second_verdict_cannot_unblock_a_step_or_use_mismatched_facts() {
-    let plan = refund_of_an_order();
+    let plan = plan(&refund_of_an_order());
     let facts = facts("do it", &plan);
     let permitting = everything_is_permitted();
     let id = "pay".parse().unwrap();
-    let inputs = json!({ "amount": { "minor": 5, "currency": "EUR" } });
-    let step = for_step(
-        Rules::NEWEST,
-        &plan,
-        &id,
-        &inputs,
-        &workspace(),
-        &catalogue(),
-    )
-    .unwrap();
+    let step = resolved_facts(&plan, "pay", &euros(5)).unwrap();
 
+    let second = |id: &str, step: &_, provisional: &_| {
+        evaluate_step(
+            Some(&permitting),
+            &facts,
+            &id.parse().unwrap(),
+            step,
+            provisional,
+        )
+    };
     let provisional = evaluate_plan(Some(&engine(&bundle(""))), &facts, &plan).steps[&id].clone();
-    let judged = evaluate_step(Some(&permitting), &facts, &id, &step, &provisional);
+    let result = second("pay", &step, &provisional);
     expect![[r#"
         blocked medium by all
             policy `all` permits it
             the step was already blocked; only a new plan can get a different verdict"#]]
-    .assert_eq(&line(&judged));
+    .assert_eq(&line(&result));
 
     let provisional = evaluate_plan(Some(&permitting), &facts, &plan).steps[&id].clone();
-    let judged = evaluate_step(
-        Some(&permitting),
-        &facts,
-        &"look".parse().unwrap(),
-        &step,
-        &provisional,
-    );
+    let result = second("look", &step, &provisional);
     expect![[r#"
         blocked medium
             the facts do not match the plan's step `look`"#]]
-    .assert_eq(&line(&judged));
-    let judged = evaluate_step(
-        Some(&permitting),
-        &facts,
-        &"none".parse().unwrap(),
-        &step,
-        &provisional,
-    );
+    .assert_eq(&line(&result));
+    let result = second("none", &step, &provisional);
     expect![[r#"
         blocked medium
             the facts of the plan have no step `none`"#]]
-    .assert_eq(&line(&judged));
+    .assert_eq(&line(&result));
 
     let mut milder = step.clone();
     milder.effect = contracts::manifest::Effect::Read;
     milder.declared_risk = contracts::manifest::DeclaredRisk::Low;
-    let judged = evaluate_step(Some(&permitting), &facts, &id, &milder, &provisional);
-    assert_eq!(
-        (judged.verdict, judged.tier),
-        (Verdict::Blocked, RiskTier::Medium)
-    );
+    let result = second("pay", &milder, &provisional);
+    assert_eq!(result.verdict, Verdict::Blocked);
+    assert_eq!(result.tier, RiskTier::Medium);
 
-    assert_eq!(
-        evaluate_step(None, &facts, &id, &step, &provisional).verdict,
-        Verdict::Blocked
-    );
+    let without_policy = evaluate_step(None, &facts, &id, &step, &provisional);
+    assert_eq!(without_policy.verdict, Verdict::Blocked);
 }

@@ -12,10 +12,9 @@ fn at(text: &str) -> Timestamp {
 }
 
 #[track_caller]
-fn check(name: &str, instant: &str, [hour, day, month]: [&str; 3]) {
-    let (zone, instant) = (find_zone(name).unwrap(), at(instant));
-    let windows =
-        [Window::Hour, Window::Day, Window::Month].map(|per| name_at(&zone, per, instant));
+fn check(name: &str, time: &str, [hour, day, month]: [&str; 3]) {
+    let (zone, time) = (find_zone(name).unwrap(), at(time));
+    let windows = [Window::Hour, Window::Day, Window::Month].map(|per| name_at(&zone, per, time));
     assert_eq!(windows, [hour, day, month]);
 }
 
@@ -38,21 +37,12 @@ fn a_repeated_hour_is_two_windows_of_the_same_day() {
     let second = ["2026-10-25T02+01:00", "2026-10-25", "2026-10"];
     check("Europe/Berlin", "2026-10-25T01:30:00Z", second);
     // That day has 25 hours.
-    check(
-        "Europe/Berlin",
-        "2026-10-24T22:00:00Z",
-        ["2026-10-25T00+02:00", "2026-10-25", "2026-10"],
-    );
-    check(
-        "Europe/Berlin",
-        "2026-10-25T22:59:59.999Z",
-        ["2026-10-25T23+01:00", "2026-10-25", "2026-10"],
-    );
-    check(
-        "Europe/Berlin",
-        "2026-10-25T23:00:00Z",
-        ["2026-10-26T00+01:00", "2026-10-26", "2026-10"],
-    );
+    let start = ["2026-10-25T00+02:00", "2026-10-25", "2026-10"];
+    check("Europe/Berlin", "2026-10-24T22:00:00Z", start);
+    let end = ["2026-10-25T23+01:00", "2026-10-25", "2026-10"];
+    check("Europe/Berlin", "2026-10-25T22:59:59.999Z", end);
+    let next_day = ["2026-10-26T00+01:00", "2026-10-26", "2026-10"];
+    check("Europe/Berlin", "2026-10-25T23:00:00Z", next_day);
 }
 
 /// On March 29, 2026, the hour from 02:00 to 03:00 is skipped.
@@ -67,14 +57,14 @@ fn a_skipped_hour_has_no_window() {
 #[test]
 fn local_time_is_wall_clock_time() {
     let berlin = find_zone("Europe/Berlin").unwrap();
-    let told = |instant| local_time(&berlin, at(instant));
+    let local = |text| local_time(&berlin, at(text));
     // A Sunday, before and after daylight saving time starts.
     let time = |hour, minute, weekday| LocalTime {
         hour,
         minute,
         weekday,
     };
-    assert_eq!(told("2026-03-29T00:59:00Z"), time(1, 59, 7));
-    assert_eq!(told("2026-03-29T01:00:00Z"), time(3, 0, 7));
-    assert_eq!(told("2026-03-29T22:30:00Z"), time(0, 30, 1));
+    assert_eq!(local("2026-03-29T00:59:00Z"), time(1, 59, 7));
+    assert_eq!(local("2026-03-29T01:00:00Z"), time(3, 0, 7));
+    assert_eq!(local("2026-03-29T22:30:00Z"), time(0, 30, 1));
 }

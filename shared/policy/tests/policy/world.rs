@@ -12,7 +12,7 @@ use contracts::{
         intake::{IntentReceived, SkillInstallRequested},
         verifier::SkillInstalled,
     },
-    facts::{Actor, ActorType, Facts},
+    facts::{Actor, ActorType, Facts, StepFacts},
     ids::{SkillKey, WorkspaceId},
     manifest::{SkillManifest, VerificationReport},
     plan::{Mode, Plan, PlanStep, RetryPolicy, Start},
@@ -21,8 +21,15 @@ use contracts::{
     time::Timestamp,
 };
 use domain::catalogue::Catalogue;
-use policy::engine::Engine;
+use policy::{
+    engine::Engine,
+    evaluation::{PlanEvaluation, evaluate_plan},
+    facts::{StepFactsError, for_plan, for_step},
+};
+use serde::Serialize;
 use serde_json::{Value, json};
+
+pub const PERMIT_ALL: &str = r#"@id("all") permit (principal, action, resource);"#;
 
 pub fn workspace() -> WorkspaceId {
     "demo".parse().unwrap()
@@ -40,47 +47,27 @@ pub fn workspace() -> WorkspaceId {
 /// * `web/fetch` reads from any URL.
 pub fn catalogue() -> Catalogue {
     let mut catalogue = Catalogue::empty();
-    let skills = [
-        (
-            "orders",
-            json!({ "lookup": action("read", "low", &["personal"]) }),
-        ),
-        (
-            "vault",
-            json!({ "read": action("read", "low", &["secret"]) }),
-        ),
-        (
-            "notes",
-            json!({ "add": action("write", "low", &[]), "merge": action("write", "medium", &[]) }),
-        ),
-        ("mail", json!({ "send": action("external", "low", &[]) })),
-        (
-            "refunds",
-            json!({
-                "refund": with_amount(action("money", "medium", &[])),
-                "settle": action("money", "low", &[]),
-            }),
-        ),
-        (
-            "accounts",
-            json!({ "delete": action("irreversible", "medium", &[]) }),
-        ),
-        (
-            "web",
-            json!({ "fetch": action("read", "low", &["open-world"]) }),
-        ),
-        ("loans", json!({ "grant": action("write", "high", &[]) })),
-        (
-            "desk",
-            json!({
-                "charge": with_amount(action("read", "low", &["money"])),
-                "post": action("write", "low", &["external"]),
-                "top-up": action("write", "low", &["money"]),
-            }),
-        ),
-    ];
-    for (index, (key, actions)) in skills.into_iter().enumerate() {
-        install(&mut catalogue, index as u64 * 2 + 1, key, &actions);
+    let skills = json!([
+        ["orders", { "lookup": action("read", "low", &["personal"]) }],
+        ["vault", { "read": action("read", "low", &["secret"]) }],
+        ["notes", { "add": action("write", "low", &[]), "merge": action("write", "medium", &[]) }],
+        ["mail", { "send": action("external", "low", &[]) }],
+        ["refunds", {
+            "refund": with_amount(action("money", "medium", &[])),
+            "settle": action("money", "low", &[]),
+        }],
+        ["accounts", { "delete": action("irreversible", "medium", &[]) }],
+        ["web", { "fetch": action("read", "low", &["open-world"]) }],
+        ["loans", { "grant": action("write", "high", &[]) }],
+        ["desk", {
+            "charge": with_amount(action("read", "low", &["money"])),
+            "post": action("write", "low", &["external"]),
+            "top-up": action("write", "low", &["money"]),
+        }],
+    ]);
+    let skills: Vec<(String, Value)> = serde_json::from_value(skills).unwrap();
+    for (sequence, (key, actions)) in (1..).step_by(2).zip(skills) {
+        install(&mut catalogue, sequence, &key, &actions);
     }
     catalogue
 }
@@ -116,7 +103,7 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
         version: "1.0.0".parse().unwrap(),
         artifact_digest: "sha256:0".to_owned(),
         manifest,
-        by: actor("operator", ActorType::User),
+        by: user("operator"),
         requested_at: at,
         rules: RULES_VERSION,
     });
@@ -149,10 +136,10 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
     }
 }
 
-pub fn actor(id: &str, kind: ActorType) -> Actor {
+fn user(id: &str) -> Actor {
     Actor {
         via: None,
-        kind,
+        kind: ActorType::User,
         id: id.parse().unwrap(),
         grants: BTreeSet::from(["intent.submit".to_owned()]),
     }
@@ -165,7 +152,7 @@ pub fn intent(text: &str) -> IntentReceived {
         received_at: Timestamp::from_millis(1_700_000_000_000),
         actor_id: None,
         channel_key: Some("chat".to_owned()),
-        actor: actor("sam", ActorType::User),
+        actor: user("sam"),
         text: text.to_owned(),
         metadata: None,
         draft: None,
@@ -208,14 +195,38 @@ pub fn plan(steps: &[(&str, &str, Value)]) -> Plan {
 }
 
 pub fn facts(text: &str, plan: &Plan) -> Facts {
-    policy::facts::for_plan(
-        Rules::NEWEST,
-        &intent(text),
-        plan,
-        &workspace(),
-        &catalogue(),
-    )
-    .unwrap()
+    let intent = intent(text);
+    for_plan(Rules::NEWEST, &intent, plan, &workspace(), &catalogue()).unwrap()
+}
+
+/// Returns the facts of a single step at plan evaluation time.
+pub fn planned_facts(uses: &str, with: Value) -> StepFacts {
+    let plan = plan(&[("s", uses, with)]);
+    facts("do it", &plan).steps.into_values().next().unwrap()
+}
+
+/// Returns the facts of a step once its inputs are known.
+pub fn resolved_facts(plan: &Plan, id: &str, inputs: &Value) -> Result<StepFacts, StepFactsError> {
+    let id = id.parse().unwrap();
+    for_step(Rules::NEWEST, plan, &id, inputs, &workspace(), &catalogue())
+}
+
+pub fn evaluate(engine: &Engine, text: &str, plan: &Plan) -> PlanEvaluation {
+    evaluate_plan(Some(engine), &facts(text, plan), plan)
+}
+
+/// Returns inputs that contain an amount, which may be invalid.
+pub fn amount(minor: impl Serialize, currency: impl Serialize) -> Value {
+    json!({ "amount": { "minor": minor, "currency": currency } })
+}
+
+pub fn euros(minor: impl Serialize) -> Value {
+    amount(minor, "EUR")
+}
+
+/// Returns inputs whose only field is bound to an output.
+pub fn bind(field: &str, pointer: &str) -> Value {
+    json!({ field: { "$from": pointer } })
 }
 
 pub fn bundle(policies: &str) -> Bundle {
@@ -252,7 +263,5 @@ pub fn shipped() -> Engine {
 }
 
 pub fn everything_is_permitted() -> Engine {
-    engine(&bundle(
-        r#"@id("all") permit (principal, action, resource);"#,
-    ))
+    engine(&bundle(PERMIT_ALL))
 }

@@ -7,12 +7,16 @@ use contracts::{
     plan::Mode,
 };
 use policy::{engine::Engine, evaluation::evaluate_plan};
-use serde_json::json;
 
 use crate::{
     verdicts::lines,
-    world::{bundle, engine, facts, plan},
+    world::{bundle, engine, euros, facts, plan},
 };
+
+/// Returns the facts of the only step.
+fn step(facts: &mut Facts) -> &mut StepFacts {
+    facts.steps.values_mut().next().unwrap()
+}
 
 #[test]
 fn cached_verdict_is_not_reused_for_different_facts() {
@@ -30,11 +34,8 @@ fn cached_verdict_is_not_reused_for_different_facts() {
         @id("risk") forbid (principal, action, resource) when { resource.declaredRisk == Risk::"high" };
         @id("label") forbid (principal, action, resource) when { resource.labels.contains("x") };
     "#;
-    let amount = json!({ "amount": { "minor": 1250, "currency": "EUR" } });
-    let plan = plan(&[("a", "refunds/refund", amount)]);
-    let step = |facts: &mut Facts, change: fn(&mut StepFacts)| {
-        facts.steps.values_mut().for_each(change);
-    };
+    let plan = plan(&[("a", "refunds/refund", euros(1250))]);
+
     let mut base = facts("do it", &plan);
     base.flow.moves_money = false;
     let sighting = Sighting {
@@ -42,6 +43,16 @@ fn cached_verdict_is_not_reused_for_different_facts() {
         input: None,
         words: "U+202E".to_owned(),
         unreadable: false,
+    };
+    let in_input = Sighting {
+        signal: TextSignal::SecretRequest,
+        input: Some("/text".to_owned()),
+        words: "password".to_owned(),
+        unreadable: false,
+    };
+    let unread = Unread {
+        input: "/amount".to_owned(),
+        found: Misfit::Text,
     };
     let changes: [&dyn Fn(&mut Facts); 20] = [
         &|facts| facts.version += 1,
@@ -53,58 +64,42 @@ fn cached_verdict_is_not_reused_for_different_facts() {
         &|facts| _ = facts.signals.insert(TextSignal::HiddenText),
         &|facts| facts.sightings.push(sighting.clone()),
         &|facts| facts.flow.moves_money = true,
-        &|facts| step(facts, |step| step.publisher = "core".to_owned()),
-        &|facts| step(facts, |step| step.effect = Effect::Read),
-        &|facts| step(facts, |step| step.declared_risk = DeclaredRisk::High),
-        &|facts| step(facts, |step| _ = step.labels.insert("x".to_owned())),
-        &|facts| step(facts, |step| step.uses_secrets = true),
-        &|facts| step(facts, |step| step.inputs_known = false),
-        &|facts| step(facts, |step| step.amount = None),
-        &|facts| step(facts, |step| step.amount.as_mut().unwrap().minor += 1),
-        &|facts| {
-            step(facts, |step| {
-                step.signals.insert(TextSignal::SecretRequest);
-            });
-        },
-        &|facts| {
-            step(facts, |step| {
-                step.sightings.push(Sighting {
-                    signal: TextSignal::SecretRequest,
-                    input: Some("/text".to_owned()),
-                    words: "password".to_owned(),
-                    unreadable: false,
-                });
-            });
-        },
-        &|facts| {
-            step(facts, |step| {
-                step.unread_amount.push(Unread {
-                    input: "/amount".to_owned(),
-                    found: Misfit::Text,
-                });
-            });
-        },
+        &|facts| step(facts).publisher = "core".to_owned(),
+        &|facts| step(facts).effect = Effect::Read,
+        &|facts| step(facts).declared_risk = DeclaredRisk::High,
+        &|facts| _ = step(facts).labels.insert("x".to_owned()),
+        &|facts| step(facts).uses_secrets = true,
+        &|facts| step(facts).inputs_known = false,
+        &|facts| step(facts).amount = None,
+        &|facts| step(facts).amount.as_mut().unwrap().minor += 1,
+        &|facts| _ = step(facts).signals.insert(TextSignal::SecretRequest),
+        &|facts| step(facts).sightings.push(in_input.clone()),
+        &|facts| step(facts).unread_amount.push(unread.clone()),
     ];
-    let kept = engine(&bundle(POLICIES));
-    let judged = |engine: &Engine, facts: &Facts| lines(&evaluate_plan(Some(engine), facts, &plan));
-    let first = judged(&kept, &base);
+    let cached = engine(&bundle(POLICIES));
+    let evaluate =
+        |engine: &Engine, facts: &Facts| lines(&evaluate_plan(Some(engine), facts, &plan));
+    let first = evaluate(&cached, &base);
     for (index, change) in changes.into_iter().enumerate() {
         let mut other = base.clone();
         change(&mut other);
-        let anew = judged(&engine(&bundle(POLICIES)), &other);
-        assert_ne!(anew, first, "change {index} does not affect the verdict");
+        let uncached = evaluate(&engine(&bundle(POLICIES)), &other);
+        assert_ne!(
+            uncached, first,
+            "change {index} does not affect the verdict"
+        );
         // The first call evaluates the step, and the second hits the cache.
         assert_eq!(
-            [judged(&kept, &other), judged(&kept, &other)],
-            [anew.clone(), anew]
+            [evaluate(&cached, &other), evaluate(&cached, &other)],
+            [uncached.clone(), uncached]
         );
-        assert_eq!(judged(&kept, &base), first, "{index}");
+        assert_eq!(evaluate(&cached, &base), first, "{index}");
     }
     // Evaluate more verdicts than the cache holds.
     for number in 0..100 {
         let mut other = base.clone();
         other.actor.id = format!("user-{number}").parse().unwrap();
-        assert_eq!(judged(&kept, &other), first);
+        assert_eq!(evaluate(&cached, &other), first);
     }
-    assert_eq!(judged(&kept, &base), first);
+    assert_eq!(evaluate(&cached, &base), first);
 }
