@@ -3,14 +3,14 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::subject::AggregateId;
 use replay::{
-    ReplayError, Selection, Source,
+    ReplayError,
     export::{Line, file::FileError},
     report::{Difference, DifferenceKind},
 };
 
 use crate::{
     cases,
-    copies::{Copy, subject, written},
+    copies::{Copy, header, replay_file, subject},
     world::World,
 };
 
@@ -19,13 +19,12 @@ type Change = fn(&mut Line);
 async fn refund() -> Copy {
     let mut world = World::new(1).await;
     cases::refund(&mut world, "a").await;
-    Copy::of(&world.journal).await
+    world.export().await
 }
 
 /// Returns the differences that replay finds, or the number of the line that it cannot read.
 async fn found(text: &str) -> Result<Vec<Difference>, u64> {
-    let file = written(text);
-    match replay::run(Source::File(file.path.clone()), &Selection::All).await {
+    match replay_file(text).await {
         Ok(report) => Ok(report.differences),
         Err(ReplayError::File(FileError::Line { line, .. })) => Err(line),
         Err(error) => panic!("{error:?}"),
@@ -34,30 +33,21 @@ async fn found(text: &str) -> Result<Vec<Difference>, u64> {
 
 /// Returns the locations of the differences that report an event as modified or missing.
 fn blamed(differences: &[Difference]) -> Vec<(String, u64)> {
-    let said = differences.iter().filter(|found| {
-        matches!(
-            found.what,
-            DifferenceKind::Unreadable
-                | DifferenceKind::Missing
-                | DifferenceKind::Version
-                | DifferenceKind::Chain
-                | DifferenceKind::Id
-        )
-    });
-    said.map(|found| (found.place.stream.clone(), found.place.sequence))
+    use DifferenceKind::{Chain, Id, Missing, Unreadable, Version};
+    let blaming = differences
+        .iter()
+        .filter(|it| matches!(it.what, Unreadable | Missing | Version | Chain | Id));
+    blaming
+        .map(|it| (it.place.stream.clone(), it.place.sequence))
         .collect()
 }
 
-fn flip(text: &mut String, at: usize) {
-    let mut bytes = std::mem::take(text).into_bytes();
-    bytes[at] = if bytes[at] == b'0' { b'1' } else { b'0' };
-    *text = String::from_utf8(bytes).unwrap();
-}
-
-fn header(line: &mut Line, name: &str) {
-    if let Some((_, value)) = line.headers.iter_mut().find(|(found, _)| found == name) {
-        let last = value.len() - 2;
-        flip(value, last);
+/// Changes one character of a header, if the line has it.
+fn flip(line: &mut Line, name: &str) {
+    if let Some(value) = header(line, name) {
+        let at = value.len() - 2;
+        let other = if &value[at..=at] == "0" { "1" } else { "0" };
+        value.replace_range(at..=at, other);
     }
 }
 
@@ -67,22 +57,17 @@ const WITHIN: [Change; 5] = [
         *payload.last_mut().unwrap() ^= 1;
         line.payload = STANDARD.encode(payload);
     },
-    |line| header(line, "ce-prevhash"),
-    |line| header(line, "ce-id"),
-    |line| header(line, "traceparent"),
-    |line| header(line, "ce-time"),
+    |line| flip(line, "ce-prevhash"),
+    |line| flip(line, "ce-id"),
+    |line| flip(line, "traceparent"),
+    |line| flip(line, "ce-time"),
 ];
 
 #[tokio::test]
 async fn a_modified_event_is_reported_instead_of_its_successor() {
     let copy = refund().await;
     let aggregate = |line: &Line| -> AggregateId { subject(line).aggregate };
-    for old in [false, true] {
-        let copy = if old {
-            copy.without_checks()
-        } else {
-            copy.clone()
-        };
+    for (old, copy) in [(false, copy.clone()), (true, copy.without_checks())] {
         for (index, line) in copy.lines.iter().enumerate() {
             let follow = copy.lines[index + 1..].iter();
             let follow = follow.filter(|it| aggregate(it) == aggregate(line)).count();
@@ -96,9 +81,9 @@ async fn a_modified_event_is_reported_instead_of_its_successor() {
                 let place = (line.stream.clone(), line.sequence);
                 let differences = found(&changed.text()).await.unwrap();
                 let blamed = blamed(&differences);
-                let told = format!("{number} of {place:?}, old {old}: {differences:#?}");
-                assert!(!blamed.is_empty(), "{told}");
-                assert!(blamed.iter().all(|it| *it == place), "{told}");
+                let context = format!("{number} of {place:?}, old {old}: {differences:#?}");
+                assert!(!blamed.is_empty(), "{context}");
+                assert!(blamed.iter().all(|it| *it == place), "{context}");
             }
         }
     }
@@ -118,17 +103,12 @@ async fn a_line_with_a_wrong_stream_or_sequence_is_reported() {
         },
         |line| line.stream = "CONTROL_PLANE_0x".to_owned(),
     ];
-    for index in 0..copy.lines.len() {
+    for (index, original) in copy.lines.iter().enumerate() {
         for (number, change) in changes.iter().enumerate() {
             let mut other = copy.clone();
             change(&mut other.lines[index]);
             let line = found(&other.text()).await;
-            assert_eq!(
-                line,
-                Err(index as u64 + 2),
-                "{number}: {:?}",
-                copy.lines[index]
-            );
+            assert_eq!(line, Err(index as u64 + 2), "{number}: {original:?}");
         }
     }
 }
@@ -197,11 +177,8 @@ async fn an_export_is_readable_in_common_encodings_and_line_endings() {
         units.iter().flat_map(|unit| unit.to_le_bytes()).collect(),
         units.iter().flat_map(|unit| unit.to_be_bytes()).collect(),
     ];
-    let file = written("");
     for form in forms {
-        std::fs::write(&file.path, form).unwrap();
-        let report = replay::run(Source::File(file.path.clone()), &Selection::All).await;
-        let report = report.unwrap();
+        let report = replay_file(form).await.unwrap();
         assert_eq!(report.exit_code(), 0, "{report}");
         assert_eq!(report.summary.events, copy.lines.len() as u64);
     }

@@ -9,8 +9,8 @@ use replay::report::DifferenceKind;
 use serde_json::{Value, json};
 
 use crate::{
-    copies::Copy,
     shop::{Shop, completing, eur},
+    worker::Worker,
 };
 
 const BUDGET: &str = r#"@id("all") permit (principal, action, resource);
@@ -20,10 +20,6 @@ const PLAN_TOTAL: &str = r#"@id("all") permit (principal, action, resource);
 @id("total") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/charge")
 unless { context has planAmount && context.planAmount.minor <= 1000 };"#;
 
-fn limits() -> Value {
-    json!({ "charges": { "of": ["shop/charge"], "per": "month" } })
-}
-
 fn charge_then_ship(minor: i64) -> Value {
     json!([
         { "id": "charge", "uses": "shop/charge", "with": eur(minor) },
@@ -31,15 +27,16 @@ fn charge_then_ship(minor: i64) -> Value {
     ])
 }
 
+/// Submits a charge and a shipment under a monthly budget of 500 EUR.
+async fn budgeted(minor: i64, worker: Worker) -> Shop {
+    let limits = json!({ "charges": { "of": ["shop/charge"], "per": "month" } });
+    Shop::with_limits(BUDGET, limits, charge_then_ship(minor), worker).await
+}
+
 /// Returns the total after each budget event, in minor units.
 async fn totals(shop: &Shop) -> Vec<i64> {
-    let entries = shop
-        .world
-        .journal
-        .read(StreamId::Log(0), 0, 1000)
-        .await
-        .unwrap();
-    let updates = entries.into_iter().filter_map(|entry| {
+    let entries = shop.world.journal.read(StreamId::Log(0), 0, 1000).await;
+    let updates = entries.unwrap().into_iter().filter_map(|entry| {
         let Event::BudgetUpdated(update) = entry.recorded.unwrap().event else {
             return None;
         };
@@ -51,10 +48,10 @@ async fn totals(shop: &Shop) -> Vec<i64> {
 #[tokio::test]
 async fn each_repetition_of_a_payment_counts() {
     let worker = completing(&["charge"]).fails("ship", "GONE", false);
-    let mut shop = Shop::open(BUDGET, limits(), charge_then_ship(20000), worker).await;
-    shop.retry(None, json!({})).await.unwrap();
-    shop.retry(Some("charge"), json!({})).await.unwrap();
-    shop.retry(Some("charge"), json!({})).await.unwrap();
+    let mut shop = budgeted(20000, worker).await;
+    shop.retry(None).await.unwrap();
+    shop.retry(Some("charge")).await.unwrap();
+    shop.retry(Some("charge")).await.unwrap();
     assert_eq!(shop.record().await.failure.unwrap().code, "POLICY_BLOCKED");
     assert_eq!(shop.step("charge").await.attempts, 2);
     assert_eq!(totals(&shop).await, [20000, 40000]);
@@ -64,9 +61,9 @@ async fn each_repetition_of_a_payment_counts() {
 #[tokio::test]
 async fn a_payment_that_is_repeated_after_an_unknown_outcome_counts_twice() {
     let worker = completing(&["ship"]).times_out("charge");
-    let mut shop = Shop::open(BUDGET, limits(), charge_then_ship(20000), worker).await;
+    let mut shop = budgeted(20000, worker).await;
     for _ in 0..2 {
-        shop.retry(Some("charge"), json!({})).await.unwrap();
+        shop.retry(Some("charge")).await.unwrap();
     }
     assert_eq!(shop.record().await.failure.unwrap().code, "POLICY_BLOCKED");
     assert_eq!(totals(&shop).await, [20000, 40000]);
@@ -76,9 +73,9 @@ async fn a_payment_that_is_repeated_after_an_unknown_outcome_counts_twice() {
 #[tokio::test]
 async fn new_inputs_replace_the_reservation_of_a_payment_that_failed() {
     let worker = completing(&["ship"]).fails("charge", "DECLINED", false);
-    let mut shop = Shop::open(BUDGET, limits(), charge_then_ship(40000), worker).await;
+    let mut shop = budgeted(40000, worker).await;
     shop.worker = completing(&["charge", "ship"]);
-    shop.retry(None, json!({ "charge": eur(30000) }))
+    shop.retry_with(None, json!({ "charge": eur(30000) }))
         .await
         .unwrap();
     assert_eq!(shop.statuses(&[]).await, "completed");
@@ -95,13 +92,7 @@ async fn a_plan_total_uses_looked_up_amounts_and_omits_skipped_steps() {
         { "id": "goods", "uses": "shop/charge", "after": ["extra"], "with": looked_up },
         { "id": "postage", "uses": "shop/charge", "after": ["extra"], "with": looked_up },
     ]);
-    let shop = Shop::open(
-        PLAN_TOTAL,
-        json!({}),
-        steps,
-        completing(&["look", "goods", "postage"]),
-    )
-    .await;
+    let shop = Shop::open(PLAN_TOTAL, steps, completing(&["look", "goods", "postage"])).await;
     assert_eq!(
         shop.statuses(&["goods", "postage"]).await,
         "completed completed completed"
@@ -112,20 +103,14 @@ async fn a_plan_total_uses_looked_up_amounts_and_omits_skipped_steps() {
 #[tokio::test]
 async fn a_plan_total_includes_earlier_runs_and_approvers_see_them() {
     let worker = completing(&["charge"]).fails("ship", "GONE", false);
-    let mut shop = Shop::open(PLAN_TOTAL, json!({}), charge_then_ship(600), worker).await;
-    shop.retry(Some("charge"), json!({})).await.unwrap();
+    let mut shop = Shop::open(PLAN_TOTAL, charge_then_ship(600), worker).await;
+    shop.retry(Some("charge")).await.unwrap();
     assert_eq!(shop.statuses(&["charge"]).await, "blocked blocked");
-    let known = shop.known().await;
-    let earlier = known
-        .effective(&"charge".parse().unwrap())
-        .unwrap()
-        .earlier_effects();
-    assert!(
-        earlier
-            .iter()
-            .map(|it| it.amount_text.as_deref())
-            .eq([Some("6.00 EUR")])
-    );
+    let state = shop.state().await;
+    let charge = state.effective(&"charge".parse().unwrap()).unwrap();
+    let earlier = charge.earlier_effects();
+    let amounts = earlier.iter().map(|it| it.amount_text.as_deref());
+    assert!(amounts.eq([Some("6.00 EUR")]));
     shop.assert_replays().await;
 }
 
@@ -138,13 +123,7 @@ async fn a_correction_changes_the_plan_total_of_later_steps() {
         { "id": "first", "uses": "shop/refund", "with": eur(100) },
         { "id": "second", "uses": "shop/charge", "needs": ["first"], "with": eur(100) },
     ]);
-    let mut shop = Shop::open(
-        &policies,
-        json!({}),
-        steps,
-        completing(&["first", "second"]),
-    )
-    .await;
+    let mut shop = Shop::open(&policies, steps, completing(&["first", "second"])).await;
     shop.correct("first", "grace", eur(950)).await;
     shop.approve("first", "heidi").await.unwrap();
     assert_eq!(shop.statuses(&["second"]).await, "blocked blocked");
@@ -153,15 +132,9 @@ async fn a_correction_changes_the_plan_total_of_later_steps() {
 
 #[tokio::test]
 async fn replay_detects_a_total_that_does_not_match_the_budget() {
-    let shop = Shop::open(
-        BUDGET,
-        limits(),
-        charge_then_ship(20000),
-        completing(&["charge", "ship"]),
-    )
-    .await;
+    let shop = budgeted(20000, completing(&["charge", "ship"])).await;
     // The budget and the verdict are each internally consistent, but they disagree with each other.
-    let mut copy = Copy::of(&shop.world.journal).await;
+    let mut copy = shop.world.export().await;
     let mut subjects = copy.lines.iter().map(crate::copies::subject);
     let budget = subjects
         .find(|it| it.event == contracts::event::EventName::BudgetUpdated)
@@ -172,14 +145,8 @@ async fn replay_detects_a_total_that_does_not_match_the_budget() {
     });
     copy.reseal();
     let report = copy.replay().await;
-    assert!(
-        report
-            .differences
-            .iter()
-            .map(|it| it.what)
-            .eq([DifferenceKind::Budget]),
-        "{report}"
-    );
+    let kinds = report.differences.iter().map(|it| it.what);
+    assert!(kinds.eq([DifferenceKind::Budget]), "{report}");
 }
 
 #[test]
@@ -219,7 +186,7 @@ unless {{ context has limits.daily.amount && context.limits.daily.amount.minor <
     let limits = json!({ "daily": { "of": ["shop/charge"], "per": "day" } });
     for (items, status) in [(2, "blocked"), (3, "rejected")] {
         let steps = json!([{ "id": "pay", "uses": "shop/charge", "forEach": vec![0; items], "with": eur(400) }]);
-        let shop = Shop::open(&policies, limits.clone(), steps, completing(&[])).await;
+        let shop = Shop::with_limits(&policies, limits.clone(), steps, completing(&[])).await;
         assert_eq!(shop.statuses(&[]).await, status);
         shop.assert_replays().await;
     }
@@ -233,7 +200,7 @@ async fn corrections_do_not_bypass_the_quorum_above_an_automatic_budget() {
     let limits = json!({ "auto": { "of": ["shop/charge"], "per": "day", "autonomous": true } });
     let charge = |id: &str| json!({ "id": id, "uses": "shop/charge", "with": eur(2000) });
     let steps = json!([charge("a"), charge("b")]);
-    let mut shop = Shop::open(policy, limits, steps, completing(&["a", "b"])).await;
+    let mut shop = Shop::with_limits(policy, limits, steps, completing(&["a", "b"])).await;
     for step in ["a", "b"] {
         shop.correct(step, "grace", eur(600)).await;
     }

@@ -2,47 +2,43 @@
 
 use contracts::{
     ids::ExecutionId,
-    plan::{Mode, Start, Status},
+    plan::{
+        Mode, Start,
+        Status::{
+            self, AwaitingDraft, Blocked, Completed, Failed, Rejected, Running, Stopping, Verified,
+        },
+    },
 };
-use domain::execution::intake::{self, Ballot, Submission};
+use domain::execution::intake::{self, Submission};
 use serde_json::{Value, json};
 
 use crate::{
-    documents::bundle,
+    copies::Copy,
+    documents::{bundle, with_large_amount},
     schedules,
     worker::Worker,
-    world::{World, ada, grace, step, submission},
+    world::{World, ada, submission},
 };
 
-fn refund_metadata() -> Value {
-    json!({ "playbook": "refund", "params": { "orderId": "A-1009" } })
-}
-
-pub fn found() -> Value {
+fn found() -> Value {
     json!({ "orderId": "A-1009", "paid": { "minor": 4250, "currency": "EUR" } })
 }
 
 fn refund_worker() -> Worker {
-    Worker::idle()
-        .answers("lookup", found())
-        .answers("refund", json!({ "refundId": "R-1" }))
+    finding(&["lookup"]).answers("refund", json!({ "refundId": "R-1" }))
 }
 
 /// Runs a refund playbook that includes a step with inputs from another step, a second verdict and a vote.
 pub async fn refund(world: &mut World, key: &str) -> ExecutionId {
-    let Value::Object(metadata) = refund_metadata() else {
-        unreachable!()
-    };
+    let metadata = json!({ "playbook": "refund", "params": { "orderId": "A-1009" } });
     let submission = Submission {
-        metadata: Some(metadata),
+        metadata: metadata.as_object().cloned(),
         ..submission("please refund order A-1009")
     };
     let id = world.submit_keyed(key, submission).await;
-    world.rest(id, refund_worker()).await;
-    assert_eq!(world.execution(id).await.status(), Some(Status::Blocked));
-    world.approve(id, "refund", grace()).await;
-    world.rest(id, refund_worker()).await;
-    assert_eq!(world.execution(id).await.status(), Some(Status::Completed));
+    world.run_to(id, refund_worker(), Blocked).await;
+    world.approve(id, "refund").await;
+    world.run_to(id, refund_worker(), Completed).await;
     id
 }
 
@@ -56,11 +52,18 @@ pub fn echo_draft() -> Value {
 
 pub async fn echo(world: &mut World, number: u128) -> ExecutionId {
     let id = world.submit(number, "say hello", Some(echo_draft())).await;
-    world.rest(id, Worker::idle()).await;
+    world.run(id, Worker::idle()).await;
     world.wait(id).await;
-    world.rest(id, Worker::idle()).await;
-    assert_eq!(world.execution(id).await.status(), Some(Status::Completed));
+    world.run_to(id, Worker::idle(), Completed).await;
     id
+}
+
+/// Returns the export of a log with a refund and an echo, and the refund's ID.
+pub async fn exported_refund() -> (Copy, ExecutionId) {
+    let mut world = World::new(1).await;
+    let id = refund(&mut world, "a").await;
+    echo(&mut world, 1).await;
+    (world.export().await, id)
 }
 
 fn refund_draft(retry: u32) -> Value {
@@ -86,138 +89,108 @@ pub async fn all(world: &mut World) {
 
     // An intent with an invalid draft, and one for which an external planner offers an invalid draft and then a
     // valid one.
-    let faulty = json!({ "steps": [{ "id": "x", "uses": "nothing/such", "with": {} }] });
-    let id = world.submit(2, "faulty", Some(faulty.clone())).await;
-    rests_as(world, id, Worker::idle(), Status::Rejected).await;
-    let id = world.submit(3, "something new", None).await;
-    rests_as(world, id, Worker::idle(), Status::AwaitingDraft).await;
+    let invalid = json!({ "steps": [{ "id": "x", "uses": "nothing/such", "with": {} }] });
+    submit(world, 2, "faulty", Some(invalid.clone()), Rejected).await;
+    let id = submit(world, 3, "something new", None, AwaitingDraft).await;
     world
-        .ask(id, |known, now| {
-            intake::submit_draft(known, &faulty, Some("model-1"), &ada(), now)
+        .request(id, |known, now| {
+            intake::submit_draft(known, &invalid, Some("model-1"), &ada(), now)
         })
         .await;
-    rests_as(world, id, Worker::idle(), Status::AwaitingDraft).await;
+    world.run_to(id, Worker::idle(), AwaitingDraft).await;
     world
-        .ask(id, |known, now| {
+        .request(id, |known, now| {
             intake::submit_draft(known, &lookups_draft(3), None, &ada(), now)
         })
         .await;
-    let worker = (Worker::idle().answers("l0", found()))
-        .answers("l1", found())
-        .answers("l2", found());
-    rests_as(world, id, worker, Status::Completed).await;
+    let worker = finding(&["l0", "l1", "l2"]);
+    world.run_to(id, worker, Completed).await;
     // No draft is offered before the timeout.
-    let id = world.submit(4, "something else", None).await;
-    rests_as(world, id, Worker::idle(), Status::AwaitingDraft).await;
+    let id = submit(world, 4, "something else", None, AwaitingDraft).await;
     world.wait(id).await;
-    rests_as(world, id, Worker::idle(), Status::Rejected).await;
+    world.run_to(id, Worker::idle(), Rejected).await;
 
     // Policy blocks the intent, because its text has invisible characters.
-    let id = world
-        .submit(
-            5,
-            "refund this\u{e0061}\u{e006c}\u{e006c}\u{e0021}",
-            Some(refund_draft(1)),
-        )
-        .await;
-    rests_as(world, id, Worker::idle(), Status::Rejected).await;
+    let text = "refund this\u{e0061}\u{e006c}\u{e006c}\u{e0021}";
+    submit(world, 5, text, Some(refund_draft(1)), Rejected).await;
 
     // One step is skipped by its condition, and another because it depends on the skipped step.
-    let echo = |id: &str, more: Value| {
-        let mut step = json!({ "id": id, "uses": "core.echo/echo", "with": {} });
-        if let (Value::Object(step), Value::Object(more)) = (&mut step, more) {
-            step.extend(more);
-        }
-        step
-    };
-    let steps = [
-        echo(
-            "a",
-            json!({ "with": { "filter": { "$literal": { "$gte": 21 } } } }),
-        ),
-        echo("b", json!({ "when": "size(steps.a.output) > 99" })),
-        echo("c", json!({ "needs": ["b"] })),
-        echo(
-            "d",
-            json!({ "after": ["c"], "with": { "text": { "$text": "b: {{/steps/b/output/x|skipped}}" } } }),
-        ),
-    ];
-    let id = world
-        .submit(6, "only what is needed", Some(json!({ "steps": steps })))
-        .await;
-    rests_as(world, id, Worker::idle(), Status::Completed).await;
+    let echo = "core.echo/echo";
+    let draft = json!({ "steps": [
+        { "id": "a", "uses": echo, "with": { "filter": { "$literal": { "$gte": 21 } } } },
+        { "id": "b", "uses": echo, "with": {}, "when": "size(steps.a.output) > 99" },
+        { "id": "c", "uses": echo, "with": {}, "needs": ["b"] },
+        { "id": "d", "uses": echo, "with": { "text": { "$text": "b: {{/steps/b/output/x|skipped}}" } }, "after": ["c"] },
+    ] });
+    let text = "only what is needed";
+    submit(world, 6, text, Some(draft), Completed).await;
 
     // A hold temporarily stops all steps.
     world.hold().await;
     let hello = json!({ "steps": [{ "id": "hello", "uses": "core.echo/echo", "with": {} }] });
-    let id = world.submit(7, "say hello later", Some(hello)).await;
-    rests_as(world, id, Worker::idle(), Status::Running).await;
+    let id = submit(world, 7, "say hello later", Some(hello), Running).await;
     world.lift().await;
-    rests_as(world, id, Worker::idle(), Status::Completed).await;
+    world.run_to(id, Worker::idle(), Completed).await;
 
     schedules::all(world).await;
 
-    by_people(world).await;
-    by_failures(world).await;
+    with_user_requests(world).await;
+    with_failures(world).await;
 
     // The log ends while this execution is in flight.
-    let id = world.submit(30, "refund this", Some(refund_draft(1))).await;
-    rests_as(world, id, Worker::idle(), Status::Blocked).await;
+    blocked_refund(world, 30, 1).await;
 }
 
-async fn rests_as(world: &mut World, id: ExecutionId, worker: Worker, status: Status) {
-    world.rest(id, worker).await;
-    let state = world.execution(id).await;
-    assert_eq!(state.status(), Some(status), "{:?}", world.names(id).await);
+/// Submits an intent, runs it while no worker responds, and checks its status.
+async fn submit(
+    world: &mut World,
+    number: u128,
+    text: &str,
+    draft: Option<Value>,
+    status: Status,
+) -> ExecutionId {
+    let id = world.submit(number, text, draft).await;
+    world.run_to(id, Worker::idle(), status).await;
+    id
 }
 
-async fn by_people(world: &mut World) {
-    let blocked = async |world: &mut World, number| {
-        let id = world
-            .submit(number, "refund this", Some(refund_draft(1)))
-            .await;
-        rests_as(world, id, Worker::idle(), Status::Blocked).await;
-        id
-    };
-    let id = blocked(world, 10).await;
-    world
-        .ask(id, |known, now| {
-            let ballot = Ballot {
-                step: step("refund"),
-                block: None,
-                by: grace(),
-                plan_hash: None,
-                inputs_digest: None,
-            };
-            intake::reject(known, &ballot, "not this one", now)
-        })
-        .await;
-    rests_as(world, id, Worker::idle(), Status::Failed).await;
+async fn blocked_refund(world: &mut World, number: u128, attempts: u32) -> ExecutionId {
+    let draft = Some(refund_draft(attempts));
+    submit(world, number, "refund this", draft, Blocked).await
+}
 
-    let id = blocked(world, 11).await;
+pub async fn running_lookups(world: &mut World, number: u128, count: usize) -> ExecutionId {
+    let draft = Some(lookups_draft(count));
+    submit(world, number, "look up", draft, Running).await
+}
+
+/// Returns a worker that completes these lookup steps.
+pub fn finding(steps: &[&str]) -> Worker {
+    let answers = |worker: Worker, step: &&str| worker.answers(step, found());
+    steps.iter().fold(Worker::idle(), answers)
+}
+
+async fn with_user_requests(world: &mut World) {
+    let id = blocked_refund(world, 10, 1).await;
+    world.reject(id, "refund", "not this one").await;
+    world.run_to(id, Worker::idle(), Failed).await;
+
+    let id = blocked_refund(world, 11, 1).await;
     world.wait(id).await;
-    rests_as(world, id, Worker::idle(), Status::Failed).await;
+    world.run_to(id, Worker::idle(), Failed).await;
 
     // Cancelled during a wait.
     let wait =
         json!({ "steps": [{ "id": "w", "uses": "core.wait/wait", "with": { "ms": 60_000 } }] });
-    let id = world.submit(12, "wait", Some(wait)).await;
-    rests_as(world, id, Worker::idle(), Status::Running).await;
-    world
-        .ask(id, |known, now| intake::cancel(known, &ada(), None, now))
-        .await;
-    rests_as(world, id, Worker::idle(), Status::Failed).await;
+    let id = submit(world, 12, "wait", Some(wait), Running).await;
+    world.cancel(id, None).await;
+    world.run_to(id, Worker::idle(), Failed).await;
 
     // Cancelled during a call. The call's result is still recorded.
-    let id = world.submit(13, "look up", Some(lookups_draft(1))).await;
-    rests_as(world, id, Worker::idle(), Status::Running).await;
-    world
-        .ask(id, |known, now| {
-            intake::cancel(known, &ada(), Some("enough"), now)
-        })
-        .await;
+    let id = running_lookups(world, 13, 1).await;
+    world.cancel(id, Some("enough")).await;
     world.restart_executor();
-    rests_as(world, id, Worker::idle(), Status::Failed).await;
+    world.run_to(id, Worker::idle(), Failed).await;
 
     // Verified again, then started manually.
     let manual = Submission {
@@ -226,47 +199,29 @@ async fn by_people(world: &mut World) {
         ..submission("look up by hand")
     };
     let id = world.submit_keyed("manual", manual.clone()).await;
-    rests_as(world, id, Worker::idle(), Status::Verified).await;
-    let plan = world
-        .execution(id)
-        .await
-        .valid_state()
-        .unwrap()
-        .compiled()
-        .unwrap()
-        .plan_id;
+    world.run_to(id, Worker::idle(), Verified).await;
+    let state = world.execution(id).await;
+    let plan = state.valid_state().unwrap().compiled().unwrap().plan_id;
     world
-        .ask(id, |known, now| intake::verify(known, plan, &ada(), now))
+        .request(id, |known, now| intake::verify(known, plan, &ada(), now))
         .await;
-    rests_as(world, id, Worker::idle(), Status::Verified).await;
+    world.run_to(id, Worker::idle(), Verified).await;
     world
-        .ask(id, |known, now| {
+        .request(id, |known, now| {
             intake::start(known, plan, Some(Mode::Assist), &ada(), now)
         })
         .await;
-    rests_as(world, id, Worker::idle(), Status::Blocked).await;
-    world.approve(id, "l0", grace()).await;
-    rests_as(
-        world,
-        id,
-        Worker::idle().answers("l0", found()),
-        Status::Completed,
-    )
-    .await;
+    world.run_to(id, Worker::idle(), Blocked).await;
+    world.approve(id, "l0").await;
+    world.run_to(id, finding(&["l0"]), Completed).await;
 
     // This execution is not started before the timeout.
-    let id = world
-        .submit_keyed(
-            "never",
-            Submission {
-                text: "never".to_owned(),
-                ..manual
-            },
-        )
-        .await;
-    rests_as(world, id, Worker::idle(), Status::Verified).await;
+    let text = "never".to_owned();
+    let never = Submission { text, ..manual };
+    let id = world.submit_keyed("never", never).await;
+    world.run_to(id, Worker::idle(), Verified).await;
     world.wait(id).await;
-    rests_as(world, id, Worker::idle(), Status::Failed).await;
+    world.run_to(id, Worker::idle(), Failed).await;
 
     let observed = Submission {
         draft: Some(lookups_draft(1)),
@@ -274,75 +229,49 @@ async fn by_people(world: &mut World) {
         ..submission("only look at it")
     };
     let id = world.submit_keyed("observe", observed).await;
-    rests_as(world, id, Worker::idle(), Status::Completed).await;
+    world.run_to(id, Worker::idle(), Completed).await;
 }
 
-async fn by_failures(world: &mut World) {
+async fn with_failures(world: &mut World) {
     // Retried until no attempts remain.
-    let id = world.submit(20, "refund this", Some(refund_draft(2))).await;
-    rests_as(world, id, Worker::idle(), Status::Blocked).await;
-    world.approve(id, "refund", grace()).await;
-    rests_as(
-        world,
-        id,
-        Worker::idle().fails("refund", "BUSY", true),
-        Status::Running,
-    )
-    .await;
+    let busy = || Worker::idle().fails("refund", "BUSY", true);
+    let id = blocked_refund(world, 20, 2).await;
+    world.approve(id, "refund").await;
+    world.run_to(id, busy(), Running).await;
     world.wait(id).await;
-    rests_as(
-        world,
-        id,
-        Worker::idle().fails("refund", "BUSY", true),
-        Status::Failed,
-    )
-    .await;
+    world.run_to(id, busy(), Failed).await;
 
     // The executor crashes twice with calls in flight. It restarts before the first calls time out, and after the
     // remaining calls have timed out.
-    let id = world.submit(21, "look up", Some(lookups_draft(3))).await;
-    rests_as(world, id, Worker::idle(), Status::Running).await;
+    let id = running_lookups(world, 21, 3).await;
     world.restart_executor();
-    rests_as(
-        world,
-        id,
-        Worker::idle().answers("l1", found()),
-        Status::Running,
-    )
-    .await;
+    world.run_to(id, finding(&["l1"]), Running).await;
     world.restart_executor();
     world.pass(60_000);
-    rests_as(world, id, Worker::idle(), Status::Running).await;
-    for status in [Status::Running, Status::Completed] {
+    world.run_to(id, Worker::idle(), Running).await;
+    for status in [Running, Completed] {
         world.wait(id).await;
-        let worker = Worker::idle().answers("l0", found()).answers("l2", found());
-        rests_as(world, id, worker, status).await;
+        world.run_to(id, finding(&["l0", "l2"]), status).await;
     }
 
     // The executor loses track of its own calls twice: once before they time out, and once after.
-    let id = world.submit(24, "look up", Some(lookups_draft(2))).await;
-    rests_as(world, id, Worker::idle(), Status::Running).await;
-    world.lose_sight();
-    rests_as(world, id, Worker::idle(), Status::Running).await;
-    world.lose_sight();
+    let id = running_lookups(world, 24, 2).await;
+    world.forget_calls();
+    world.run_to(id, Worker::idle(), Running).await;
+    world.forget_calls();
     world.pass(60_000);
-    rests_as(world, id, Worker::idle(), Status::Running).await;
-    world
-        .ask(id, |known, now| intake::cancel(known, &ada(), None, now))
-        .await;
-    rests_as(world, id, Worker::idle(), Status::Failed).await;
+    world.run_to(id, Worker::idle(), Running).await;
+    world.cancel(id, None).await;
+    world.run_to(id, Worker::idle(), Failed).await;
 
     // The policy changes while an approval is pending, and then the skill is disabled.
-    let id = world.submit(22, "refund this", Some(refund_draft(1))).await;
-    rests_as(world, id, Worker::idle(), Status::Blocked).await;
-    let mut other = bundle();
-    other.thresholds.insert("large_amount_minor".to_owned(), 10);
-    world.activate(other).await;
-    world.approve(id, "refund", grace()).await;
-    rests_as(world, id, Worker::idle(), Status::Blocked).await;
-    world.approve(id, "refund", grace()).await;
+    let id = blocked_refund(world, 22, 1).await;
+    world.activate(with_large_amount(10)).await;
+    world.approve(id, "refund").await;
+    world.run_to(id, Worker::idle(), Blocked).await;
+    world.approve(id, "refund").await;
     world.disable_skill().await;
-    rests_as(world, id, Worker::idle(), Status::Failed).await;
+    world.run_to(id, Worker::idle(), Failed).await;
     world.activate(bundle()).await;
     world.install("1.0.1").await;
 
@@ -353,25 +282,14 @@ async fn by_failures(world: &mut World) {
         ..submission("in time")
     };
     let id = world.submit_keyed("late", late).await;
-    rests_as(world, id, Worker::idle(), Status::Running).await;
+    world.run_to(id, Worker::idle(), Running).await;
     world.wait(id).await;
-    rests_as(
-        world,
-        id,
-        Worker::idle().answers("l0", found()),
-        Status::Stopping,
-    )
-    .await;
+    world.run_to(id, finding(&["l0"]), Stopping).await;
     world.restart_executor();
-    rests_as(world, id, Worker::idle(), Status::Failed).await;
+    world.run_to(id, Worker::idle(), Failed).await;
 
     // A worker returns an output that does not match the action's schema. The executor records a failure.
     let id = world.submit(23, "look up", Some(lookups_draft(1))).await;
-    rests_as(
-        world,
-        id,
-        Worker::idle().fails("l0", "OUTPUT_INVALID", false),
-        Status::Failed,
-    )
-    .await;
+    let worker = Worker::idle().fails("l0", "OUTPUT_INVALID", false);
+    world.run_to(id, worker, Failed).await;
 }

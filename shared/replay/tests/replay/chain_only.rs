@@ -4,26 +4,22 @@
 use std::time::Duration;
 
 use contracts::{event::EventName, subject::AggregateId};
-use replay::{Check, Options, Progress, Report, Selection, Source, report::DifferenceKind};
+use replay::{Check, Options, Progress, Report, Selection, report::DifferenceKind};
 use serde_json::json;
 
 use crate::{
     cases,
-    copies::{Copy, subject},
-    world::{World, workspace},
+    copies::{Copy, header, subject},
+    world::{World, aggregate_id},
 };
 
 async fn replayed(copy: &Copy, check: Check, threads: usize) -> Report {
-    let file = copy.write();
-    let source = Source::File(file.path.clone());
     let options = Options {
         check,
         threads,
         ..Options::default()
     };
-    replay::run_with_options(source, &Selection::All, &options, &mut |_| {})
-        .await
-        .unwrap()
+    copy.replay_with(&options).await
 }
 
 async fn chain_only(copy: &Copy) -> Report {
@@ -31,11 +27,8 @@ async fn chain_only(copy: &Copy) -> Report {
 }
 
 async fn refund() -> (Copy, AggregateId) {
-    let mut world = World::new(1).await;
-    let id = cases::refund(&mut world, "a").await;
-    cases::echo(&mut world, 1).await;
-    let copy = Copy::of(&world.journal).await;
-    (copy, AggregateId::execution(workspace(), id))
+    let (copy, id) = cases::exported_refund().await;
+    (copy, aggregate_id(id))
 }
 
 /// Returns the kind of each difference and the version at which it was found.
@@ -44,13 +37,21 @@ fn found(report: &Report) -> Vec<(DifferenceKind, u64)> {
     found.map(|it| (it.what, it.place.version)).collect()
 }
 
-const NOT_LOOKED_AT: &str = "decisions were not re-derived, so their correctness was not checked";
+/// Checks that chain-only replay fails with exactly these differences.
+async fn assert_finds(copy: &Copy, expected: &[(DifferenceKind, u64)]) -> Report {
+    let report = chain_only(copy).await;
+    assert_eq!(report.exit_code(), 1);
+    assert_eq!(found(&report), expected, "{report}");
+    report
+}
+
+const NOT_CHECKED: &str = "decisions were not re-derived, so their correctness was not checked";
 
 #[tokio::test]
 async fn an_intact_log_passes_and_the_report_says_what_was_not_checked() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
-    let copy = Copy::of(&world.journal).await;
+    let copy = world.export().await;
 
     let report = chain_only(&copy).await;
     let everything = replayed(&copy, Check::Everything, 2).await;
@@ -61,12 +62,12 @@ async fn an_intact_log_passes_and_the_report_says_what_was_not_checked() {
     assert_eq!(summary.executions, all.executions);
     assert_eq!(report.unfinished, everything.unfinished);
     assert_eq!((summary.decisions, summary.inputs), (0, 0));
-    assert!(report.to_string().contains(NOT_LOOKED_AT), "{report}");
-    assert!(!everything.to_string().contains(NOT_LOOKED_AT));
-    let said =
+    assert!(report.to_string().contains(NOT_CHECKED), "{report}");
+    assert!(!everything.to_string().contains(NOT_CHECKED));
+    let rederived =
         |report: &Report| serde_json::to_value(report).unwrap()["decisionsRederived"].clone();
-    assert_eq!(said(&report), json!(false));
-    assert_eq!(said(&everything), json!(true));
+    assert_eq!(rederived(&report), json!(false));
+    assert_eq!(rederived(&everything), json!(true));
 }
 
 #[tokio::test]
@@ -77,22 +78,17 @@ async fn chain_only_replay_reads_the_live_log() {
         check: Check::ChainOnly,
         ..Options::default()
     };
-    let source = Source::Journal(std::sync::Arc::new(world.journal.clone()));
+    let source = world.source();
     let mut last = None;
-    let mut tell = |it| last = Some(it);
+    let mut on_progress = |it| last = Some(it);
 
-    let of_log = replay::run_with_options(source, &Selection::All, &options, &mut tell).await;
+    let of_log =
+        replay::run_with_options(source, &Selection::All, &options, &mut on_progress).await;
     let of_log = of_log.unwrap();
 
-    assert_eq!(of_log, chain_only(&Copy::of(&world.journal).await).await);
-    let events = of_log.summary.events;
-    assert_eq!(
-        last,
-        Some(Progress {
-            done: events,
-            total: events
-        })
-    );
+    assert_eq!(of_log, chain_only(&world.export().await).await);
+    let total = of_log.summary.events;
+    assert_eq!(last, Some(Progress { done: total, total }));
 }
 
 #[tokio::test]
@@ -102,14 +98,7 @@ async fn a_broken_chain_is_detected() {
         event["verdict"] = json!("autonomous");
     });
 
-    let report = chain_only(&copy).await;
-
-    assert_eq!(report.exit_code(), 1);
-    assert_eq!(
-        found(&report),
-        [(DifferenceKind::Chain, version)],
-        "{report}"
-    );
+    let report = assert_finds(&copy, &[(DifferenceKind::Chain, version)]).await;
     assert_eq!(report.differences[0].place.id, refund.id());
     let everything = replayed(&copy, Check::Everything, 2).await;
     let chain = everything.differences.iter();
@@ -117,7 +106,7 @@ async fn a_broken_chain_is_detected() {
         .filter(|it| it.what == DifferenceKind::Chain)
         .collect();
     assert_eq!(chain, [&report.differences[0]]);
-    assert!(report.to_string().contains(NOT_LOOKED_AT));
+    assert!(report.to_string().contains(NOT_CHECKED));
 }
 
 #[tokio::test]
@@ -131,14 +120,7 @@ async fn a_fork_is_detected() {
     let version = subject(&other).version;
     copy.push(other);
 
-    let report = chain_only(&copy).await;
-
-    assert_eq!(report.exit_code(), 1);
-    assert_eq!(
-        found(&report),
-        [(DifferenceKind::Version, version)],
-        "{report}"
-    );
+    assert_finds(&copy, &[(DifferenceKind::Version, version)]).await;
 }
 
 #[tokio::test]
@@ -147,15 +129,12 @@ async fn a_gap_is_detected() {
     let gone = copy.line(&refund, EventName::PlanVerified).clone();
     copy.lines.retain(|line| *line != gone);
 
-    let report = chain_only(&copy).await;
-
-    assert_eq!(report.exit_code(), 1);
     let version = subject(&gone).version;
     let expected = [
         (DifferenceKind::Missing, 0),
         (DifferenceKind::Version, version),
     ];
-    assert_eq!(found(&report), expected, "{report}");
+    let report = assert_finds(&copy, &expected).await;
     assert!(report.summary.not_rederived > 0);
     assert!(report.to_string().contains("not folded"), "{report}");
 }
@@ -168,14 +147,7 @@ async fn an_illegal_transition_is_detected() {
     });
     copy.reseal();
 
-    let report = chain_only(&copy).await;
-
-    assert_eq!(report.exit_code(), 1);
-    assert_eq!(
-        found(&report),
-        [(DifferenceKind::Illegal, version)],
-        "{report}"
-    );
+    assert_finds(&copy, &[(DifferenceKind::Illegal, version)]).await;
 }
 
 #[tokio::test]
@@ -209,7 +181,7 @@ async fn a_wrong_decision_is_not_detected() {
     let report = chain_only(&copy).await;
 
     assert_eq!(report.exit_code(), 0, "{report}");
-    assert!(report.to_string().contains(NOT_LOOKED_AT), "{report}");
+    assert!(report.to_string().contains(NOT_CHECKED), "{report}");
     let everything = replayed(&copy, Check::Everything, 2).await;
     assert_eq!(everything.exit_code(), 1);
 }
@@ -219,10 +191,10 @@ async fn a_wrong_decision_is_not_detected() {
 async fn the_report_does_not_depend_on_the_thread_count() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
-    let mut copy = Copy::of(&world.journal).await;
+    let mut copy = world.export().await;
     for (index, line) in copy.lines.iter_mut().enumerate() {
         let is_changed = index % 7 == 0 && line.stream != "CONTROL_PLANE_CATALOGUE";
-        if is_changed && let Some((_, value)) = line.headers.iter_mut().find(|it| it.0 == "ce-id") {
+        if is_changed && let Some(value) = header(line, "ce-id") {
             *value = value.replace(|c: char| c.is_ascii_digit(), "0");
         }
     }
@@ -240,11 +212,11 @@ async fn the_report_does_not_depend_on_the_thread_count() {
 
 #[test]
 fn progress_shows_the_rate_and_the_remaining_time() {
-    let told = |done, of, secs| Progress { done, total: of }.render(Duration::from_secs(secs));
-    assert_eq!(told(0, 10, 1), "0 of 10 events");
-    assert_eq!(told(500, 1_500, 2), "500 of 1500 events, 250/s, 4 s left");
+    let render = |done, of, secs| Progress { done, total: of }.render(Duration::from_secs(secs));
+    assert_eq!(render(0, 10, 1), "0 of 10 events");
+    assert_eq!(render(500, 1_500, 2), "500 of 1500 events, 250/s, 4 s left");
     assert_eq!(
-        told(1_000, 100_000, 1),
+        render(1_000, 100_000, 1),
         "1000 of 100000 events, 1000/s, 1 min 39 s left"
     );
 }

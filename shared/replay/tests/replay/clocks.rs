@@ -3,9 +3,8 @@
 use contracts::{event::Service, ids::ExecutionId, plan::Status};
 
 use crate::{
-    cases,
-    copies::Copy,
-    documents::bundle,
+    cases::{self, running_lookups},
+    documents::with_large_amount,
     worker::Worker,
     world::{Pause, World},
 };
@@ -20,60 +19,45 @@ const SERVICES: [Service; 4] = [
     Service::Executor,
 ];
 
-async fn policy_changes(world: &mut World) {
+async fn change_policy(world: &mut World) {
     for large in [10, 20] {
-        let mut other = bundle();
-        other
-            .thresholds
-            .insert("large_amount_minor".to_owned(), large);
-        world.activate(other).await;
+        world.activate(with_large_amount(large)).await;
     }
 }
 
-async fn looks_up(world: &mut World, number: u128) -> ExecutionId {
-    let draft = cases::lookups_draft(2);
-    let id = world.submit(number, "look up", Some(draft)).await;
-    world.rest(id, Worker::idle()).await;
-    id
-}
-
-async fn is_looked_up(world: &mut World, id: ExecutionId) {
-    let worker = Worker::idle().answers("l0", cases::found());
-    world.rest(id, worker.answers("l1", cases::found())).await;
-    let state = world.execution(id).await;
-    assert_eq!(state.status(), Some(Status::Completed));
+async fn finish_lookups(world: &mut World, id: ExecutionId) {
+    let worker = cases::finding(&["l0", "l1"]);
+    world.run_to(id, worker, Status::Completed).await;
 }
 
 /// Checks that replay finds no differences. With only the services' timestamps it must find some, or the test would
 /// prove nothing.
 async fn check(world: &World) {
-    let copy = Copy::of(&world.journal).await;
-    let report = copy.replay().await;
-    assert_eq!(report.exit_code(), 0, "{report}");
-    let report = copy.without_stored_times().replay().await;
-    assert_eq!(report.exit_code(), 1, "{report}");
+    let copy = world.export().await;
+    copy.replay_with_exit_code(0).await;
+    copy.without_stored_times().replay_with_exit_code(1).await;
 }
 
 #[tokio::test]
 async fn the_executors_clock_is_an_hour_ahead_and_the_policy_changes_soon_after() {
     let mut world = World::new(1).await;
     world.step_clock(Service::Executor, HOUR_MS);
-    let id = looks_up(&mut world, 1).await;
-    policy_changes(&mut world).await;
-    is_looked_up(&mut world, id).await;
-    looks_up(&mut world, 2).await;
+    let id = running_lookups(&mut world, 1, 2).await;
+    change_policy(&mut world).await;
+    finish_lookups(&mut world, id).await;
+    running_lookups(&mut world, 2, 2).await;
     check(&world).await;
 }
 
 #[tokio::test]
 async fn all_clocks_go_back_an_hour_after_the_policy_has_changed() {
     let mut world = World::new(1).await;
-    policy_changes(&mut world).await;
+    change_policy(&mut world).await;
     for service in SERVICES {
         world.step_clock(service, -HOUR_MS);
     }
-    let id = looks_up(&mut world, 1).await;
-    is_looked_up(&mut world, id).await;
+    let id = running_lookups(&mut world, 1, 2).await;
+    finish_lookups(&mut world, id).await;
     check(&world).await;
 }
 
@@ -83,11 +67,11 @@ async fn the_policy_is_changed_by_services_whose_clocks_are_an_hour_behind() {
     // An event's timestamp never precedes the previous event of its aggregate. Advancing the time here leaves room
     // to set the clocks back.
     world.pass(2 * HOUR_MS.unsigned_abs());
-    let id = looks_up(&mut world, 1).await;
-    is_looked_up(&mut world, id).await;
+    let id = running_lookups(&mut world, 1, 2).await;
+    finish_lookups(&mut world, id).await;
     world.step_clock(Service::Intake, -HOUR_MS);
     world.step_clock(Service::Verifier, -HOUR_MS);
-    policy_changes(&mut world).await;
+    change_policy(&mut world).await;
     check(&world).await;
 }
 
@@ -95,17 +79,16 @@ async fn the_policy_is_changed_by_services_whose_clocks_are_an_hour_behind() {
 #[tokio::test]
 async fn a_service_pauses_for_two_minutes_before_it_appends() {
     let mut world = World::new(1).await;
-    let id = stands_still(&mut world, Pause::BeforeAppending).await;
-    is_looked_up(&mut world, id).await;
-    let report = Copy::of(&world.journal).await.replay().await;
-    assert_eq!(report.exit_code(), 0, "{report}");
+    let id = submit_with_pauses(&mut world, Pause::BeforeAppending).await;
+    finish_lookups(&mut world, id).await;
+    world.assert_replays().await;
 }
 
 #[tokio::test]
 async fn a_service_pauses_for_two_minutes_while_it_loads_its_facts() {
     let mut world = World::new(1).await;
-    let id = stands_still(&mut world, Pause::BeforeDeciding).await;
-    is_looked_up(&mut world, id).await;
+    let id = submit_with_pauses(&mut world, Pause::BeforeDeciding).await;
+    finish_lookups(&mut world, id).await;
     check(&world).await;
 }
 
@@ -113,13 +96,13 @@ async fn a_service_pauses_for_two_minutes_while_it_loads_its_facts() {
 async fn a_service_whose_clock_is_an_hour_ahead_also_pauses() {
     let mut world = World::new(1).await;
     world.step_clock(Service::Executor, HOUR_MS);
-    let id = stands_still(&mut world, Pause::BeforeAppending).await;
-    is_looked_up(&mut world, id).await;
+    let id = submit_with_pauses(&mut world, Pause::BeforeAppending).await;
+    finish_lookups(&mut world, id).await;
     check(&world).await;
 }
 
 /// Pauses the services at four decisions: the verifier's, the executor's, the next verdict, and a step start.
-async fn stands_still(world: &mut World, pause: Pause) -> ExecutionId {
+async fn submit_with_pauses(world: &mut World, pause: Pause) -> ExecutionId {
     let draft = Some(cases::lookups_draft(2));
     let id = world.submit(1, "look up", draft).await;
     // The policies do not change while the planner decides.
@@ -129,7 +112,7 @@ async fn stands_still(world: &mut World, pause: Pause) -> ExecutionId {
     for _ in 0..4 {
         world
             .decide_with_pause(id, pause, async |world: &mut World| {
-                policy_changes(world).await;
+                change_policy(world).await;
                 world.pass(120_000);
             })
             .await;
@@ -144,12 +127,12 @@ async fn the_broker_timestamp_selects_the_catalog_if_a_decision_records_none() {
     world.disable_skill().await;
     world.step_clock(Service::Planner, HOUR_MS);
     let id = world.submit(1, "refund order A-1", None).await;
-    world.rest(id, Worker::idle()).await;
-    let state = world.execution(id).await;
-    assert_eq!(state.status(), Some(Status::AwaitingDraft));
+    world
+        .run_to(id, Worker::idle(), Status::AwaitingDraft)
+        .await;
     world.install("1.0.1").await;
     for _ in 0..9 {
-        policy_changes(&mut world).await;
+        change_policy(&mut world).await;
     }
     check(&world).await;
 }

@@ -1,31 +1,30 @@
 //! An export of the log that a test can modify and then reseal, as if it had been written that way.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{
+    envelope::Envelope,
     event::{Event, EventName},
     position::{Position, StreamId},
+    record::RecordedEvent,
     subject::{AggregateId, Subject},
 };
-use journal::Journal;
+use journal::{
+    Journal,
+    stored::{Entry, Raw},
+};
 use replay::{
-    Report, Selection, Source,
+    Options, ReplayError, Report, Selection, Source,
     export::{self, Header, Line},
 };
 use serde_json::Value;
-use tempfile::TempDir;
+use tempfile::NamedTempFile;
 
 #[derive(Clone)]
 pub struct Copy {
     pub header: Header,
     pub lines: Vec<Line>,
-}
-
-/// A temporary file, which is deleted when this value is dropped.
-pub struct Written {
-    _directory: TempDir,
-    pub path: PathBuf,
 }
 
 impl Copy {
@@ -51,13 +50,11 @@ impl Copy {
         change: impl FnOnce(&mut Value),
     ) -> u64 {
         let line = self.line(aggregate, name);
-        let payload = STANDARD.decode(&line.payload).unwrap();
-        let mut json = Event::decode(name, &payload).unwrap().to_json().unwrap();
+        let mut json = decode(line).to_json().unwrap();
         let before = json.clone();
         change(&mut json);
         assert_ne!(json, before, "nothing was changed");
-        let event = Event::from_json(name, json).unwrap();
-        line.payload = STANDARD.encode(event.encode().unwrap());
+        encode(line, &Event::from_json(name, json).unwrap());
         subject(line).version
     }
 
@@ -72,17 +69,21 @@ impl Copy {
             .unwrap_or_else(|| panic!("{aggregate} has no `{name}`"))
     }
 
+    /// Replaces the aggregate's first event of the same name with a forged one, and reseals the copy.
+    pub fn substitute(&mut self, forged: &Envelope) {
+        let line = self.line(&forged.subject.aggregate, forged.subject.event);
+        let position = line.clone().entry().unwrap().position;
+        *line = Line::from(&Entry::new(position, Raw::from(forged)).stored_at(line.stored_at));
+        self.reseal();
+    }
+
     /// Recomputes the hash chain, linking each event to its current predecessor.
     pub fn reseal(&mut self) {
         let mut hashes = BTreeMap::new();
         for line in &mut self.lines {
             let aggregate = subject(line).aggregate;
             if let Some(hash) = hashes.get(&aggregate) {
-                let header = line
-                    .headers
-                    .iter_mut()
-                    .find(|(name, _)| name == "ce-prevhash");
-                header.unwrap().1 = ToString::to_string(hash);
+                *header(line, "ce-prevhash").unwrap() = ToString::to_string(hash);
             }
             let entry = line.clone().entry().unwrap();
             hashes.insert(aggregate, entry.raw.envelope().unwrap().hash());
@@ -129,27 +130,55 @@ impl Copy {
         text
     }
 
-    pub fn write(&self) -> Written {
-        written(&self.text())
+    pub async fn replay(&self) -> Report {
+        self.replay_with(&Options::default()).await
     }
 
-    pub async fn replay(&self) -> Report {
-        let file = self.write();
-        let source = Source::File(file.path.clone());
-        replay::run(source, &Selection::All).await.unwrap()
+    pub async fn replay_with(&self, options: &Options) -> Report {
+        let file = written(self.text());
+        let source = Source::File(file.path().into());
+        let report = replay::run_with_options(source, &Selection::All, options, &mut |_| {}).await;
+        report.unwrap()
+    }
+
+    /// Replays the copy and checks the exit code.
+    pub async fn replay_with_exit_code(&self, code: u8) -> Report {
+        let report = self.replay().await;
+        assert_eq!(report.exit_code(), code, "{report}");
+        report
     }
 }
 
-pub fn written(text: &str) -> Written {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("log.jsonl");
-    std::fs::write(&path, text).unwrap();
-    Written {
-        _directory: directory,
-        path,
-    }
+/// Writes a temporary file, which is deleted when the returned value is dropped.
+pub fn written(content: impl AsRef<[u8]>) -> NamedTempFile {
+    let file = NamedTempFile::new().unwrap();
+    std::fs::write(&file, content).unwrap();
+    file
+}
+
+pub async fn replay_file(content: impl AsRef<[u8]>) -> Result<Report, ReplayError> {
+    let file = written(content);
+    replay::run(Source::File(file.path().into()), &Selection::All).await
 }
 
 pub fn subject(line: &Line) -> Subject {
     line.subject.parse().unwrap()
+}
+
+pub fn recorded(line: &Line) -> RecordedEvent {
+    line.clone().entry().unwrap().recorded.unwrap()
+}
+
+pub fn header<'a>(line: &'a mut Line, name: &str) -> Option<&'a mut String> {
+    let header = line.headers.iter_mut().find(|(found, _)| found == name);
+    header.map(|(_, value)| value)
+}
+
+pub fn decode(line: &Line) -> Event {
+    let payload = STANDARD.decode(&line.payload).unwrap();
+    Event::decode(subject(line).event, &payload).unwrap()
+}
+
+pub fn encode(line: &mut Line, event: &Event) {
+    line.payload = STANDARD.encode(event.encode().unwrap());
 }

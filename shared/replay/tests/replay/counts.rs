@@ -6,7 +6,7 @@ use replay::report::{Report, Summary};
 
 #[test]
 fn a_count_of_one_uses_the_singular() {
-    for (number, noun, told) in [
+    for (number, noun, expected) in [
         (0, "execution", "0 executions"),
         (1, "execution", "1 execution"),
         (2, "execution", "2 executions"),
@@ -15,7 +15,7 @@ fn a_count_of_one_uses_the_singular() {
         (4, "day", "4 days"),
         (5, "more difference", "5 more differences"),
     ] {
-        assert_eq!(count(number, noun), told);
+        assert_eq!(count(number, noun), expected);
     }
 }
 

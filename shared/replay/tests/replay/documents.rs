@@ -32,24 +32,33 @@ pub fn bundle() -> Bundle {
     }
 }
 
+/// Returns [`bundle`] with a different threshold for large amounts.
+pub fn with_large_amount(minor: i64) -> Bundle {
+    let (mut bundle, name) = (bundle(), "large_amount_minor".to_owned());
+    bundle.thresholds.insert(name, minor);
+    bundle
+}
+
+/// Returns [`bundle`] with some top-level fields replaced.
+pub fn bundle_with(fields: &Value) -> Bundle {
+    let mut document = serde_json::to_value(bundle()).unwrap();
+    for (name, value) in fields.as_object().unwrap() {
+        document[name] = value.clone();
+    }
+    serde_json::from_value(document).unwrap()
+}
+
 pub fn manifest(version: &str) -> SkillManifest {
     let order = json!({ "type": "object", "properties": { "orderId": { "type": "string" } }, "required": ["orderId"] });
-    let found = json!({
-        "type": "object",
-        "properties": {
-            "orderId": { "type": "string" },
-            "paid": { "type": "object", "properties": { "minor": { "type": "integer" }, "currency": { "type": "string" } }, "required": ["minor", "currency"] },
-        },
-        "required": ["orderId", "paid"],
-    });
-    let refund = json!({
-        "type": "object",
-        "properties": {
-            "orderId": { "type": "string" },
-            "amount": { "type": "object", "properties": { "minor": { "type": "integer" }, "currency": { "type": "string" } }, "required": ["minor", "currency"] },
-        },
-        "required": ["orderId", "amount"],
-    });
+    let money = json!({ "type": "object", "properties": { "minor": { "type": "integer" }, "currency": { "type": "string" } }, "required": ["minor", "currency"] });
+    let order_with = |amount: &str| {
+        json!({
+            "type": "object",
+            "properties": { "orderId": { "type": "string" }, amount: money },
+            "required": ["orderId", amount],
+        })
+    };
+    let (found, refund) = (order_with("paid"), order_with("amount"));
     let refunded = json!({ "type": "object", "properties": { "refundId": { "type": "string" } }, "required": ["refundId"] });
     signed(&json!({
         "key": "orders",

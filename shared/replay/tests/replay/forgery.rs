@@ -5,31 +5,26 @@ use contracts::{
     canonical::Digest,
     event::{Event, EventName, Service},
     events::{RULES_VERSION, intake::PolicyActivationRequested},
-    position::{Position, StreamId},
-    record::{Cause, RecordedEvent, seal},
+    position::StreamId,
+    record::{Cause, seal},
     subject::AggregateId,
 };
 use domain::{catalogue::Catalogue, execution::Execution, policy::Policy};
 use host::aggregate::Aggregate as _;
-use journal::stored::{Entry, Raw};
 use policy::verifier::{Budgets, PolicyEvaluator};
 use replay::{export::Line, report::DifferenceKind};
 
 use crate::{
     cases,
-    copies::{Copy, subject},
-    documents::bundle,
-    world::{World, ada, workspace},
+    copies::{Copy, recorded, subject},
+    documents::{bundle, with_large_amount},
+    world::{World, ada, aggregate_id, workspace},
 };
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
-fn recorded(line: &Line) -> RecordedEvent {
-    line.clone().entry().unwrap().recorded.unwrap()
-}
-
 /// Replaces a plan's verdict with the one that the verifier would have given for the catalog at `sequence`.
-fn judge_on(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
+fn forge_verdict(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
     let mut catalogue = Catalogue::empty();
     let mut state = Execution::empty();
     for line in &copy.lines {
@@ -38,16 +33,14 @@ fn judge_on(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
             if line.sequence <= sequence {
                 catalogue.apply(line.sequence, &event);
             }
-        } else if event.subject.aggregate == *aggregate
-            && event.event.name() == EventName::PlanVerified
-        {
-            break;
         } else if event.subject.aggregate == *aggregate {
+            if event.event.name() == EventName::PlanVerified {
+                break;
+            }
             state = state.evolve(&event);
         }
     }
-    let line = copy.line(aggregate, EventName::PlanVerified);
-    let before = recorded(line);
+    let before = recorded(copy.line(aggregate, EventName::PlanVerified));
     let verdict = PolicyEvaluator::default()
         .decide_execution(&state, &catalogue, before.time(), &Budgets::new())
         .unwrap()
@@ -60,69 +53,41 @@ fn judge_on(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
         traceparent: before.attributes.traceparent.clone(),
         tracestate: None,
     };
-    let head = Execution::head(&state).copied();
-    let (sealed, _) = seal(
-        aggregate,
-        head.as_ref(),
-        verdict,
-        Service::Verifier,
-        &cause,
-        before.time(),
-    )
-    .unwrap();
-    let position = Position {
-        stream: line.clone().entry().unwrap().position.stream,
-        sequence: line.sequence,
-    };
-    let entry = Entry::new(position, Raw::from(&sealed)).stored_at(line.stored_at);
-    *line = (&entry).into();
-    copy.reseal();
-}
-
-fn stricter() -> Bundle {
-    let mut stricter = bundle();
-    stricter
-        .thresholds
-        .insert("large_amount_minor".to_owned(), 10);
-    stricter
+    let (head, time) = (Execution::head(&state), before.time());
+    let (sealed, _) = seal(aggregate, head, verdict, Service::Verifier, &cause, time).unwrap();
+    copy.substitute(&sealed);
 }
 
 /// Checks that replay reports the forgery, even with only the services' timestamps.
-async fn check(copy: &Copy, is_named: &str) {
+async fn check(copy: &Copy, message: &str) {
     for copy in [copy.clone(), copy.without_stored_times()] {
-        let report = copy.replay().await;
-        assert_eq!(report.exit_code(), 1, "{report}");
+        let report = copy.replay_with_exit_code(1).await;
         let named = report.differences.iter().any(|found| {
             found.what == DifferenceKind::Catalogue
                 && found.place.event == EventName::PlanVerified.as_str()
-                && found.message.contains(is_named)
+                && found.message.contains(message)
         });
         assert!(named, "{report}");
     }
 }
 
 async fn untouched(world: &World) -> Copy {
-    let copy = Copy::of(&world.journal).await;
-    let report = copy.replay().await;
-    assert_eq!(report.exit_code(), 0, "{report}");
+    let copy = world.export().await;
+    copy.replay_with_exit_code(0).await;
     copy
 }
 
 #[tokio::test]
 async fn a_verdict_from_a_replaced_bundle_is_detected() {
-    for wrong_ms in [0, HOUR_MS, 24 * HOUR_MS] {
+    for skew_ms in [0, HOUR_MS, 24 * HOUR_MS] {
         let mut world = World::new(1).await;
-        let sequence = Copy::of(&world.journal).await.lines.len() as u64;
-        world.activate(stricter()).await;
+        let sequence = world.export().await.lines.len() as u64;
+        world.activate(with_large_amount(10)).await;
         world.pass(HOUR_MS);
-        world.step_clock(Service::Verifier, i64::try_from(wrong_ms).unwrap());
+        world.step_clock(Service::Verifier, i64::try_from(skew_ms).unwrap());
         let id = cases::refund(&mut world, "a").await;
         let mut copy = untouched(&world).await;
-        judge_on(
-            &mut copy,
-            &AggregateId::execution(workspace(), id),
-            sequence,
-        );
+        forge_verdict(&mut copy, &aggregate_id(id), sequence);
         check(&copy, "was stored long before the decision").await;
     }
 }
@@ -131,12 +96,11 @@ async fn a_verdict_from_a_replaced_bundle_is_detected() {
 #[tokio::test]
 async fn a_verdict_from_an_older_catalog_than_its_plan_is_detected() {
     let mut world = World::new(1).await;
-    let sequence = Copy::of(&world.journal).await.lines.len() as u64;
-    world.activate(stricter()).await;
+    let sequence = world.export().await.lines.len() as u64;
+    world.activate(with_large_amount(10)).await;
     let id = cases::refund(&mut world, "a").await;
     let mut copy = untouched(&world).await;
-    let aggregate = AggregateId::execution(workspace(), id);
-    judge_on(&mut copy, &aggregate, sequence);
+    forge_verdict(&mut copy, &aggregate_id(id), sequence);
     check(&copy, "an earlier event used catalog").await;
 }
 
@@ -145,10 +109,10 @@ async fn a_verdict_from_a_bundle_activated_later_is_detected() {
     let mut world = World::new(1).await;
     let id = cases::refund(&mut world, "a").await;
     world.pass(HOUR_MS);
-    world.activate(stricter()).await;
+    world.activate(with_large_amount(10)).await;
     let mut copy = untouched(&world).await;
     let end = copy.header.positions.get(StreamId::Catalogue);
-    judge_on(&mut copy, &AggregateId::execution(workspace(), id), end);
+    forge_verdict(&mut copy, &aggregate_id(id), end);
     check(&copy, "was stored long after the decision").await;
 }
 
@@ -159,8 +123,8 @@ async fn a_deleted_execution_or_skill_withdrawal_is_detected() {
     world.disable_skill().await;
     world.install("1.0.1").await;
     cases::echo(&mut world, 2).await;
-    let copy = Copy::of(&world.journal).await;
-    let execution = AggregateId::execution(workspace(), id);
+    let copy = world.export().await;
+    let execution = aggregate_id(id);
     let of_execution = |line: &Line| subject(line).aggregate == execution;
     let of_withdrawal = |line: &Line| subject(line).event == EventName::SkillDisabled;
     let gone: [&dyn Fn(&Line) -> bool; 2] = [&of_execution, &of_withdrawal];
@@ -169,9 +133,7 @@ async fn a_deleted_execution_or_skill_withdrawal_is_detected() {
         let lines: Vec<Line> = copy.lines.extract_if(.., |line| is_gone(line)).collect();
         copy.reseal();
 
-        let report = copy.replay().await;
-
-        assert_eq!(report.exit_code(), 1, "{report}");
+        let report = copy.replay_with_exit_code(1).await;
         let (first, last) = (&lines[0], &lines[lines.len() - 1]);
         let missing = format!(
             "`{}` is missing sequence numbers {} to {}",
@@ -189,7 +151,7 @@ fn a_bundle_with_the_hash_of_another_bundle_is_rejected() {
     let at = "2026-03-02T08:00:00Z".parse().unwrap();
     let mut lax = bundle();
     lax.thresholds.insert("anything".to_owned(), 1);
-    let answer = |bundle: Bundle, hash: Digest| {
+    let decide = |bundle: Bundle, hash: Digest| {
         let requested = PolicyActivationRequested {
             hash,
             bundle,
@@ -199,25 +161,16 @@ fn a_bundle_with_the_hash_of_another_bundle_is_rejected() {
         };
         let aggregate = AggregateId::policy(workspace());
         let cause = Cause::default();
-        let (_, recorded) = seal(
-            &aggregate,
-            None,
-            requested.into(),
-            Service::Intake,
-            &cause,
-            at,
-        )
-        .unwrap();
+        let event = requested.into();
+        let (_, recorded) = seal(&aggregate, None, event, Service::Intake, &cause, at).unwrap();
         PolicyEvaluator::default()
             .decide_activations(&Policy::fold([&recorded]), at)
             .remove(0)
     };
     let own = lax.hash().unwrap();
-    assert!(matches!(
-        answer(lax.clone(), own),
-        Event::PolicyActivated(_)
-    ));
-    let Event::PolicyRefused(refused) = answer(lax, bundle().hash().unwrap()) else {
+    let decision = decide(lax.clone(), own);
+    assert!(matches!(decision, Event::PolicyActivated(_)));
+    let Event::PolicyRefused(refused) = decide(lax, bundle().hash().unwrap()) else {
         panic!("the bundle was activated");
     };
     assert_eq!(refused.findings[0].code, "BUNDLE_HASH_MISMATCH");

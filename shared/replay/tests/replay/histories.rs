@@ -1,19 +1,21 @@
-use std::{collections::BTreeSet, sync::Arc};
+use std::collections::BTreeSet;
 
 use contracts::event::EventName;
-use replay::{Selection, Source};
 
-use crate::{cases, copies::Copy, world::World};
+use crate::{
+    cases,
+    copies::subject,
+    world::{World, only},
+};
 
 #[tokio::test]
 async fn all_decider_output_replays_without_differences() {
     let mut world = World::new(1).await;
     cases::all(&mut world).await;
 
-    let report = Copy::of(&world.journal).await.replay().await;
+    let report = world.assert_replays().await;
 
     assert_eq!(report.to_string().lines().count(), 2, "{report}");
-    assert_eq!(report.exit_code(), 0, "{report}");
     assert_eq!(report.summary.unfinished, 1, "{report}");
     let summary = report.summary;
     assert_eq!(summary.decisions + summary.inputs, summary.events);
@@ -25,12 +27,8 @@ async fn all_decider_output_replays_without_differences() {
 async fn the_histories_contain_every_event_that_has_a_decider() {
     let mut world = World::new(1).await;
     cases::all(&mut world).await;
-    let copy = Copy::of(&world.journal).await;
-    let names: BTreeSet<EventName> = copy
-        .lines
-        .iter()
-        .map(|line| crate::copies::subject(line).event)
-        .collect();
+    let copy = world.export().await;
+    let names: BTreeSet<_> = copy.lines.iter().map(|line| subject(line).event).collect();
 
     let missing: Vec<EventName> = EventName::ALL
         .into_iter()
@@ -68,12 +66,7 @@ async fn a_single_execution_is_replayed_from_the_live_log() {
     let id = cases::refund(&mut world, "one").await;
     cases::echo(&mut world, 1).await;
 
-    let selection = Selection::One {
-        workspace: crate::world::workspace(),
-        execution: id,
-    };
-    let source = Source::Journal(Arc::new(world.journal.clone()));
-    let report = replay::run(source, &selection).await.unwrap();
+    let report = replay::run(world.source(), &only(id)).await.unwrap();
 
     assert_eq!(report.exit_code(), 0, "{report}");
     assert_eq!(report.summary.executions, 1);

@@ -6,19 +6,15 @@ use contracts::{
     event::Event,
     ids::ExecutionId,
     plan::{Mode, Status},
-    record::RecordedEvent,
-    subject::AggregateId,
 };
-use domain::execution::intake::{self, Ballot};
-use expect_test::{Expect, expect};
-use journal::{Aggregates as _, history::ReadConsistency};
+use domain::execution::intake;
+use expect_test::expect;
 use serde_json::{Value, json};
 
 use crate::{
-    copies::Copy,
-    documents::{self, signed},
+    documents::{bundle_with, signed},
     worker::Worker,
-    world::{World, grace, step, workspace},
+    world::{World, grace},
 };
 
 const HOUR: u64 = 3_600_000;
@@ -36,20 +32,24 @@ const COUPONS: &str = r#"
 forbid (principal, action, resource)
 unless { context has limits.coupons && context.limits.coupons.count <= 3 };"#;
 
-fn bundle(policies: &str, limits: &Value) -> contracts::bundle::Bundle {
-    let mut document = serde_json::to_value(documents::bundle()).unwrap();
-    document["policies"] = json!({ "limits.cedar": policies });
-    document["timeZone"] = json!("Europe/Berlin");
-    document["inputs"] = json!({ "customer": "string" });
-    document["limits"] = limits.clone();
-    serde_json::from_value(document).unwrap()
-}
-
 async fn world(policies: &str, limits: &Value) -> World {
     let mut world = World::new(1).await;
     world.install_skill(shop()).await;
-    world.activate(bundle(policies, limits)).await;
+    let bundle = bundle_with(&json!({
+        "policies": { "limits.cedar": policies },
+        "timeZone": "Europe/Berlin",
+        "inputs": { "customer": "string" },
+        "limits": limits,
+    }));
+    world.activate(bundle).await;
     world
+}
+
+/// Returns a world with a daily refund budget. If `autonomous`, it counts only steps that run automatically.
+async fn refund_world(autonomous: bool) -> World {
+    let budget =
+        json!({ "of": ["orders/refund"], "by": ["actor"], "per": "day", "autonomous": autonomous });
+    world(REFUNDS, &json!({ "refunds": budget })).await
 }
 
 fn shop() -> contracts::manifest::SkillManifest {
@@ -76,24 +76,14 @@ fn worker() -> Worker {
     Worker::idle().answers("pay", json!({ "refundId": "R-1" }))
 }
 
-async fn history(world: &World, id: ExecutionId) -> Vec<RecordedEvent> {
-    let aggregate = AggregateId::execution(workspace(), id);
-    let history = world
-        .journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await;
-    let history = history.unwrap().into_iter();
-    history.map(|(_, recorded)| recorded).collect()
-}
-
 /// Returns the status of an execution and each verdict on its step.
-async fn told(world: &World, id: ExecutionId) -> String {
-    let mut text = format!("{}\n", world.execution(id).await.status().unwrap());
-    for recorded in history(world, id).await {
-        if let Event::StepJudged(judged) = &recorded.event {
-            let verdict = judged.verdict.verdict.as_str();
-            let reasons = judged.verdict.reasons.join("; ");
-            let counts = if judged.counts.is_empty() {
+async fn verdicts(world: &World, id: ExecutionId) -> String {
+    let mut text = format!("{}\n", world.status(id).await);
+    for event in world.events(id).await {
+        if let Event::StepJudged(step) = &event {
+            let verdict = step.verdict.verdict.as_str();
+            let reasons = step.verdict.reasons.join("; ");
+            let counts = if step.counts.is_empty() {
                 ""
             } else {
                 ", and counts"
@@ -104,66 +94,43 @@ async fn told(world: &World, id: ExecutionId) -> String {
     text
 }
 
-async fn asked(world: &mut World, number: u128, draft: Value) -> (ExecutionId, String) {
+async fn submit(world: &mut World, number: u128, draft: Value) -> (ExecutionId, String) {
     let id = world.submit(number, "do it", Some(draft)).await;
-    world.rest(id, worker()).await;
-    (id, told(world, id).await)
-}
-
-async fn reject(world: &mut World, id: ExecutionId) {
-    let ballot = Ballot {
-        step: step("pay"),
-        block: None,
-        by: grace(),
-        plan_hash: None,
-        inputs_digest: None,
-    };
-    world
-        .ask(id, |known, now| {
-            intake::reject(known, &ballot, "too much", now)
-        })
-        .await;
-    world.rest(id, worker()).await;
+    world.run(id, worker()).await;
+    (id, verdicts(world, id).await)
 }
 
 async fn approve(world: &mut World, id: ExecutionId) -> String {
-    world.approve(id, "pay", grace()).await;
-    world.rest(id, worker()).await;
-    told(world, id).await
+    world.approve(id, "pay").await;
+    world.run(id, worker()).await;
+    verdicts(world, id).await
 }
 
-async fn is_replayed(world: &World) {
-    let report = Copy::of(&world.journal).await.replay().await;
-    assert_eq!(report.exit_code(), 0, "{report}");
+async fn assert_replays(world: &World) {
+    let report = world.assert_replays().await;
     assert!(report.summary.decisions > 10, "{report}");
-}
-
-fn check(told: &[String], expected: &Expect) {
-    expected.assert_eq(&told.concat());
 }
 
 #[tokio::test]
 async fn unapproved_steps_do_not_count() {
-    let limits = json!({ "refunds": { "of": ["orders/refund"], "by": ["actor"], "per": "day" } });
-    let mut world = world(REFUNDS, &limits).await;
+    let mut world = refund_world(false).await;
     let mut all = Vec::new();
     for (number, minor) in [(1, 20_000), (2, 25_000)] {
-        all.push(asked(&mut world, number, refund(minor)).await.1);
+        all.push(submit(&mut world, number, refund(minor)).await.1);
     }
-    let (large, told_large) = asked(&mut world, 3, refund(1_000_000)).await;
-    reject(&mut world, large).await;
-    all.push(told_large);
-    all.push(asked(&mut world, 4, refund(5_000)).await.1);
-    let (small, told_small) = asked(&mut world, 5, refund(100)).await;
-    all.push(told_small);
+    let (large, large_verdicts) = submit(&mut world, 3, refund(1_000_000)).await;
+    world.reject(large, "pay", "too much").await;
+    world.run(large, worker()).await;
+    all.push(large_verdicts);
+    all.push(submit(&mut world, 4, refund(5_000)).await.1);
+    let (small, small_verdicts) = submit(&mut world, 5, refund(100)).await;
+    all.push(small_verdicts);
     // After approval, the step is evaluated again and counts toward the budget.
     all.push(approve(&mut world, small).await);
     // The next day starts at midnight in Berlin.
     world.pass(10 * HOUR);
-    all.push(asked(&mut world, 6, refund(50_000)).await.1);
-    check(
-        &all,
-        &expect![[r"
+    all.push(submit(&mut world, 6, refund(50_000)).await.1);
+    expect![[r"
             completed
               autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 200.00 EUR
             completed
@@ -179,31 +146,26 @@ async fn unapproved_steps_do_not_count() {
               assist, and counts: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
             completed
               autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-02 would reach 1 step and 500.00 EUR
-        "]],
-    );
-    is_replayed(&world).await;
+        "]]
+    .assert_eq(&all.concat());
+    assert_replays(&world).await;
 }
 
 #[tokio::test]
 async fn approved_steps_do_not_consume_an_autonomous_budget() {
-    let limits = json!({ "refunds": {
-        "of": ["orders/refund"], "by": ["actor"], "per": "day", "autonomous": true,
-    } });
-    let mut world = world(REFUNDS, &limits).await;
-    let (large, _) = asked(&mut world, 1, refund(1_000_000)).await;
+    let mut world = refund_world(true).await;
+    let (large, _) = submit(&mut world, 1, refund(1_000_000)).await;
     let large = approve(&mut world, large).await;
-    let small = asked(&mut world, 2, refund(50_000)).await.1;
-    check(
-        &[large, small],
-        &expect![[r"
+    let small = submit(&mut world, 2, refund(50_000)).await.1;
+    expect![[r"
             completed
               assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
               assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
             completed
               autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 500.00 EUR if this step runs automatically
-        "]],
-    );
-    is_replayed(&world).await;
+        "]]
+    .assert_eq(&[large, small].concat());
+    assert_replays(&world).await;
 }
 
 #[tokio::test]
@@ -213,13 +175,11 @@ async fn each_customer_has_a_separate_count() {
     let mut all = Vec::new();
     for (number, customer) in ["ann", "ann", "bob", "ann", "ann"].into_iter().enumerate() {
         let draft = coupon(&json!(customer));
-        all.push(asked(&mut world, 1 + number as u128, draft).await.1);
+        all.push(submit(&mut world, 1 + number as u128, draft).await.1);
     }
     // The customer cannot be determined, so the policy has no total to check.
-    all.push(asked(&mut world, 9, coupon(&json!(["ann"]))).await.1);
-    check(
-        &all,
-        &expect![[r"
+    all.push(submit(&mut world, 9, coupon(&json!(["ann"]))).await.1);
+    expect![[r"
             completed
               autonomous, and counts: policy `coupons` permits it; budget `coupons` for customer “ann” in 2030-06 would reach 1 step
             completed
@@ -230,10 +190,10 @@ async fn each_customer_has_a_separate_count() {
               autonomous, and counts: policy `coupons` permits it; budget `coupons` for customer “ann” in 2030-06 would reach 3 steps
             rejected
             rejected
-        "]],
-    );
-    let last = history(&world, crate::world::execution(5)).await;
-    let rejected = last.iter().find_map(|recorded| match &recorded.event {
+        "]]
+    .assert_eq(&all.concat());
+    let last = world.events(crate::world::execution(5)).await;
+    let rejected = last.iter().find_map(|event| match event {
         Event::PlanRejected(rejected) => Some(rejected.reasons.clone().unwrap().join("; ")),
         _ => None,
     });
@@ -241,7 +201,7 @@ async fn each_customer_has_a_separate_count() {
         "a customer gets at most three coupons a month; budget `coupons` for customer “ann” in 2030-06 would reach 4 steps"
     ]
     .assert_eq(&rejected.unwrap());
-    is_replayed(&world).await;
+    assert_replays(&world).await;
 }
 
 /// A verdict that depends on the time of day can be stale an hour later.
@@ -254,18 +214,16 @@ when { context.time.hour >= 8 && context.time.hour < 18 };"#;
     let mut world = world(hours, &json!({})).await;
     let mut all = Vec::new();
     // It is 14:00 in Berlin.
-    all.push(asked(&mut world, 1, refund(100)).await.1);
+    all.push(submit(&mut world, 1, refund(100)).await.1);
     // A call fails, and its retry does not start until after business hours.
     let id = world.submit(2, "do it", Some(refund(100))).await;
     let fails = Worker::idle().fails("pay", "BUSY", true);
-    world.rest(id, fails).await;
+    world.run(id, fails).await;
     world.pass(6 * HOUR);
-    world.rest(id, worker()).await;
-    all.push(told(&world, id).await);
+    world.run(id, worker()).await;
+    all.push(verdicts(&world, id).await);
     all.push(approve(&mut world, id).await);
-    check(
-        &all,
-        &expect![[r"
+    expect![[r"
         completed
           autonomous: policy `a-person-decides` permits it; policy `by-day` permits it
         blocked
@@ -275,35 +233,30 @@ when { context.time.hour >= 8 && context.time.hour < 18 };"#;
           autonomous: policy `a-person-decides` permits it; policy `by-day` permits it
           assist: policy `a-person-decides` permits it
           assist: policy `a-person-decides` permits it
-    "]],
-    );
+    "]]
+    .assert_eq(&all.concat());
     assert_eq!(world.execution(id).await.status(), Some(Status::Completed));
-    is_replayed(&world).await;
+    assert_replays(&world).await;
 }
 
 /// A run in assist mode requires approval for every step.
 #[tokio::test]
 async fn an_assisted_run_does_not_consume_an_autonomous_budget() {
-    let limits = json!({ "refunds": {
-        "of": ["orders/refund"], "by": ["actor"], "per": "day", "autonomous": true,
-    } });
-    let mut world = world(REFUNDS, &limits).await;
+    let mut world = refund_world(true).await;
     let submission = intake::Submission {
         draft: Some(refund(100)),
         mode: Mode::Assist,
         ..crate::world::submission("do it")
     };
     let id = world.submit_keyed("assisted", submission).await;
-    world.rest(id, worker()).await;
-    check(
-        &[approve(&mut world, id).await],
-        &expect![[r"
+    world.run(id, worker()).await;
+    expect![[r"
             completed
               assist: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically; the execution's mode is `assist`
               assist: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically; the execution's mode is `assist`
-        "]],
-    );
-    is_replayed(&world).await;
+        "]]
+    .assert_eq(&approve(&mut world, id).await);
+    assert_replays(&world).await;
 }
 
 /// Returns a draft with a list of coupons for one customer. If `is_later`, the list follows a step that no budget
@@ -335,28 +288,18 @@ unless {{ context has limits.coupons && context.limits.coupons.count <= {most} }
     world(&policies, &limits).await
 }
 
-async fn status_of(world: &mut World, number: u128, draft: Value) -> Status {
+async fn assert_ends_as(world: &mut World, number: u128, draft: Value, status: Status) {
     let id = world.submit(number, "do it", Some(draft)).await;
-    world.rest(id, shop_worker()).await;
-    world.execution(id).await.status().unwrap()
+    world.run_to(id, shop_worker(), status).await;
 }
 
 #[tokio::test]
 async fn parallel_steps_that_exceed_a_budget_are_rejected_together() {
     let mut world = coupon_world(3).await;
-    assert_eq!(
-        status_of(&mut world, 1, coupons(4, false)).await,
-        Status::Rejected
-    );
-    assert_eq!(
-        status_of(&mut world, 2, coupons(3, false)).await,
-        Status::Completed
-    );
-    assert_eq!(
-        status_of(&mut world, 3, coupons(1, false)).await,
-        Status::Rejected
-    );
-    is_replayed(&world).await;
+    assert_ends_as(&mut world, 1, coupons(4, false), Status::Rejected).await;
+    assert_ends_as(&mut world, 2, coupons(3, false), Status::Completed).await;
+    assert_ends_as(&mut world, 3, coupons(1, false), Status::Rejected).await;
+    assert_replays(&world).await;
 }
 
 #[tokio::test]
@@ -375,14 +318,11 @@ async fn a_preview_adds_up_later_steps_unless_they_have_a_condition() {
             ..crate::world::submission("do it")
         };
         let id = world.submit_keyed(key, submission).await;
-        world.rest(id, shop_worker()).await;
+        world.run(id, shop_worker()).await;
         assert_eq!(world.execution(id).await.status(), Some(expected), "{key}");
     }
-    assert_eq!(
-        status_of(&mut world, 1, coupons(3, false)).await,
-        Status::Completed
-    );
-    is_replayed(&world).await;
+    assert_ends_as(&mut world, 1, coupons(3, false), Status::Completed).await;
+    assert_replays(&world).await;
 }
 
 #[tokio::test]
@@ -391,63 +331,44 @@ async fn steps_that_never_start_release_their_budget() {
     for most in [3, 40] {
         let mut world = coupon_world(most).await;
         let too_many = coupons(most as usize + 1, true);
-        assert_eq!(status_of(&mut world, 1, too_many).await, Status::Failed);
-        let (_, next) = asked(&mut world, 2, coupon(&json!("ann"))).await;
+        assert_ends_as(&mut world, 1, too_many, Status::Failed).await;
+        let (_, next) = submit(&mut world, 2, coupon(&json!("ann"))).await;
         assert!(next.contains("would reach 1 step"), "{next}");
-        is_replayed(&world).await;
+        assert_replays(&world).await;
     }
 }
 
 #[tokio::test]
 async fn a_retry_reserves_a_released_budget_again_and_a_sent_call_keeps_it() {
-    let limits = json!({ "refunds": { "of": ["orders/refund"], "by": ["actor"], "per": "day" } });
-    for (unsent, expected) in [
-        (
-            true,
-            [
-                "would reach 2 steps and 110.00",
-                "would reach 3 steps and 310.00",
-            ],
-        ),
-        (
-            false,
-            [
-                "would reach 3 steps and 310.00",
-                "would reach 2 steps and 300.00",
-            ],
-        ),
+    for (unsent, after_failure, after_retry) in [
+        (true, "2 steps and 110.00", "3 steps and 310.00"),
+        (false, "3 steps and 310.00", "2 steps and 300.00"),
     ] {
-        let mut world = world(REFUNDS, &limits).await;
-        asked(&mut world, 1, refund(10_000)).await;
+        let mut world = refund_world(false).await;
+        submit(&mut world, 1, refund(10_000)).await;
         let id = world.submit(2, "do it", Some(refund(20_000))).await;
-        let failing = Worker::idle().fails("pay", "REJECTED", false);
-        world
-            .rest(
-                id,
-                if unsent {
-                    failing.without_sending()
-                } else {
-                    failing
-                },
-            )
-            .await;
+        let mut failing = Worker::idle().fails("pay", "REJECTED", false);
+        if unsent {
+            failing = failing.without_sending();
+        }
+        world.run(id, failing).await;
         // A second timer must not release the reservation again.
-        world.rest(id, Worker::idle()).await;
-        let (_, next) = asked(&mut world, 3, refund(1_000)).await;
-        assert!(next.contains(expected[0]), "{next}");
+        world.run(id, Worker::idle()).await;
+        let (_, next) = submit(&mut world, 3, refund(1_000)).await;
+        let expected = format!("would reach {after_failure}");
+        assert!(next.contains(&expected), "{next}");
         world
-            .ask(id, |known, now| {
+            .request(id, |known, now| {
                 intake::retry(known, known.run_id().unwrap(), &[], &grace(), None, now)
             })
             .await;
-        world.rest(id, worker()).await;
-        let retried = told(&world, id).await;
+        world.run(id, worker()).await;
+        let retried = verdicts(&world, id).await;
         assert!(retried.starts_with("completed"), "{retried}");
-        assert!(
-            retried.lines().last().unwrap().contains(expected[1]),
-            "{retried}"
-        );
-        is_replayed(&world).await;
+        let last = retried.lines().last().unwrap();
+        let expected = format!("would reach {after_retry}");
+        assert!(last.contains(&expected), "{retried}");
+        assert_replays(&world).await;
     }
 }
 
@@ -459,12 +380,12 @@ async fn spellings_of_a_key_share_a_total_unless_keys_are_exact() {
         let limits = json!({ "coupons": { "of": ["shop"], "by": ["customer"], "per": "month", "exactKeys": exact } });
         let mut world = world(&policies, &limits).await;
         for (number, (customer, count)) in (1..).zip(spellings.into_iter().zip(counts)) {
-            let (_, told) = asked(&mut world, number, coupon(&json!(customer))).await;
+            let (_, verdicts) = submit(&mut world, number, coupon(&json!(customer))).await;
             assert!(
-                told.contains(&format!("reach {count} step")),
-                "{number}: {told}"
+                verdicts.contains(&format!("reach {count} step")),
+                "{number}: {verdicts}"
             );
         }
-        is_replayed(&world).await;
+        assert_replays(&world).await;
     }
 }

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::{
     documents::{self, signed},
     worker::Worker,
-    world::{World, grace},
+    world::World,
 };
 
 const PAGE: &str = include_str!("../../../docs/reference/policy-examples.md");
@@ -94,7 +94,7 @@ async fn outcome(number: u128, example: &Example) -> String {
             None => worker.answers(step, output.clone()),
         };
     }
-    world.rest(id, worker.clone()).await;
+    world.run(id, worker.clone()).await;
     // Approve every step so that the plan continues.
     loop {
         let state = world.execution(id).await;
@@ -105,25 +105,21 @@ async fn outcome(number: u128, example: &Example) -> String {
             .map(|step| step.id.clone())
             .collect();
         if waiting.is_empty() {
-            return told(&record);
+            return describe(&record);
         }
         for step in waiting {
-            world.approve(id, step.as_str(), grace()).await;
+            world.approve(id, step.as_str()).await;
         }
-        world.rest(id, worker.clone()).await;
+        world.run(id, worker.clone()).await;
     }
 }
 
 /// Formats the result of a plan: its findings, or one line per step.
-fn told(record: &ExecutionRecord) -> String {
+fn describe(record: &ExecutionRecord) -> String {
     let mut text = String::new();
     for found in record.findings.iter().flatten() {
-        writeln!(
-            text,
-            "rejected: {} {}: {}",
-            found.code, found.path, found.message
-        )
-        .unwrap();
+        let (code, path, message) = (&found.code, &found.path, &found.message);
+        writeln!(text, "rejected: {code} {path}: {message}").unwrap();
     }
     for step in record.steps.iter().flatten() {
         let id = &step.id;
@@ -167,8 +163,8 @@ async fn the_policy_examples_page_shows_the_actual_results() {
         if line.starts_with('#') {
             example = Example::default();
         }
-        if let Some(asked) = line.strip_prefix("> ") {
-            example.text = Some(asked.to_owned());
+        if let Some(text) = line.strip_prefix("> ") {
+            example.text = Some(text.to_owned());
         }
         let mut block =
             || -> Vec<&str> { lines.by_ref().take_while(|line| *line != "```").collect() };

@@ -1,28 +1,22 @@
 //! Logs written by released versions. Each decision is re-derived under the rules version that recorded it.
 
-use replay::{Selection, Source, report::Summary};
+use replay::report::Summary;
 
-use crate::copies::written;
+use crate::copies::replay_file;
 
-#[track_caller]
-fn is_clean(summary: Summary) {
-    assert_eq!((summary.differences, summary.not_rederived), (0, 0));
-    assert_eq!(summary.events, summary.decisions + summary.inputs);
-}
-
-async fn replayed(log: &str) -> Summary {
-    let file = written(log);
-    let source = Source::File(file.path.clone());
-    let report = replay::run(source, &Selection::All).await.unwrap();
+async fn replay_cleanly(log: &str) -> Summary {
+    let report = replay_file(log).await.unwrap();
     assert_eq!(report.differences, []);
     assert_eq!(report.not_rederived, []);
-    report.summary
+    let summary = report.summary;
+    assert_eq!((summary.differences, summary.not_rederived), (0, 0));
+    assert_eq!(summary.events, summary.decisions + summary.inputs);
+    summary
 }
 
 #[tokio::test]
 async fn a_typical_log_replays_without_differences() {
-    let summary = replayed(include_str!("released/a22c233.jsonl")).await;
-    is_clean(summary);
+    let summary = replay_cleanly(include_str!("released/a22c233.jsonl")).await;
     assert_eq!((summary.executions, summary.events), (11, 94));
 }
 
@@ -30,8 +24,7 @@ async fn a_typical_log_replays_without_differences() {
 /// crash, cancellations and retries.
 #[tokio::test]
 async fn a_log_with_failures_replays_without_differences() {
-    let summary = replayed(include_str!("released/a22c233-hard.jsonl")).await;
-    is_clean(summary);
+    let summary = replay_cleanly(include_str!("released/a22c233-hard.jsonl")).await;
     assert_eq!((summary.executions, summary.events), (7, 110));
 }
 
@@ -39,7 +32,6 @@ async fn a_log_with_failures_replays_without_differences() {
 /// version 2.
 #[tokio::test]
 async fn a_log_of_rules_2_replays_without_differences() {
-    let summary = replayed(include_str!("released/77b665e.jsonl")).await;
-    is_clean(summary);
+    let summary = replay_cleanly(include_str!("released/77b665e.jsonl")).await;
     assert_eq!((summary.executions, summary.events), (13, 131));
 }

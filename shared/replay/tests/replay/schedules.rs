@@ -20,7 +20,7 @@ use journal::Aggregates as _;
 use crate::{
     cases::echo_draft,
     worker::Worker,
-    world::{World, ada, workspace},
+    world::{World, ada, aggregate_id, workspace},
 };
 
 fn id() -> ScheduleId {
@@ -53,19 +53,11 @@ pub async fn all(world: &mut World) {
     let created = state.active().unwrap().event;
 
     let first = submit(world, &wanted, created, "2030-06-01T13:00:00Z", None).await;
-    let left_out = submit(world, &wanted, created, "2030-06-01T14:00:00Z", Some(first)).await;
-    world.rest(left_out, Worker::idle()).await;
-    assert_eq!(
-        world.execution(left_out).await.status(),
-        Some(Status::Failed)
-    );
-    world.rest(first, Worker::idle()).await;
+    let skipped = submit(world, &wanted, created, "2030-06-01T14:00:00Z", Some(first)).await;
+    world.run_to(skipped, Worker::idle(), Status::Failed).await;
+    world.run(first, Worker::idle()).await;
     world.wait(first).await;
-    world.rest(first, Worker::idle()).await;
-    assert_eq!(
-        world.execution(first).await.status(),
-        Some(Status::Completed)
-    );
+    world.run_to(first, Worker::idle(), Status::Completed).await;
 
     let now = world.in_ms(0);
     let events = schedule::disable(&state, &id(), &ada(), Some("enough"), now).unwrap();
@@ -86,7 +78,7 @@ async fn submit(
     let submission = run::submission(wanted, ada(), at, after, now);
     let state = Execution::NeverReceived;
     let events = run::submit(&state, execution, &submission, now).unwrap();
-    let aggregate = AggregateId::execution(workspace(), execution);
+    let aggregate = aggregate_id(execution);
     store(world, &aggregate, state, events, Some(created), now).await;
     execution
 }

@@ -5,19 +5,19 @@ use contracts::{
     facts::Actor,
     ids::ExecutionId,
     operations::execution::{ExecutionRecord, StepSummary},
+    time::Timestamp,
 };
 use domain::{
     execution::{
         ExecutionState,
         intake::{self, Ballot, Rejection, ResolutionRequest, Retry, RetryChanges},
     },
-    record,
+    record::{self, review::Review},
 };
 use serde_json::{Value, json};
 
 use crate::{
-    copies::Copy,
-    documents::{self, signed},
+    documents::{bundle_with, signed},
     worker::Worker,
     world::{World, actor, step},
 };
@@ -45,6 +45,12 @@ pub fn completing(steps: &[&str]) -> Worker {
     steps.iter().fold(Worker::idle(), answers)
 }
 
+/// Returns what approvers see for the first pending approval.
+pub fn first_review(state: &ExecutionState) -> Review<'_> {
+    let block = record::open_approvals(state).into_values().next().unwrap();
+    Review::of(state, block).unwrap()
+}
+
 /// An execution and its worker.
 pub struct Shop {
     pub world: World,
@@ -53,7 +59,11 @@ pub struct Shop {
 }
 
 impl Shop {
-    pub async fn open(policies: &str, limits: Value, steps: Value, worker: Worker) -> Self {
+    pub async fn open(policies: &str, steps: Value, worker: Worker) -> Self {
+        Self::with_limits(policies, json!({}), steps, worker).await
+    }
+
+    pub async fn with_limits(policies: &str, limits: Value, steps: Value, worker: Worker) -> Self {
         let action = |effect| json!({ "input": { "type": "object" }, "output": {}, "effect": effect, "risk": "low" });
         let mut money = action("money");
         money["amount"] = json!({ "minor": "/minor", "currency": "/currency" });
@@ -62,35 +72,26 @@ impl Shop {
         let skill =
             json!({ "key": "shop", "version": "1.0.0", "metadata": { "actions": actions } });
         world.install_skill(signed(&skill)).await;
-        let mut bundle = serde_json::to_value(documents::bundle()).unwrap();
-        bundle["policies"] = json!({ "shop.cedar": policies });
-        bundle["limits"] = limits;
-        world
-            .activate(serde_json::from_value(bundle).unwrap())
-            .await;
-        let id = world
-            .submit(1, "do it", Some(json!({ "steps": steps })))
-            .await;
+        let fields = json!({ "policies": { "shop.cedar": policies }, "limits": limits });
+        world.activate(bundle_with(&fields)).await;
+        let draft = json!({ "steps": steps });
+        let id = world.submit(1, "do it", Some(draft)).await;
         let mut shop = Self { world, id, worker };
-        shop.rest().await;
+        shop.run().await;
         shop
     }
 
-    pub async fn rest(&mut self) {
-        self.world.rest(self.id, self.worker.clone()).await;
+    async fn run(&mut self) {
+        self.world.run(self.id, self.worker.clone()).await;
     }
 
-    pub async fn known(&self) -> ExecutionState {
-        self.world
-            .execution(self.id)
-            .await
-            .valid_state()
-            .unwrap()
-            .clone()
+    pub async fn state(&self) -> ExecutionState {
+        let execution = self.world.execution(self.id).await;
+        execution.valid_state().unwrap().clone()
     }
 
     pub async fn record(&self) -> ExecutionRecord {
-        record::record(&self.known().await)
+        record::record(&self.state().await)
     }
 
     pub async fn step(&self, id: &str) -> StepSummary {
@@ -108,12 +109,22 @@ impl Shop {
     }
 
     /// Stores the events of a request unless it is rejected.
-    pub async fn request(
+    pub async fn store(
         &mut self,
-        decide: impl Fn(&ExecutionState, contracts::time::Timestamp) -> intake::Decision,
+        decide: impl Fn(&ExecutionState, Timestamp) -> intake::Decision,
     ) -> Result<(), Rejection> {
-        decide(&self.known().await, self.world.in_ms(0))?;
-        self.world.ask(self.id, decide).await;
+        decide(&self.state().await, self.world.in_ms(0))?;
+        self.world.request(self.id, decide).await;
+        Ok(())
+    }
+
+    /// Stores the events of a request unless it is rejected, and lets the services react.
+    async fn request(
+        &mut self,
+        decide: impl Fn(&ExecutionState, Timestamp) -> intake::Decision,
+    ) -> Result<(), Rejection> {
+        self.store(decide).await?;
+        self.run().await;
         Ok(())
     }
 
@@ -129,109 +140,106 @@ impl Shop {
 
     pub async fn approve(&mut self, id: &str, by: &str) -> Result<(), Rejection> {
         let ballot = self.ballot(id, by).await;
-        self.request(|known, now| intake::approve(known, &ballot, None, now))
-            .await?;
-        self.rest().await;
-        Ok(())
+        self.request(|state, now| intake::approve(state, &ballot, None, now))
+            .await
     }
 
     pub async fn reject(&mut self, id: &str, by: &str) {
         let ballot = self.ballot(id, by).await;
-        self.request(|known, now| intake::reject(known, &ballot, "no", now))
+        self.request(|state, now| intake::reject(state, &ballot, "no", now))
             .await
             .unwrap();
-        self.rest().await;
     }
 
     pub async fn cancel(&mut self) -> Result<(), Rejection> {
-        self.request(|known, now| intake::cancel(known, &user("olga"), None, now))
-            .await?;
-        self.rest().await;
-        Ok(())
+        self.request(|state, now| intake::cancel(state, &user("olga"), None, now))
+            .await
     }
 
     pub async fn correct(&mut self, id: &str, by: &str, inputs: Value) {
-        let (ballot, catalogue) = (self.ballot(id, by).await, self.world.catalogue());
-        let correct = |known: &ExecutionState, now| {
-            intake::correct(known, &ballot, &inputs, "wrong", &catalogue, now)
+        let (ballot, catalogue) = (self.ballot(id, by).await, self.world.catalogue.clone());
+        let correct = |state: &ExecutionState, now| {
+            intake::correct(state, &ballot, &inputs, "wrong", &catalogue, now)
         };
         self.request(correct).await.unwrap();
-        self.rest().await;
     }
 
     pub async fn signal(&mut self, name: &str, by: &str, data: Value) -> Result<(), Rejection> {
         let name = name.parse().unwrap();
-        self.request(|known, now| intake::signal(known, &name, Some(&data), &user(by), now))
-            .await?;
-        self.rest().await;
-        Ok(())
+        self.request(|state, now| intake::signal(state, &name, Some(&data), &user(by), now))
+            .await
     }
 
-    pub async fn resolve(
-        &mut self,
-        id: &str,
-        resolution: Resolution,
-        by: &str,
-    ) -> Result<(), Rejection> {
-        let (run, catalogue) = (self.record().await.run_id.unwrap(), self.world.catalogue());
-        let answer = ResolutionRequest {
+    /// Resolves a step as `olga`.
+    pub async fn resolve(&mut self, id: &str, resolution: Resolution) -> Result<(), Rejection> {
+        let run = self.record().await.run_id.unwrap();
+        let catalogue = self.world.catalogue.clone();
+        let request = ResolutionRequest {
             step: step(id),
             run: Some(run),
             resolution,
             output: (resolution == Resolution::Done).then(|| json!({ "minor": 700 })),
-            by: user(by),
+            by: user("olga"),
             reason: "checked".to_owned(),
         };
-        self.request(|known, now| intake::resolve(known, &answer, &catalogue, now))
+        self.request(|state, now| intake::resolve(state, &request, &catalogue, now))
             .await?;
         // The services may react before the second half of the request is stored.
-        self.rest().await;
-        self.request(|known, now| {
-            intake::resume_after_resolution(known, run, &answer.by, "checked", now)
+        self.request(|state, now| {
+            intake::resume_after_resolution(state, run, &request.by, "checked", now)
         })
-        .await?;
-        self.rest().await;
-        Ok(())
+        .await
     }
 
     /// Retries as `olga`, and confirms the step `from`.
-    pub async fn retry(&mut self, from: Option<&str>, inputs: Value) -> Result<(), Rejection> {
-        self.retry_confirming(from, from, inputs).await
+    pub async fn retry(&mut self, from: Option<&str>) -> Result<(), Rejection> {
+        self.retry_with(from, json!({})).await
     }
 
-    /// Retries as `olga`. `confirmed` is a space-separated list of steps.
+    /// Like [`Self::retry`], with new inputs for some steps.
+    pub async fn retry_with(&mut self, from: Option<&str>, inputs: Value) -> Result<(), Rejection> {
+        self.request_retry(from, from.as_slice(), inputs).await
+    }
+
     pub async fn retry_confirming(
         &mut self,
         from: Option<&str>,
-        confirmed: Option<&str>,
+        confirmed: &[&str],
+    ) -> Result<(), Rejection> {
+        self.request_retry(from, confirmed, json!({})).await
+    }
+
+    async fn request_retry(
+        &mut self,
+        from: Option<&str>,
+        confirmed: &[&str],
         inputs: Value,
     ) -> Result<(), Rejection> {
-        let confirmed: Vec<_> = confirmed
-            .map(|it| it.split(' ').map(step))
-            .into_iter()
-            .flatten()
-            .collect();
-        let (run, catalogue) = (self.record().await.run_id.unwrap(), self.world.catalogue());
+        let confirmed: Vec<_> = confirmed.iter().copied().map(step).collect();
+        let run = self.record().await.run_id.unwrap();
+        let catalogue = self.world.catalogue.clone();
         let changes = RetryChanges {
             from: from.map(step),
             inputs: serde_json::from_value(inputs).unwrap(),
         };
-        let asked = Retry {
+        let retry = Retry {
             run,
             confirm: confirmed.as_slice(),
             by: &user("olga"),
             reason: None,
         };
-        self.request(|known, now| {
-            intake::retry_with_changes(known, &asked, &changes, &catalogue, now)
+        self.request(|state, now| {
+            intake::retry_with_changes(state, &retry, &changes, &catalogue, now)
         })
-        .await?;
-        self.rest().await;
-        Ok(())
+        .await
+    }
+
+    pub async fn assert_approval_reason(&self, id: &str, part: &str) {
+        let reason = self.step(id).await.approval.unwrap().reason;
+        assert!(reason.contains(part), "{reason}");
     }
 
     pub async fn assert_replays(&self) {
-        let report = Copy::of(&self.world.journal).await.replay().await;
-        assert_eq!(report.exit_code(), 0, "{report}");
+        self.world.assert_replays().await;
     }
 }

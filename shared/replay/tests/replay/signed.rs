@@ -3,20 +3,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use contracts::{canonical::Digest, position::StreamId, subject::AggregateId};
+use contracts::{canonical::Digest, position::StreamId};
 use domain::evidence::{
     checkpoint::{Checkpoint, Tree},
     completeness::{CompletenessClaim, EvidencePart},
     tree::IncrementalTree,
 };
 use journal::layout::StreamCount;
-use replay::{Options, Proofs, Report, Selection, Source, export::Line, report::DifferenceKind};
+use replay::{Options, Proofs, Report, Source, export::Line, report::DifferenceKind};
 
 use crate::{
     cases,
     copies::{Copy, subject},
     documents::bundle,
-    world::{World, workspace},
+    world::{World, aggregate_id, only, workspace},
 };
 
 /// Returns a checkpoint that covers the whole log.
@@ -47,32 +47,22 @@ fn checkpoint(copy: &Copy) -> Checkpoint {
     }
 }
 
-async fn held_against(copy: &Copy, checkpoint: &Checkpoint) -> Report {
-    let (file, options) = (
-        copy.write(),
-        Options {
-            checkpoint: Some(checkpoint.clone()),
-            ..Options::default()
-        },
-    );
-    let source = Source::File(file.path.clone());
-    let report = replay::run_with_options(source, &Selection::All, &options, &mut |_| {}).await;
-    report.unwrap()
+async fn replay_against(copy: &Copy, checkpoint: &Checkpoint) -> Report {
+    let options = Options {
+        checkpoint: Some(checkpoint.clone()),
+        ..Options::default()
+    };
+    copy.replay_with(&options).await
 }
 
 /// Checks that replay finds a single difference with the checkpoint and none without it, and
 /// returns the message.
 async fn only_the_checkpoint_shows(copy: &Copy, signed: &Checkpoint) -> String {
-    let alone = copy.replay().await;
-    assert_eq!(alone.exit_code(), 0, "{alone}");
-    let report = held_against(copy, signed).await;
+    copy.replay_with_exit_code(0).await;
+    let report = replay_against(copy, signed).await;
     assert_eq!(report.exit_code(), 1, "{report}");
-    assert_eq!(report.differences.len(), 1, "{report}");
-    assert_eq!(
-        report.differences[0].what,
-        DifferenceKind::Checkpoint,
-        "{report}"
-    );
+    let kinds: Vec<_> = report.differences.iter().map(|it| it.what).collect();
+    assert_eq!(kinds, [DifferenceKind::Checkpoint], "{report}");
     report.differences[0].message.clone()
 }
 
@@ -80,11 +70,11 @@ async fn only_the_checkpoint_shows(copy: &Copy, signed: &Checkpoint) -> String {
 async fn a_log_matches_its_checkpoint_even_after_it_has_grown() {
     let mut world = World::new(4).await;
     cases::echo(&mut world, 1).await;
-    let signed = checkpoint(&Copy::of(&world.journal).await);
+    let signed = checkpoint(&world.export().await);
     cases::refund(&mut world, "a").await;
-    let copy = Copy::of(&world.journal).await;
+    let copy = world.export().await;
     for signed in [signed, checkpoint(&copy)] {
-        let report = held_against(&copy, &signed).await;
+        let report = replay_against(&copy, &signed).await;
         assert_eq!(report.exit_code(), 0, "{report}");
     }
 }
@@ -93,16 +83,16 @@ async fn a_log_matches_its_checkpoint_even_after_it_has_grown() {
 async fn a_checkpoint_detects_a_truncated_log_and_a_completely_forged_log() {
     let mut world = World::new(1).await;
     cases::echo(&mut world, 1).await;
-    let before = Copy::of(&world.journal).await;
+    let before = world.export().await;
     cases::echo(&mut world, 2).await;
-    let signed = checkpoint(&Copy::of(&world.journal).await);
+    let signed = checkpoint(&world.export().await);
     let why = only_the_checkpoint_shows(&before, &signed).await;
     assert!(why.contains("contains only"), "{why}");
 
     let mut other = World::new(1).await;
     cases::echo(&mut other, 3).await;
     cases::echo(&mut other, 2).await;
-    let forged = Copy::of(&other.journal).await;
+    let forged = other.export().await;
     let why = only_the_checkpoint_shows(&forged, &signed).await;
     assert!(why.contains("do not match the checkpoint"), "{why}");
 }
@@ -110,10 +100,7 @@ async fn a_checkpoint_detects_a_truncated_log_and_a_completely_forged_log() {
 /// The signer claims that the evidence is complete. The log can disprove that claim.
 #[tokio::test]
 async fn the_log_reveals_events_omitted_from_evidence() {
-    let mut world = World::new(1).await;
-    let id = cases::refund(&mut world, "a").await;
-    cases::echo(&mut world, 1).await;
-    let copy = Copy::of(&world.journal).await;
+    let (copy, id) = cases::exported_refund().await;
     let shown = copy.lines.iter().filter(|line| {
         let aggregate = subject(line).aggregate;
         EvidencePart::of(&workspace(), id, &aggregate).is_some()
@@ -121,21 +108,21 @@ async fn the_log_reveals_events_omitted_from_evidence() {
     let hashes: Vec<_> = shown
         .map(|line| line.clone().entry().unwrap().raw.hash())
         .collect();
-    let held_to = async |hashes: &[Digest]| {
+    let replay_claiming = async |hashes: &[Digest]| {
         let signed = Checkpoint {
             claim: Some(CompletenessClaim::new(workspace(), id, hashes)),
             ..checkpoint(&copy)
         };
-        held_against(&copy, &signed).await
+        replay_against(&copy, &signed).await
     };
-    let all = held_to(&hashes).await;
+    let all = replay_claiming(&hashes).await;
     assert_eq!(all.exit_code(), 0, "{all}");
     // Omit the last catalog event, and then the execution's final event.
     let catalogue = copy.header.positions.get(StreamId::Catalogue);
     for index in [usize::try_from(catalogue).unwrap() - 1, hashes.len() - 1] {
         let mut some = hashes.clone();
         some.remove(index);
-        let report = held_to(&some).await;
+        let report = replay_claiming(&some).await;
         assert_eq!(report.differences.len(), 1, "{report}");
         let why = &report.differences[0].message;
         assert!(
@@ -153,9 +140,9 @@ async fn an_execution_is_replayed_from_its_evidence_alone() {
     let refund = cases::refund(&mut world, "a").await;
     world.activate_in("other".parse().unwrap(), bundle()).await;
     let echo = cases::echo(&mut world, 1).await;
-    let copy = Copy::of(&world.journal).await;
+    let copy = world.export().await;
     for execution in [refund, echo] {
-        let aggregate = AggregateId::execution(workspace(), execution);
+        let aggregate = aggregate_id(execution);
         let is_shown = |line: &&Line| {
             let shown = subject(line).aggregate;
             let is_catalogue = line.stream == StreamId::Catalogue.name();
@@ -172,13 +159,8 @@ async fn an_execution_is_replayed_from_its_evidence_alone() {
                 end: copy.header.positions.clone(),
                 unproved: unproved.clone(),
             };
-            let selection = Selection::One {
-                workspace: workspace(),
-                execution,
-            };
-            let report = replay::run(Source::Proofs(proofs), &selection)
-                .await
-                .unwrap();
+            let report = replay::run(Source::Proofs(proofs), &only(execution)).await;
+            let report = report.unwrap();
             assert_eq!(report.differences.len(), unproved.len(), "{report}");
             assert_eq!(report.summary.not_rederived, 0, "{report}");
             assert!(report.summary.decisions > 5, "{report}");

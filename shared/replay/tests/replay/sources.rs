@@ -2,23 +2,23 @@
 
 use std::{sync::Arc, time::Duration};
 
-use contracts::{event::EventName, position::StreamId, subject::AggregateId};
+use contracts::{event::EventName, position::StreamId};
 use host::{clock::System, process::Host};
 use journal::{Streams as _, stored::Raw};
-use replay::{
-    ReplayError, Report, Selection, Source, export::file::FileError, report::DifferenceKind,
-};
+use replay::{ReplayError, Selection, Source, export::file::FileError, report::DifferenceKind};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     cases,
-    copies::{Copy, written},
-    world::{World, workspace},
+    copies::{replay_file, subject, written},
+    world::{World, aggregate_id, only, workspace},
 };
 
-async fn replayed(text: &str) -> Result<Report, ReplayError> {
-    let file = written(text);
-    replay::run(Source::File(file.path.clone()), &Selection::All).await
+async fn file_error(text: &str) -> FileError {
+    match replay_file(text).await {
+        Err(ReplayError::File(error)) => error,
+        other => panic!("{text}: {other:?}"),
+    }
 }
 
 #[tokio::test]
@@ -26,9 +26,8 @@ async fn an_export_yields_the_same_report_as_its_log() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
 
-    let source = Source::Journal(Arc::new(world.journal.clone()));
-    let of_log = replay::run(source, &Selection::All).await.unwrap();
-    let of_file = Copy::of(&world.journal).await.replay().await;
+    let of_log = replay::run(world.source(), &Selection::All).await.unwrap();
+    let of_file = world.export().await.replay().await;
 
     assert_eq!(of_log.summary, of_file.summary);
     assert_eq!(of_log, of_file);
@@ -38,7 +37,7 @@ async fn an_export_yields_the_same_report_as_its_log() {
 async fn an_export_starts_with_the_catalog_and_contains_each_message_once() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
-    let copy = Copy::of(&world.journal).await;
+    let copy = world.export().await;
 
     let catalogue = StreamId::Catalogue.name();
     let firsts = copy
@@ -53,14 +52,8 @@ async fn an_export_starts_with_the_catalog_and_contains_each_message_once() {
         stored += end;
     }
 
-    assert_eq!(
-        firsts,
-        world
-            .journal
-            .last_sequence(StreamId::Catalogue)
-            .await
-            .unwrap()
-    );
+    let end = world.journal.last_sequence(StreamId::Catalogue).await;
+    assert_eq!(firsts, end.unwrap());
     assert_eq!(copy.lines.len() as u64, stored);
 }
 
@@ -72,13 +65,8 @@ async fn a_file_that_is_not_an_export_is_rejected() {
         "{}\n",
         "{\"format\":\"cp.export.v9\",\"streams\":1,\"positions\":\"v1\"}\n",
     ] {
-        assert!(
-            matches!(
-                replayed(text).await,
-                Err(ReplayError::File(FileError::NotAnExport { .. }))
-            ),
-            "{text}"
-        );
+        let error = file_error(text).await;
+        assert!(matches!(error, FileError::NotAnExport { .. }), "{text}");
     }
 }
 
@@ -86,28 +74,25 @@ async fn a_file_that_is_not_an_export_is_rejected() {
 async fn a_truncated_file_is_rejected() {
     let mut world = World::new(1).await;
     cases::echo(&mut world, 1).await;
-    let mut copy = Copy::of(&world.journal).await;
+    let mut copy = world.export().await;
     let text = copy.text();
 
     copy.lines.pop();
-    let shorter = replayed(&copy.text()).await;
-    let broken = replayed(&text[..text.len() - 10]).await;
+    let shorter = file_error(&copy.text()).await;
+    let broken = file_error(&text[..text.len() - 10]).await;
 
     assert!(
-        matches!(shorter, Err(ReplayError::File(FileError::Truncated { .. }))),
+        matches!(shorter, FileError::Truncated { .. }),
         "{shorter:?}"
     );
-    assert!(
-        matches!(broken, Err(ReplayError::File(FileError::Line { .. }))),
-        "{broken:?}"
-    );
+    assert!(matches!(broken, FileError::Line { .. }), "{broken:?}");
 }
 
 #[tokio::test]
 async fn lines_out_of_order_are_rejected() {
     let mut world = World::new(1).await;
     cases::echo(&mut world, 1).await;
-    let copy = Copy::of(&world.journal).await;
+    let copy = world.export().await;
 
     let mut swapped = copy.clone();
     swapped.lines.swap(0, 1);
@@ -116,11 +101,8 @@ async fn lines_out_of_order_are_rejected() {
     last.lines.push(first);
 
     for copy in [swapped, last] {
-        let refused = replayed(&copy.text()).await;
-        assert!(
-            matches!(refused, Err(ReplayError::File(FileError::Line { .. }))),
-            "{refused:?}"
-        );
+        let error = file_error(&copy.text()).await;
+        assert!(matches!(error, FileError::Line { .. }), "{error:?}");
     }
 }
 
@@ -128,22 +110,16 @@ async fn lines_out_of_order_are_rejected() {
 async fn an_unknown_execution_or_one_in_another_workspace_is_not_found() {
     let mut world = World::new(1).await;
     let id = cases::echo(&mut world, 1).await;
-    for (workspace, execution) in [
-        (
-            "demo",
-            "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192".parse().unwrap(),
-        ),
-        ("other", id),
-    ] {
+    let unknown = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192".parse().unwrap();
+    for (workspace, execution) in [("demo", unknown), ("other", id)] {
         let selection = Selection::One {
             workspace: workspace.parse().unwrap(),
             execution,
         };
-        let source = Source::Journal(Arc::new(world.journal.clone()));
-        let refused = replay::run(source, &selection).await;
+        let result = replay::run(world.source(), &selection).await;
         assert!(
-            matches!(refused, Err(ReplayError::NotFound { .. })),
-            "{refused:?}"
+            matches!(result, Err(ReplayError::NotFound { .. })),
+            "{result:?}"
         );
     }
 }
@@ -153,17 +129,10 @@ async fn an_unknown_execution_or_one_in_another_workspace_is_not_found() {
 async fn a_message_that_is_not_an_event_is_reported() {
     let mut world = World::new(1).await;
     let id = cases::echo(&mut world, 1).await;
-    let aggregate = AggregateId::execution(workspace(), id);
-    let mut copy = Copy::of(&world.journal).await;
+    let aggregate = aggregate_id(id);
+    let mut copy = world.export().await;
     let line = copy.line(&aggregate, EventName::ExecutionCompleted).clone();
-    let version = line
-        .subject
-        .split('.')
-        .nth(5)
-        .unwrap()
-        .parse::<u64>()
-        .unwrap()
-        + 1;
+    let version = subject(&line).version + 1;
     world.journal.store_raw(
         StreamId::Log(0),
         Raw {
@@ -172,21 +141,13 @@ async fn a_message_that_is_not_an_event_is_reported() {
             payload: b"no event".as_slice().into(),
         },
     );
-    let selection = Selection::One {
-        workspace: workspace(),
-        execution: id,
-    };
-    let source = Source::Journal(Arc::new(world.journal.clone()));
 
-    let report = replay::run(source, &selection).await.unwrap();
+    let report = replay::run(world.source(), &only(id)).await.unwrap();
 
     assert_eq!(report.exit_code(), 1);
-    assert_eq!(
-        report.differences[0].what,
-        DifferenceKind::Unreadable,
-        "{report}"
-    );
-    assert_eq!(report.differences[0].place.version, version);
+    let first = &report.differences[0];
+    assert_eq!(first.what, DifferenceKind::Unreadable, "{report}");
+    assert_eq!(first.place.version, version);
 }
 
 #[tokio::test]
@@ -198,7 +159,7 @@ async fn incidents_are_replayed_with_their_execution() {
         subject_id: id.to_string(),
         code: "POISON_MESSAGE",
         cause: "a timer that is none".to_owned(),
-        about: AggregateId::execution(workspace(), id).to_string(),
+        about: aggregate_id(id).to_string(),
         event: None,
     };
     let service = contracts::event::Service::Executor;
@@ -210,15 +171,10 @@ async fn incidents_are_replayed_with_their_execution() {
         CancellationToken::new(),
     );
     host::incident::raise(&host, &incident).await.unwrap();
-    let selection = Selection::One {
-        workspace: workspace(),
-        execution: id,
-    };
 
-    let source = Source::Journal(Arc::new(world.journal.clone()));
-    let of_log = replay::run(source, &selection).await.unwrap();
-    let file = Copy::of(&world.journal).await.write();
-    let of_file = replay::run(Source::File(file.path.clone()), &selection).await;
+    let of_log = replay::run(world.source(), &only(id)).await.unwrap();
+    let file = written(world.export().await.text());
+    let of_file = replay::run(Source::File(file.path().into()), &only(id)).await;
 
     assert_eq!(of_log.exit_code(), 0, "{of_log}");
     assert_eq!(of_log.summary.other_aggregates, 3);

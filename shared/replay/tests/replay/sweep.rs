@@ -2,15 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use compiler::schema::join;
 use contracts::{event::Event, subject::AggregateId};
 use serde_json::{Value, json};
 
 use crate::{
     cases,
-    copies::{Copy, subject},
-    world::{World, workspace},
+    copies::{Copy, decode, encode, subject},
+    world::{World, aggregate_id},
 };
 
 /// Strings that are valid IDs, timestamps or enum values.
@@ -60,30 +59,22 @@ const FREE: [&str; 10] = [
 async fn every_modified_value_is_detected_unless_only_its_sender_knows_it() {
     let mut world = World::new(1).await;
     let mut ids = vec![cases::refund(&mut world, "0").await];
-    let values = values(&mut Copy::of(&world.journal).await, &aggregate(ids[0]));
+    let values = values(&world.export().await, &aggregate_id(ids[0]));
     assert!(values.len() > 200, "{}", values.len());
     for key in 1..values.len() {
         ids.push(cases::refund(&mut world, &key.to_string()).await);
     }
-    let mut copy = Copy::of(&world.journal).await;
+    let mut copy = world.export().await;
     for (id, value) in ids.iter().zip(&values) {
-        value.change(&mut copy, &aggregate(*id));
+        value.change(&mut copy, &aggregate_id(*id));
     }
     copy.reseal();
 
     let report = copy.replay().await;
 
-    let named: BTreeSet<&str> = report
-        .differences
-        .iter()
-        .map(|difference| difference.place.id.as_str())
-        .chain(
-            report
-                .not_rederived
-                .iter()
-                .map(|listed| listed.place.id.as_str()),
-        )
-        .collect();
+    let differences = report.differences.iter().map(|it| &it.place);
+    let listed = report.not_rederived.iter().map(|it| &it.place);
+    let named: BTreeSet<&str> = differences.chain(listed).map(|it| it.id.as_str()).collect();
     let mut unnamed: Vec<String> = ids
         .iter()
         .zip(&values)
@@ -96,32 +87,27 @@ async fn every_modified_value_is_detected_unless_only_its_sender_knows_it() {
     assert_eq!(unnamed, FREE);
 }
 
-fn aggregate(id: contracts::ids::ExecutionId) -> AggregateId {
-    AggregateId::execution(workspace(), id)
-}
-
 /// The location of a value in a history.
-struct Place {
+struct Location {
     version: u64,
     event: String,
     path: String,
 }
 
-fn values(copy: &mut Copy, aggregate: &AggregateId) -> Vec<Place> {
+fn values(copy: &Copy, aggregate: &AggregateId) -> Vec<Location> {
     let mut values = Vec::new();
     for line in &copy.lines {
         let subject = subject(line);
         if subject.aggregate != *aggregate {
             continue;
         }
-        let payload = STANDARD.decode(&line.payload).unwrap();
-        let event = Event::decode(subject.event, &payload).unwrap();
+        let event = decode(line);
         let mut paths = Vec::new();
         leaves("", &event.to_json().unwrap(), &mut paths);
-        let left_out: Vec<String> = paths.iter().map(|path| format!("-{path}")).collect();
-        let places = paths.into_iter().chain(left_out);
-        let places = places.filter(|path| changed(&event, path).is_some());
-        values.extend(places.map(|path| Place {
+        let removed: Vec<String> = paths.iter().map(|path| format!("-{path}")).collect();
+        let locations = paths.into_iter().chain(removed);
+        let locations = locations.filter(|path| changed(&event, path).is_some());
+        values.extend(locations.map(|path| Location {
             version: subject.version,
             event: subject.event.to_string(),
             path,
@@ -132,8 +118,8 @@ fn values(copy: &mut Copy, aggregate: &AggregateId) -> Vec<Place> {
 
 fn leaves(path: &str, value: &Value, paths: &mut Vec<String>) {
     match value {
-        Value::Object(members) => {
-            for (key, value) in members {
+        Value::Object(fields) => {
+            for (key, value) in fields {
                 leaves(&join(path, key), value, paths);
             }
         }
@@ -166,7 +152,7 @@ fn changed(event: &Event, path: &str) -> Option<Event> {
 fn without(event: &Event, mut json: Value, path: &str) -> Option<Event> {
     let (parent, name) = path.rsplit_once('/')?;
     match json.pointer_mut(parent)? {
-        Value::Object(members) => members.remove(name)?,
+        Value::Object(fields) => fields.remove(name)?,
         Value::Array(items) => items.remove(name.parse().ok()?),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => return None,
     };
@@ -190,20 +176,14 @@ fn others(value: &Value) -> Vec<Value> {
     }
 }
 
-impl Place {
+impl Location {
     fn change(&self, copy: &mut Copy, aggregate: &AggregateId) {
-        let line = copy
-            .lines
-            .iter_mut()
-            .find(|line| {
-                let subject = subject(line);
-                subject.aggregate == *aggregate && subject.version == self.version
-            })
-            .unwrap();
-        let name = subject(line).event;
-        let payload = STANDARD.decode(&line.payload).unwrap();
-        let event = Event::decode(name, &payload).unwrap();
-        let changed = changed(&event, &self.path).unwrap();
-        line.payload = STANDARD.encode(changed.encode().unwrap());
+        let line = copy.lines.iter_mut().find(|line| {
+            let subject = subject(line);
+            subject.aggregate == *aggregate && subject.version == self.version
+        });
+        let line = line.unwrap();
+        let changed = changed(&decode(line), &self.path).unwrap();
+        encode(line, &changed);
     }
 }

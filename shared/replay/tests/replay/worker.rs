@@ -15,27 +15,25 @@ impl Worker {
         Self(BTreeMap::new())
     }
 
-    pub fn answers(mut self, step: &str, output: Value) -> Self {
-        self.0
-            .entry(step.to_owned())
-            .or_default()
-            .push(Outcome::completed(output));
-        self
+    pub fn answers(self, step: &str, output: Value) -> Self {
+        self.responds(step, Outcome::completed(output))
     }
 
-    pub fn fails(mut self, step: &str, code: &str, retryable: bool) -> Self {
-        self.0
-            .entry(step.to_owned())
-            .or_default()
-            .push(Outcome::Failed(Failure {
-                code: code.to_owned(),
-                message: None,
-                retryable,
-                outcome: EffectOutcome::NotDone,
-                unsent: false,
-                unavailable: None,
-                native: None,
-            }));
+    pub fn fails(self, step: &str, code: &str, retryable: bool) -> Self {
+        let failure = Failure {
+            code: code.to_owned(),
+            message: None,
+            retryable,
+            outcome: EffectOutcome::NotDone,
+            unsent: false,
+            unavailable: None,
+            native: None,
+        };
+        self.responds(step, Outcome::Failed(failure))
+    }
+
+    fn responds(mut self, step: &str, outcome: Outcome) -> Self {
+        self.0.entry(step.to_owned()).or_default().push(outcome);
         self
     }
 
@@ -56,7 +54,7 @@ impl Worker {
         self
     }
 
-    pub fn ask(&mut self, step: &StepId) -> Option<Outcome> {
+    pub fn call(&mut self, step: &StepId) -> Option<Outcome> {
         let answers = self.0.get_mut(step.as_str())?;
         Some(if answers.len() > 1 {
             answers.remove(0)

@@ -1,22 +1,21 @@
 //! An in-process control plane: the deciders of all services, an in-memory log, and a clock that the test controls.
 
+#[path = "world/catalogue.rs"]
+mod catalogue;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use ::policy::verifier::{Budgets, MissingBudgets, PolicyEvaluator};
 use compiler::skills::{Builtin, EntryPoint};
 use contracts::{
-    bundle::Bundle,
     canonical::Digest,
-    event::{Event, EventName, Service},
+    event::{Event, Service},
     events::executor::StepStarted,
     facts::{Actor, ActorType},
-    hold::HoldScope,
     ids::{EventId, ExecutionId, Incarnation, StepId, WorkspaceId},
-    manifest::SkillManifest,
-    plan::{Mode, Start},
+    plan::{Mode, Start, Status},
     position::StreamId,
     record::{Cause, seal},
     subject::AggregateId,
@@ -32,19 +31,18 @@ use domain::{
         running::{self, Context},
         waits,
     },
-    hold::{self, Holds},
-    policy::{self, Policy},
-    skill::{self, InstallRequest, Skill},
 };
 use host::aggregate::{self, Aggregate};
-use journal::{Aggregates as _, Streams as _, layout::StreamCount, memory::MemoryJournal};
+use journal::{
+    Aggregates as _, Streams as _, history::ReadConsistency, layout::StreamCount,
+    memory::MemoryJournal,
+};
+use policy::verifier::{Budgets, MissingBudgets, PolicyEvaluator};
+use replay::{Report, Selection, Source};
 use serde_json::Value;
 use uuid::Uuid;
 
-use crate::{
-    documents::{bundle, manifest},
-    worker::Worker,
-};
+use crate::{copies::Copy, documents::bundle, worker::Worker};
 
 const START: &str = "2030-06-01T12:00:00Z";
 
@@ -53,18 +51,18 @@ const TRACE: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
 pub struct World {
     pub journal: MemoryJournal,
-    judge: PolicyEvaluator,
-    catalogue: Catalogue,
+    evaluator: PolicyEvaluator,
+    pub catalogue: Catalogue,
     /// The broker's clock.
     now: Timestamp,
     /// The skew of each service's clock, in milliseconds.
-    wrong: BTreeMap<Service, i64>,
+    skew: BTreeMap<Service, i64>,
     /// The executor's incarnation.
     owner: Incarnation,
     /// True after a restart, when all timers are redelivered to the new executor.
     restarted: bool,
     /// The event that triggered the current decision.
-    wake: Option<EventId>,
+    trigger: Option<EventId>,
     /// Attempts that the executor has dispatched.
     dispatched: Vec<Arc<StepStarted>>,
 }
@@ -78,6 +76,18 @@ pub enum Pause {
 
 pub fn workspace() -> WorkspaceId {
     "demo".parse().unwrap()
+}
+
+pub fn aggregate_id(id: ExecutionId) -> AggregateId {
+    AggregateId::execution(workspace(), id)
+}
+
+/// Selects a single execution for replay.
+pub fn only(execution: ExecutionId) -> Selection {
+    Selection::One {
+        workspace: workspace(),
+        execution,
+    }
 }
 
 pub fn actor(id: &str, grants: &[&str]) -> Actor {
@@ -111,48 +121,57 @@ impl World {
     /// Creates a world in which the default bundle is active and the trusted skill `orders` is installed.
     pub async fn new(streams: u8) -> Self {
         let now: Timestamp = START.parse().unwrap();
-        let journal = MemoryJournal::new(StreamCount::try_new(streams).unwrap(), now);
-        let mut world = Self::on(journal, now);
+        let mut world = Self {
+            journal: MemoryJournal::new(StreamCount::try_new(streams).unwrap(), now),
+            evaluator: PolicyEvaluator::default(),
+            catalogue: Catalogue::empty(),
+            now,
+            skew: BTreeMap::new(),
+            owner: Incarnation::of(Uuid::from_u128(1)),
+            restarted: false,
+            trigger: None,
+            dispatched: Vec::new(),
+        };
         world.activate(bundle()).await;
         world.install("1.0.0").await;
         world
     }
 
-    pub fn on(journal: MemoryJournal, now: Timestamp) -> Self {
-        Self {
-            journal,
-            judge: PolicyEvaluator::default(),
-            catalogue: Catalogue::empty(),
-            now,
-            wrong: BTreeMap::new(),
-            owner: Incarnation::of(Uuid::from_u128(1)),
-            restarted: false,
-            wake: None,
-            dispatched: Vec::new(),
-        }
+    pub async fn export(&self) -> Copy {
+        Copy::of(&self.journal).await
+    }
+
+    /// Checks that an export of the log replays without differences.
+    pub async fn assert_replays(&self) -> Report {
+        self.export().await.replay_with_exit_code(0).await
+    }
+
+    /// Returns the live log as a replay source.
+    pub fn source(&self) -> Source {
+        Source::Journal(Arc::new(self.journal.clone()))
     }
 
     pub fn pass(&mut self, ms: u64) {
         self.until(self.now.plus_ms(ms));
     }
 
-    fn until(&mut self, instant: Timestamp) {
-        self.now = self.now.max(instant);
+    fn until(&mut self, time: Timestamp) {
+        self.now = self.now.max(time);
         self.journal.advance(self.now);
     }
 
     /// Sets the skew of a service's clock.
     pub fn step_clock(&mut self, service: Service, ms: i64) {
-        self.wrong.insert(service, ms);
+        self.skew.insert(service, ms);
     }
 
     fn clock(&self, service: Service) -> Timestamp {
-        let wrong = self.wrong.get(&service).copied().unwrap_or(0);
-        Timestamp::from_millis(self.now.as_millis() + wrong)
+        let skew = self.skew.get(&service).copied().unwrap_or(0);
+        Timestamp::from_millis(self.now.as_millis() + skew)
     }
 
     /// Returns the timestamp of a service's decision: its current time, but never earlier than the last event.
-    fn instant<A: Aggregate>(&self, service: Service, state: &A) -> Timestamp {
+    fn decision_time<A: Aggregate>(&self, service: Service, state: &A) -> Timestamp {
         let clock = self.clock(service);
         state.head().map_or(clock, |head| head.time.max(clock))
     }
@@ -171,14 +190,8 @@ impl World {
 
     /// Simulates a transient error, after which the executor continues but has lost track of the calls that it
     /// dispatched.
-    pub fn lose_sight(&mut self) {
+    pub fn forget_calls(&mut self) {
         self.dispatched.clear();
-    }
-
-    /// Advances the time slightly and returns the time on intake's clock.
-    fn tick(&mut self) -> Timestamp {
-        self.pass(7);
-        self.clock(Service::Intake)
     }
 
     async fn state<A: Aggregate>(&self, aggregate: &AggregateId) -> A {
@@ -186,102 +199,25 @@ impl World {
         aggregate::load_confirmed(journal, aggregate).await.unwrap()
     }
 
+    /// Advances the time slightly, decides a request as intake does, and stores the events.
+    async fn intake<A: Aggregate>(
+        &mut self,
+        aggregate: &AggregateId,
+        decide: impl FnOnce(&A, Timestamp) -> Vec<Event>,
+    ) -> A {
+        let state = self.state(aggregate).await;
+        self.pass(7);
+        let now = self.clock(Service::Intake);
+        let events = decide(&state, now);
+        self.store(aggregate, state, events, Service::Intake, now)
+            .await
+    }
+
     async fn follow_catalogue(&mut self) {
-        let end = self
-            .journal
-            .last_sequence(StreamId::Catalogue)
-            .await
-            .unwrap();
-        host::catalogue::fold_to(&self.journal, &mut self.catalogue, end)
-            .await
-            .unwrap();
-    }
-
-    pub async fn activate(&mut self, bundle: Bundle) {
-        self.activate_in(workspace(), bundle).await;
-    }
-
-    pub async fn activate_in(&mut self, workspace: WorkspaceId, bundle: Bundle) {
-        let aggregate = AggregateId::policy(workspace);
-        let state: Policy = self.state(&aggregate).await;
-        let by = actor("root", &["policy.activate"]);
-        let now = self.tick();
-        let (events, _) = policy::request_activation(&state, &bundle, &by, now).unwrap();
-        let state = self
-            .store(&aggregate, state, events, Service::Intake, now)
-            .await;
-        self.pass(7);
-        let now = self.instant(Service::Verifier, &state);
-        let answers = self.judge.decide_activations(&state, now);
-        self.store(&aggregate, state, answers, Service::Verifier, now)
-            .await;
-        self.follow_catalogue().await;
-    }
-
-    pub async fn install(&mut self, version: &str) {
-        self.install_skill(manifest(version)).await;
-    }
-
-    pub async fn install_skill(&mut self, manifest: SkillManifest) {
-        let install = InstallRequest {
-            lowering_reason: None,
-            key: manifest.skill.key.parse().unwrap(),
-            version: manifest.skill.version.parse().unwrap(),
-            artifact_digest: manifest.artifact.digest.clone(),
-            manifest,
-            by: actor("root", &["skill.install"]),
-        };
-        let aggregate = AggregateId::skill(workspace(), &install.key);
-        let state: Skill = self.state(&aggregate).await;
-        let now = self.tick();
-        let (events, _) = skill::request_install(&state, &install, now).unwrap();
-        let state = self
-            .store(&aggregate, state, events, Service::Intake, now)
-            .await;
-        self.follow_catalogue().await;
-        self.pass(7);
-        let now = self.instant(Service::Verifier, &state);
-        let answers = (self.judge).decide_installation(&workspace(), &state, &self.catalogue, now);
-        self.store(&aggregate, state, answers, Service::Verifier, now)
-            .await;
-        self.follow_catalogue().await;
-    }
-
-    pub async fn disable_skill(&mut self) {
-        let key = "orders".parse().unwrap();
-        let aggregate = AggregateId::skill(workspace(), &key);
-        let state: Skill = self.state(&aggregate).await;
-        let by = actor("root", &["skill.disable"]);
-        let now = self.tick();
-        let events = skill::disable(&state, &key, None, &by, Some("withdrawn"), now).unwrap();
-        self.store(&aggregate, state, events, Service::Intake, now)
-            .await;
-        self.follow_catalogue().await;
-    }
-
-    /// Places a hold on the whole workspace.
-    pub async fn hold(&mut self) {
-        let place = |holds: &Holds, by: &Actor, now| {
-            hold::place(holds, &HoldScope::All, by, Some("a bad day"), now)
-        };
-        self.set_hold(place).await;
-    }
-
-    pub async fn lift(&mut self) {
-        let lift = |holds: &Holds, by: &Actor, now| {
-            hold::lift(holds, &HoldScope::All, by, None, None, now).unwrap()
-        };
-        self.set_hold(lift).await;
-    }
-
-    async fn set_hold(&mut self, decide: impl FnOnce(&Holds, &Actor, Timestamp) -> Vec<Event>) {
-        let aggregate = AggregateId::hold(workspace(), &HoldScope::All);
-        let state: Holds = self.state(&aggregate).await;
-        let now = self.tick();
-        let events = decide(&state, &actor("root", &["hold.set"]), now);
-        self.store(&aggregate, state, events, Service::Intake, now)
-            .await;
-        self.follow_catalogue().await;
+        let journal = &self.journal;
+        let end = journal.last_sequence(StreamId::Catalogue).await.unwrap();
+        let folded = host::catalogue::fold_to(journal, &mut self.catalogue, end).await;
+        folded.unwrap();
     }
 
     pub async fn submit(&mut self, number: u128, text: &str, draft: Option<Value>) -> ExecutionId {
@@ -298,66 +234,84 @@ impl World {
     }
 
     async fn submit_as(&mut self, id: ExecutionId, submission: Submission) -> ExecutionId {
-        let aggregate = AggregateId::execution(workspace(), id);
-        let now = self.tick();
-        let events = intake::submit(&Execution::NeverReceived, id, &submission, now).unwrap();
-        let state = Execution::NeverReceived;
-        self.store(&aggregate, state, events, Service::Intake, now)
-            .await;
+        let submit = |state: &Execution, now| intake::submit(state, id, &submission, now).unwrap();
+        self.intake(&aggregate_id(id), submit).await;
         id
     }
 
     /// Decides a request about an execution as intake does, and stores the events.
-    pub async fn ask(
+    pub async fn request(
         &mut self,
         id: ExecutionId,
         decide: impl FnOnce(&ExecutionState, Timestamp) -> intake::Decision,
     ) {
-        let aggregate = AggregateId::execution(workspace(), id);
-        let state: Execution = self.state(&aggregate).await;
-        let now = self.tick();
-        let events = decide(intake::require_existing(&state, id).unwrap(), now).unwrap();
-        self.store(&aggregate, state, events, Service::Intake, now)
-            .await;
+        let decide = |state: &Execution, now| {
+            decide(intake::require_existing(state, id).unwrap(), now).unwrap()
+        };
+        self.intake(&aggregate_id(id), decide).await;
     }
 
-    pub async fn approve(&mut self, id: ExecutionId, step_id: &str, by: Actor) {
+    /// Approves a step as `grace`.
+    pub async fn approve(&mut self, id: ExecutionId, step_id: &str) {
         let known = self.execution(id).await;
         let run = known.valid_state().unwrap().run().unwrap();
         let block = run.steps[&step(step_id)].open_block().unwrap();
         let ballot = Ballot {
             step: step(step_id),
             block: Some(block.opened.block_id),
-            by,
+            by: grace(),
             plan_hash: Some(block.opened.plan_hash),
             inputs_digest: Some(block.opened.inputs_digest),
         };
-        self.ask(id, |known, now| {
+        self.request(id, |known, now| {
             intake::approve(known, &ballot, Some("looked at it"), now)
         })
         .await;
     }
 
-    pub async fn execution(&self, id: ExecutionId) -> Execution {
-        self.state(&AggregateId::execution(workspace(), id)).await
+    /// Votes against a step as `grace`.
+    pub async fn reject(&mut self, id: ExecutionId, step_id: &str, reason: &str) {
+        let ballot = Ballot {
+            step: step(step_id),
+            block: None,
+            by: grace(),
+            plan_hash: None,
+            inputs_digest: None,
+        };
+        self.request(id, |known, now| intake::reject(known, &ballot, reason, now))
+            .await;
     }
 
-    pub async fn names(&self, id: ExecutionId) -> Vec<EventName> {
-        let aggregate = AggregateId::execution(workspace(), id);
-        let events = self
-            .journal
-            .load(&aggregate, journal::history::ReadConsistency::Confirmed)
+    pub async fn cancel(&mut self, id: ExecutionId, reason: Option<&str>) {
+        self.request(id, |known, now| intake::cancel(known, &ada(), reason, now))
             .await;
-        events
-            .unwrap()
-            .iter()
-            .map(|(_, recorded)| recorded.event.name())
-            .collect()
+    }
+
+    pub async fn execution(&self, id: ExecutionId) -> Execution {
+        self.state(&aggregate_id(id)).await
+    }
+
+    pub async fn status(&self, id: ExecutionId) -> Status {
+        self.execution(id).await.status().unwrap()
+    }
+
+    pub async fn events(&self, id: ExecutionId) -> Vec<Event> {
+        let (journal, aggregate) = (&self.journal, aggregate_id(id));
+        let history = journal.load(&aggregate, ReadConsistency::Confirmed).await;
+        let history = history.unwrap().into_iter();
+        history.map(|(_, recorded)| recorded.event).collect()
+    }
+
+    /// Runs an execution as far as possible, and checks its status.
+    pub async fn run_to(&mut self, id: ExecutionId, worker: Worker, status: Status) {
+        self.run(id, worker).await;
+        let names: Vec<_> = self.events(id).await.iter().map(Event::name).collect();
+        assert_eq!(self.status(id).await, status, "{names:?}");
     }
 
     /// Runs the planner, verifier and executor until nothing is due and no worker responds.
-    pub async fn rest(&mut self, id: ExecutionId, mut worker: Worker) {
-        let aggregate = AggregateId::execution(workspace(), id);
+    pub async fn run(&mut self, id: ExecutionId, mut worker: Worker) {
+        let aggregate = aggregate_id(id);
         let mut state: Execution = self.state(&aggregate).await;
         loop {
             self.follow_catalogue().await;
@@ -368,11 +322,11 @@ impl World {
                 continue;
             }
             self.restarted = false;
-            let Some((started, outcome)) = self.brought(&state, &mut worker) else {
+            let Some((started, outcome)) = self.take_outcome(&state, &mut worker) else {
                 return;
             };
             let (step, attempt) = (&started.step_id, started.attempt);
-            let now = self.instant(Service::Executor, &state);
+            let now = self.decision_time(Service::Executor, &state);
             if let Ok(end) = attempt_outcome::finish_attempt(&state, step, attempt, &outcome, now) {
                 state = self
                     .store(&aggregate, state, vec![end], Service::Executor, now)
@@ -383,27 +337,27 @@ impl World {
 
     /// Returns the events that are due, with the deciding service and the decision's timestamp.
     async fn decide(&mut self, state: &Execution) -> Option<(Service, Vec<Event>, Timestamp)> {
-        let now = self.instant(Service::Planner, state);
+        let now = self.decision_time(Service::Planner, state);
         let planned = planning::decide(state, &self.catalogue, now);
         if !planned.is_empty() {
             return Some((Service::Planner, planned, now));
         }
-        let now = self.instant(Service::Verifier, state);
-        let judged = self.judge(state, now).await;
-        if !judged.is_empty() {
-            return Some((Service::Verifier, judged, now));
+        let now = self.decision_time(Service::Verifier, state);
+        let evaluated = self.evaluate(state, now).await;
+        if !evaluated.is_empty() {
+            return Some((Service::Verifier, evaluated, now));
         }
-        let now = self.instant(Service::Executor, state);
+        let now = self.decision_time(Service::Executor, state);
         let driven = self.drive(state, now);
         (!driven.is_empty()).then_some((Service::Executor, driven, now))
     }
 
     /// Evaluates as the verifier does: loads the budgets that a verdict needs, and stores their events first.
-    pub async fn judge(&mut self, state: &Execution, now: Timestamp) -> Vec<Event> {
+    async fn evaluate(&mut self, state: &Execution, now: Timestamp) -> Vec<Event> {
         let aggregate = |id| AggregateId::budget(workspace(), &id);
         let mut budgets = Budgets::new();
         if let Err(MissingBudgets(slots)) =
-            self.judge
+            self.evaluator
                 .decide_execution(state, &self.catalogue, now, &budgets)
         {
             for slot in slots {
@@ -411,21 +365,17 @@ impl World {
             }
         }
         let decision = self
-            .judge
+            .evaluator
             .decide_execution(state, &self.catalogue, now, &budgets)
             .unwrap();
-        let wake = self.wake;
+        let trigger = self.trigger;
         for (id, event) in decision.budget_updates {
             let budget: domain::budget::Budget = self.state(&aggregate(id)).await;
             self.store(&aggregate(id), budget, vec![event], Service::Verifier, now)
                 .await;
         }
-        self.wake = wake;
+        self.trigger = trigger;
         decision.events
-    }
-
-    pub fn catalogue(&self) -> Catalogue {
-        self.catalogue.clone()
     }
 
     /// Decides the next events and stores them, with a pause in between.
@@ -435,14 +385,14 @@ impl World {
         pause: Pause,
         meanwhile: impl AsyncFnOnce(&mut Self),
     ) {
-        let aggregate = AggregateId::execution(workspace(), id);
+        let aggregate = aggregate_id(id);
         let state: Execution = self.state(&aggregate).await;
         self.follow_catalogue().await;
         self.pass(7);
-        let (wake, facts) = (self.wake, self.catalogue.clone());
+        let (trigger, facts) = (self.trigger, self.catalogue.clone());
         let before = self.decide(&state).await;
         meanwhile(self).await;
-        self.wake = wake;
+        self.trigger = trigger;
         self.catalogue = facts;
         let due = match pause {
             Pause::BeforeDeciding => self.decide(&state).await,
@@ -461,11 +411,11 @@ impl World {
         service: Service,
         now: Timestamp,
     ) -> A {
-        let wake = self.wake.filter(|_| service != Service::Intake);
+        let trigger = self.trigger.filter(|_| service != Service::Intake);
         for event in events {
             let traceparent = state.traceparent().map(str::to_owned);
             let cause = Cause {
-                id: wake,
+                id: trigger,
                 traceparent: traceparent.or_else(|| Some(TRACE.to_owned())),
                 tracestate: None,
             };
@@ -473,7 +423,7 @@ impl World {
             let (envelope, recorded) = sealed.unwrap();
             self.journal.append(&envelope).await.unwrap();
             if service != Service::Executor {
-                self.wake = Some(recorded.id());
+                self.trigger = Some(recorded.id());
             }
             state = state.evolve(&recorded);
         }
@@ -485,7 +435,7 @@ impl World {
             Digest::of(format!("{}{step}{attempt}", self.owner).as_bytes())
         };
         let fresh = if self.restarted {
-            wakes(state)
+            triggers(state)
         } else {
             BTreeSet::new()
         };
@@ -502,40 +452,32 @@ impl World {
     }
 
     fn is_dispatched(&self, state: &Execution, step: &StepId, attempt: u32) -> bool {
-        self.dispatched.iter().any(|started| {
-            state
-                .valid_state()
-                .is_some_and(|known| known.id == started.execution_id)
-                && started.step_id == *step
-                && started.attempt == attempt
-        })
+        let id = state.valid_state().map(|known| known.id);
+        let mut dispatched = self.dispatched.iter();
+        dispatched
+            .any(|it| Some(it.execution_id) == id && it.step_id == *step && it.attempt == attempt)
     }
 
     /// Removes and returns a dispatched attempt of this execution that has an outcome, together with that outcome.
-    fn brought(
+    fn take_outcome(
         &mut self,
         state: &Execution,
         worker: &mut Worker,
     ) -> Option<(Arc<StepStarted>, Outcome)> {
         let known = state.valid_state()?;
         let run = known.run()?;
-        let own = |started: &StepStarted| started.execution_id == known.id;
-        for index in 0..self.dispatched.len() {
-            if !own(&self.dispatched[index]) {
+        for (index, started) in self.dispatched.iter().enumerate() {
+            if started.execution_id != known.id {
                 continue;
             }
-            let step = run
-                .evaluated
-                .compiled
-                .plan
-                .step(&self.dispatched[index].step_id)?;
+            let step = run.evaluated.compiled.plan.step(&started.step_id)?;
             let skill = self.catalogue.skill(&workspace(), &step.uses)?;
             let outcome = match skill.entry_point {
                 EntryPoint::Builtin(Builtin::Echo) => {
                     Some(Outcome::completed(known.effective_for(step).inputs().ok()?))
                 }
                 EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => None,
-                EntryPoint::Nats(_) => worker.ask(&step.id),
+                EntryPoint::Nats(_) => worker.call(&step.id),
             };
             if let Some(outcome) = outcome {
                 return Some((self.dispatched.remove(index), outcome));
@@ -562,7 +504,7 @@ fn started(event: &Event) -> Option<Arc<StepStarted>> {
 }
 
 /// Returns the events that triggered the attempts still in flight.
-fn wakes(state: &Execution) -> BTreeSet<EventId> {
+fn triggers(state: &Execution) -> BTreeSet<EventId> {
     let run = state.valid_state().and_then(ExecutionState::run);
     let steps = run.into_iter().flat_map(|run| run.steps.values());
     steps

@@ -1,0 +1,104 @@
+//! Changes to the catalog of a [`World`]: policies, skills and holds.
+
+use contracts::{
+    bundle::Bundle,
+    event::{Event, Service},
+    facts::Actor,
+    hold::HoldScope,
+    ids::WorkspaceId,
+    manifest::SkillManifest,
+    subject::AggregateId,
+    time::Timestamp,
+};
+use domain::{
+    hold::{self, Holds},
+    policy::{self, Policy},
+    skill::{self, InstallRequest, Skill},
+};
+
+use super::{World, actor, workspace};
+use crate::documents::manifest;
+
+impl World {
+    pub async fn activate(&mut self, bundle: Bundle) {
+        self.activate_in(workspace(), bundle).await;
+    }
+
+    pub async fn activate_in(&mut self, workspace: WorkspaceId, bundle: Bundle) {
+        let aggregate = AggregateId::policy(workspace);
+        let by = actor("root", &["policy.activate"]);
+        let activate = |state: &Policy, now| {
+            policy::request_activation(state, &bundle, &by, now)
+                .unwrap()
+                .0
+        };
+        let state = self.intake(&aggregate, activate).await;
+        self.pass(7);
+        let now = self.decision_time(Service::Verifier, &state);
+        let events = self.evaluator.decide_activations(&state, now);
+        self.store(&aggregate, state, events, Service::Verifier, now)
+            .await;
+        self.follow_catalogue().await;
+    }
+
+    pub async fn install(&mut self, version: &str) {
+        self.install_skill(manifest(version)).await;
+    }
+
+    pub async fn install_skill(&mut self, manifest: SkillManifest) {
+        let install = InstallRequest {
+            lowering_reason: None,
+            key: manifest.skill.key.parse().unwrap(),
+            version: manifest.skill.version.parse().unwrap(),
+            artifact_digest: manifest.artifact.digest.clone(),
+            manifest,
+            by: actor("root", &["skill.install"]),
+        };
+        let aggregate = AggregateId::skill(workspace(), &install.key);
+        let request = |state: &Skill, now| skill::request_install(state, &install, now).unwrap().0;
+        let state = self.intake(&aggregate, request).await;
+        self.follow_catalogue().await;
+        self.pass(7);
+        let now = self.decision_time(Service::Verifier, &state);
+        let events = self
+            .evaluator
+            .decide_installation(&workspace(), &state, &self.catalogue, now);
+        self.store(&aggregate, state, events, Service::Verifier, now)
+            .await;
+        self.follow_catalogue().await;
+    }
+
+    pub async fn disable_skill(&mut self) {
+        let key = "orders".parse().unwrap();
+        let aggregate = AggregateId::skill(workspace(), &key);
+        let by = actor("root", &["skill.disable"]);
+        let disable = |state: &Skill, now| {
+            skill::disable(state, &key, None, &by, Some("withdrawn"), now).unwrap()
+        };
+        self.intake(&aggregate, disable).await;
+        self.follow_catalogue().await;
+    }
+
+    /// Places a hold on the whole workspace.
+    pub async fn hold(&mut self) {
+        let place = |holds: &Holds, by: &Actor, now| {
+            hold::place(holds, &HoldScope::All, by, Some("a bad day"), now)
+        };
+        self.set_hold(place).await;
+    }
+
+    pub async fn lift(&mut self) {
+        let lift = |holds: &Holds, by: &Actor, now| {
+            hold::lift(holds, &HoldScope::All, by, None, None, now).unwrap()
+        };
+        self.set_hold(lift).await;
+    }
+
+    async fn set_hold(&mut self, decide: impl FnOnce(&Holds, &Actor, Timestamp) -> Vec<Event>) {
+        let aggregate = AggregateId::hold(workspace(), &HoldScope::All);
+        let by = actor("root", &["hold.set"]);
+        let decide = |state: &Holds, now| decide(state, &by, now);
+        self.intake(&aggregate, decide).await;
+        self.follow_catalogue().await;
+    }
+}
