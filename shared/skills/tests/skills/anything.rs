@@ -1,6 +1,6 @@
 //! Verification returns findings for any input and never panics.
 
-use contracts::{bundle::Trust, manifest::SkillManifest, time::Timestamp};
+use contracts::{bundle::Trust, manifest::SkillManifest};
 use proptest::{
     prelude::*,
     test_runner::{Config, RngAlgorithm, TestRng, TestRunner},
@@ -60,14 +60,14 @@ fn json() -> impl Strategy<Value = Value> {
         prop_oneof![
             prop::collection::vec(inner.clone(), 0..6).prop_map(Value::from),
             prop::collection::btree_map(text(), inner, 0..6)
-                .prop_map(|members| Value::Object(Map::from_iter(members))),
+                .prop_map(|fields| Value::Object(Map::from_iter(fields))),
         ]
     })
 }
 
 /// Generates a manifest from the table with the values at some paths replaced.
 fn manifest() -> impl Strategy<Value = Value> {
-    const PLACES: &[&str] = &[
+    const PATHS: &[&str] = &[
         "/schemaVersion",
         "/skill/key",
         "/skill/version",
@@ -92,38 +92,41 @@ fn manifest() -> impl Strategy<Value = Value> {
         "/signature/metadata",
     ];
     let change = (
-        prop::sample::select(PLACES),
+        prop::sample::select(PATHS),
         prop_oneof![json(), text().prop_map(Value::from)],
     );
     let changes = prop::collection::vec(change, 0..4);
     (0..FOREIGN.cases.len(), changes).prop_map(|(index, changes)| {
         let mut manifest = FOREIGN.cases[index].manifest.clone();
-        for (place, value) in changes {
-            if let Some(member) = manifest.pointer_mut(place) {
-                *member = value;
+        for (path, value) in changes {
+            if let Some(field) = manifest.pointer_mut(path) {
+                *field = value;
             }
         }
         manifest
     })
 }
 
+#[track_caller]
+fn assert_consistent_report(manifest: &SkillManifest, trust: &Trust) {
+    let request = Request {
+        skill_key: &"acme.weather".parse().unwrap(),
+        version: &"2.1.0".parse().unwrap(),
+        artifact_digest: "sha256:5e",
+        manifest,
+    };
+    let report = verify(&request, trust, "2031-03-01T12:00:00Z".parse().unwrap());
+    assert_eq!(report.verified, report.issues.is_empty());
+}
+
 #[test]
 fn any_manifest_is_verified_without_panicking_and_round_trips() {
-    let now: Timestamp = "2031-03-01T12:00:00Z".parse().unwrap();
-    let (key, version) = ("acme.weather".parse().unwrap(), "2.1.0".parse().unwrap());
     always(1500, manifest(), |value| {
         let Ok(manifest) = serde_json::from_value::<SkillManifest>(value.clone()) else {
             return;
         };
-        let request = Request {
-            skill_key: &key,
-            version: &version,
-            artifact_digest: "sha256:5e",
-            manifest: &manifest,
-        };
         for trust in [&Trust::default(), &FOREIGN.trust] {
-            let report = verify(&request, trust, now);
-            assert_eq!(report.verified, report.issues.is_empty());
+            assert_consistent_report(&manifest, trust);
         }
         let again = serde_json::to_value(&manifest).unwrap();
         let unsigned = |mut value: Value| {
@@ -182,18 +185,16 @@ fn parsing_any_string_as_a_key_never_panics() {
 /// Uses keys and signatures from the table, with single bytes changed, removed or inserted.
 #[test]
 fn a_corrupted_key_or_signature_never_causes_a_panic() {
-    let now: Timestamp = "2031-03-01T12:00:00Z".parse().unwrap();
-    let (key, version) = ("acme.weather".parse().unwrap(), "2.1.0".parse().unwrap());
-    let spoilt = (
+    let corruptions = (
         0..FOREIGN.cases.len(),
         prop::sample::select(&["publicKey", "signature"][..]),
         any::<prop::sample::Index>(),
         prop_oneof![Just(None), any::<char>().prop_map(Some)],
         any::<bool>(),
     );
-    always(1500, spoilt, |(index, member, at, put, keep)| {
+    always(1500, corruptions, |(index, field, at, put, keep)| {
         let mut value = FOREIGN.cases[index].manifest.clone();
-        let Some(text) = value["signature"][member].as_str() else {
+        let Some(text) = value["signature"][field].as_str() else {
             return;
         };
         let mut characters: Vec<char> = text.chars().collect();
@@ -207,15 +208,8 @@ fn a_corrupted_key_or_signature_never_causes_a_panic() {
             (None, true) => characters.truncate(at),
             (None, false) => drop(characters.remove(at)),
         }
-        value["signature"][member] = json!(String::from_iter(characters));
+        value["signature"][field] = json!(String::from_iter(characters));
         let manifest: SkillManifest = serde_json::from_value(value).unwrap();
-        let request = Request {
-            skill_key: &key,
-            version: &version,
-            artifact_digest: "sha256:5e",
-            manifest: &manifest,
-        };
-        let report = verify(&request, &FOREIGN.trust, now);
-        assert_eq!(report.verified, report.issues.is_empty());
+        assert_consistent_report(&manifest, &FOREIGN.trust);
     });
 }

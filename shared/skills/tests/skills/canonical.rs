@@ -1,6 +1,7 @@
 //! Compares the canonical form with JavaScript's output for the same input. `vectors/make.js` generated the
 //! vectors.
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{canonical::Digest, manifest::SkillManifest};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -58,10 +59,7 @@ fn documents_have_the_bytes_that_javascript_writes() {
     for document in vectors().documents {
         let value: Value = serde_json::from_str(&document.text).unwrap();
         let bytes = json_bytes(&value).unwrap();
-        assert_eq!(
-            String::from_utf8(bytes.clone()).unwrap(),
-            document.canonical
-        );
+        assert_eq!(str::from_utf8(&bytes).unwrap(), document.canonical);
         assert_eq!(Digest::of(&bytes), document.sha256);
     }
 }
@@ -86,11 +84,7 @@ fn the_signature_is_not_part_of_what_is_signed() {
 fn a_signature_from_node_verifies_against_our_canonical_bytes() {
     for vector in vectors().signatures {
         let key = skills::key::public_key_from_text(&vector.public_key_pem).unwrap();
-        let signature = base64::Engine::decode(
-            &base64::engine::general_purpose::STANDARD,
-            &vector.signature,
-        )
-        .unwrap();
+        let signature = STANDARD.decode(&vector.signature).unwrap();
         let signed = canonical_bytes(&vector.unsigned).unwrap();
         assert_eq!(key.verify(&signed, &signature), Ok(()));
     }
@@ -98,7 +92,7 @@ fn a_signature_from_node_verifies_against_our_canonical_bytes() {
 
 #[test]
 fn keys_with_an_ambiguous_order_are_rejected_with_their_path() {
-    let refused = |left: &str, right: &str, unsettled| {
+    let assert_rejected = |left: &str, right: &str, unsettled| {
         let value = json!({ "a": [{ left: 1, right: 2 }] });
         let (path, left, right) = ("/a/0".to_owned(), left.to_owned(), right.to_owned());
         let expected = NoCanonicalForm::Keys {
@@ -109,8 +103,8 @@ fn keys_with_an_ambiguous_order_are_rejected_with_their_path() {
         };
         assert_eq!(json_bytes(&value), Err(expected));
     };
-    refused("住所", "名前", AmbiguousOrder::Ideographs);
-    refused("e\u{301}", "é", AmbiguousOrder::Equal);
+    assert_rejected("住所", "名前", AmbiguousOrder::Ideographs);
+    assert_rejected("e\u{301}", "é", AmbiguousOrder::Equal);
     assert!(json_bytes(&json!({ "straße": 1, "strasse": 2, "tab\t": 3 })).is_ok());
 }
 

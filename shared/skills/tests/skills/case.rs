@@ -40,16 +40,19 @@ pub fn trusted(signer: [u8; 32], not_after: Option<&str>) -> TrustedKey {
     }
 }
 
-pub fn publisher(provenances: &[&str], keys: Vec<TrustedKey>) -> TrustedPublisher {
-    TrustedPublisher {
-        id: "acme".to_owned(),
-        provenances: provenances.iter().map(ToString::to_string).collect(),
-        keys,
-        ..TrustedPublisher::default()
+/// Returns a trust document with one publisher, one provenance and one key.
+pub fn trusting(publisher: &str, provenance: &str, signer: [u8; 32]) -> Trust {
+    Trust {
+        publishers: vec![TrustedPublisher {
+            id: publisher.to_owned(),
+            provenances: [provenance.to_owned()].into(),
+            keys: vec![trusted(signer, None)],
+            ..TrustedPublisher::default()
+        }],
     }
 }
 
-pub fn in_order() -> Case {
+pub fn valid() -> Case {
     Case {
         manifest: json!({
             "schemaVersion": "1.0.0",
@@ -94,9 +97,7 @@ pub fn in_order() -> Case {
         key: "acme.orders",
         version: "1.2.0",
         artifact_digest: "sha256:ab",
-        trust: Trust {
-            publishers: vec![publisher(&["ci:acme/orders"], vec![trusted(SIGNER, None)])],
-        },
+        trust: trusting("acme", "ci:acme/orders", SIGNER),
         runtime: Runtime::this_build(),
         now: NOW,
     }
@@ -105,15 +106,14 @@ pub fn in_order() -> Case {
 impl Case {
     pub fn verified(&self) -> VerificationReport {
         let unsigned: SkillManifest = serde_json::from_value(self.manifest.clone()).unwrap();
+        let signed_copy = |manifest: &_| sign(manifest, &keygen(self.signer), self.validity);
         // A manifest without a canonical form cannot be signed, so it gets the signature of a different manifest.
-        let signed = sign(&unsigned, &keygen(self.signer), self.validity).unwrap_or_else(|_| {
+        let signed = signed_copy(&unsigned).unwrap_or_else(|_| {
             let plain = SkillManifest {
                 metadata: Optional::Absent,
                 ..unsigned.clone()
             };
-            let signature = sign(&plain, &keygen(self.signer), self.validity)
-                .unwrap()
-                .signature;
+            let signature = signed_copy(&plain).unwrap().signature;
             SkillManifest {
                 signature,
                 ..unsigned
@@ -135,15 +135,11 @@ impl Case {
 }
 
 #[track_caller]
-pub fn check(spoil: impl FnOnce(&mut Case), expected: &[&str]) {
-    let mut case = in_order();
-    spoil(&mut case);
+pub fn check(change: impl FnOnce(&mut Case), expected: &[&str]) {
+    let mut case = valid();
+    change(&mut case);
     let report = case.verified();
-    let found: Vec<_> = report
-        .issues
-        .iter()
-        .map(|issue| issue.code.as_str())
-        .collect();
+    let found: Vec<_> = report.issues.iter().map(|it| it.code.as_str()).collect();
     assert_eq!(found, expected, "{:#?}", report.issues);
     assert_eq!(report.verified, expected.is_empty());
 }
@@ -155,6 +151,12 @@ pub fn check_manifest(pointer: &str, value: Value, expected: &[&str]) {
         |case| *case.manifest.pointer_mut(pointer).unwrap() = value,
         expected,
     );
+}
+
+/// Checks that a value at `pointer` makes the manifest invalid.
+#[track_caller]
+pub fn check_invalid(pointer: &str, value: Value) {
+    check_manifest(pointer, value, MANIFEST);
 }
 
 pub const MANIFEST: &[&str] = &["MANIFEST_INVALID"];

@@ -8,7 +8,6 @@ use std::{
 
 use compiler::compile::{Source, compile, find_playbook};
 use contracts::{
-    bundle::{Trust, TrustedKey, TrustedPublisher},
     canonical::Digest,
     event::{Event, Service},
     events::{intake::SkillInstallRequested, planner::PlanSource, verifier::SkillInstalled},
@@ -18,15 +17,16 @@ use contracts::{
     plan::Plan,
     record::{Cause, seal},
     subject::AggregateId,
-    time::Timestamp,
 };
 use domain::catalogue::Catalogue;
 use serde_json::Value;
 use skills::{
-    key::{keygen, public_key_text},
+    key::keygen,
     signature::{Validity, sign},
     verify::{Request, verify},
 };
+
+use crate::case::{NOW, at, trusting};
 
 fn demo(path: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
@@ -38,19 +38,11 @@ fn read(path: &str) -> Value {
     serde_json::from_slice(&fs::read(demo(path)).unwrap()).unwrap()
 }
 
-fn now() -> Timestamp {
-    "2030-06-01T12:00:00Z".parse().unwrap()
-}
-
 fn manifests() -> Vec<SkillManifest> {
-    let names = read("demo.json")["skills"].clone();
-    let names = names
-        .as_array()
-        .unwrap()
+    let files: Vec<String> = serde_json::from_value(read("demo.json")["skills"].take()).unwrap();
+    files
         .iter()
-        .map(|name| name.as_str().unwrap().to_owned());
-    names
-        .map(|name| serde_json::from_value(read(&name)).unwrap())
+        .map(|file| serde_json::from_value(read(file)).unwrap())
         .collect()
 }
 
@@ -58,17 +50,7 @@ fn manifests() -> Vec<SkillManifest> {
 fn catalogue() -> Catalogue {
     let workspace: WorkspaceId = "demo".parse().unwrap();
     let key = keygen([1; 32]);
-    let trust = Trust {
-        publishers: vec![TrustedPublisher {
-            id: "support-team".to_owned(),
-            provenances: ["development".to_owned()].into(),
-            keys: vec![TrustedKey {
-                public_key: public_key_text(&key.verifying_key()).unwrap(),
-                ..TrustedKey::default()
-            }],
-            ..TrustedPublisher::default()
-        }],
-    };
+    let trust = trusting("support-team", "development", [1; 32]);
     let mut catalogue = Catalogue::empty();
     for (index, manifest) in (0_u8..).zip(manifests()) {
         let manifest = sign(&manifest, &key, Validity::default()).unwrap();
@@ -87,7 +69,7 @@ fn catalogue() -> Catalogue {
                 id: "admin".parse().unwrap(),
                 grants: BTreeSet::new(),
             },
-            requested_at: now(),
+            requested_at: at(NOW),
             rules: 1,
         };
         let report = verify(
@@ -98,14 +80,14 @@ fn catalogue() -> Catalogue {
                 manifest: &request.manifest,
             },
             &trust,
-            now(),
+            at(NOW),
         );
         assert_eq!(report.issues, []);
         let installed = SkillInstalled {
             installation_id: request.installation_id,
             skill_key: request.skill_key.clone(),
             version: request.version.clone(),
-            installed_at: now(),
+            installed_at: at(NOW),
             publisher: None,
             provenance: None,
             manifest_digest: Some(skills::canonical::digest(&request.manifest).unwrap()),
@@ -116,14 +98,8 @@ fn catalogue() -> Catalogue {
         };
         let aggregate = AggregateId::skill(workspace.clone(), &request.skill_key);
         for event in [Event::from(request), Event::from(installed)] {
-            let sealed = seal(
-                &aggregate,
-                None,
-                event,
-                Service::Intake,
-                &Cause::default(),
-                now(),
-            );
+            let cause = Cause::default();
+            let sealed = seal(&aggregate, None, event, Service::Intake, &cause, at(NOW));
             catalogue.apply(u64::from(index) + 1, &sealed.unwrap().1);
         }
     }
@@ -149,15 +125,10 @@ fn compiled(intent: &str) -> Result<Plan, Vec<String>> {
         .unwrap()
         .unwrap(),
     };
-    compile(source, &workspace, &catalogue)
-        .map(|compiled| compiled.plan)
-        .map_err(|refused| {
-            refused
-                .findings
-                .into_iter()
-                .map(|finding| finding.code)
-                .collect()
-        })
+    match compile(source, &workspace, &catalogue) {
+        Ok(compiled) => Ok(compiled.plan),
+        Err(error) => Err(error.findings.into_iter().map(|it| it.code).collect()),
+    }
 }
 
 #[test]
@@ -197,16 +168,11 @@ fn the_intents_compile_or_fail_as_the_demo_expects() {
 #[test]
 fn the_refund_takes_its_order_from_the_lookup() {
     let plan = compiled("intents/2-refund.json").unwrap();
-    let needs: BTreeMap<_, _> = plan
-        .steps
-        .iter()
-        .map(|step| {
-            (
-                step.id.as_str(),
-                step.needs.iter().map(StepId::as_str).collect(),
-            )
-        })
-        .collect();
+    let mut needs = BTreeMap::new();
+    for step in &plan.steps {
+        let ids = step.needs.iter().map(StepId::as_str);
+        needs.insert(step.id.as_str(), ids.collect());
+    }
     let expected: BTreeMap<&str, Vec<&str>> = [
         ("lookup", vec![]),
         ("notify", vec!["lookup", "refund"]),

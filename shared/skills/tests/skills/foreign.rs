@@ -24,7 +24,8 @@ pub struct Foreign {
     pub trust: Trust,
     pub cases: Vec<Case>,
     malformed: Vec<Malformed>,
-    good: Vec<Good>,
+    #[serde(rename = "good")]
+    valid_keys: Vec<ValidKey>,
     bad: Vec<Bad>,
     order: Vec<(String, String, i8)>,
 }
@@ -58,7 +59,7 @@ struct Malformed {
 
 /// Different encodings of the same key.
 #[derive(Deserialize)]
-struct Good {
+struct ValidKey {
     algorithm: String,
     texts: Vec<String>,
 }
@@ -80,26 +81,27 @@ impl Foreign {
 }
 
 /// Returns the value that the case specifies for the control plane, or else the value of this build.
-fn stated<'a>(said: &'a Optional<String>, here: Option<&'a str>) -> Option<&'a str> {
-    match said {
-        Optional::Absent => here,
+fn specified_or<'a>(
+    specified: &'a Optional<String>,
+    this_build: Option<&'a str>,
+) -> Option<&'a str> {
+    match specified {
+        Optional::Absent => this_build,
         Optional::Null => None,
-        Optional::Present(said) => Some(said),
+        Optional::Present(specified) => Some(specified),
     }
 }
 
 fn verified(case: &Case) -> VerificationReport {
-    let here = Runtime::this_build();
-    let spec = stated(&case.contracts_spec, here.contracts_spec);
-    let plane = stated(&case.control_plane, here.control_plane);
+    let this_build = Runtime::this_build();
     let runtime = Runtime {
-        contracts_spec: spec,
-        control_plane: plane,
+        contracts_spec: specified_or(&case.contracts_spec, this_build.contracts_spec),
+        control_plane: specified_or(&case.control_plane, this_build.control_plane),
         capabilities: match case.capabilities {
             Some([]) => &[],
-            None => here.capabilities,
+            None => this_build.capabilities,
         },
-        ..here
+        ..this_build
     };
     let manifest: SkillManifest = serde_json::from_value(case.manifest.clone()).unwrap();
     let request = Request {
@@ -169,7 +171,7 @@ fn the_digest_covers_exactly_the_signed_bytes() {
         assert_eq!(digest(&manifest).ok(), case.digest, "{}", case.name);
         // No signed content is dropped or serialized differently.
         let again = serde_json::to_value(&manifest).unwrap();
-        let without_instants = |mut value: Value| {
+        let without_timestamps = |mut value: Value| {
             if let Some(signature) = value["signature"].as_object_mut() {
                 signature.remove("issuedAt");
                 signature.remove("expiresAt");
@@ -179,8 +181,8 @@ fn the_digest_covers_exactly_the_signed_bytes() {
             value
         };
         assert_eq!(
-            without_instants(again),
-            without_instants(case.manifest.clone()),
+            without_timestamps(again),
+            without_timestamps(case.manifest.clone()),
             "{}",
             case.name
         );
@@ -211,11 +213,11 @@ fn a_truncated_manifest_fails_to_parse() {
 #[test]
 fn keys_are_compared_by_their_bytes() {
     let mut seen: Vec<skills::key::PublicKey> = Vec::new();
-    for good in &FOREIGN.good {
-        let key = public_key_from_text(&good.texts[0]).unwrap();
-        assert_eq!(key.algorithm().as_str(), good.algorithm);
+    for valid in &FOREIGN.valid_keys {
+        let key = public_key_from_text(&valid.texts[0]).unwrap();
+        assert_eq!(key.algorithm().as_str(), valid.algorithm);
         assert!(!seen.contains(&key));
-        for text in &good.texts {
+        for text in &valid.texts {
             assert_eq!(public_key_from_text(text).unwrap(), key, "{text}");
         }
         seen.push(key);

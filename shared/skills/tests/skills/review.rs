@@ -4,11 +4,11 @@ use contracts::{manifest::SkillManifest, plan::Finding};
 use serde_json::{Value, json};
 use skills::review::{full_review, review, with_paths};
 
-use crate::case::in_order;
+use crate::case::valid;
 
 /// Returns a manifest whose amount pointers refer to declared inputs.
-fn sound() -> Value {
-    let mut manifest = in_order().manifest;
+fn valid_manifest() -> Value {
+    let mut manifest = valid().manifest;
     manifest["metadata"]["actions"]["refund"]["input"] = json!({
         "type": "object",
         "properties": { "amount": { "type": "integer" }, "currency": { "type": "string" } },
@@ -19,71 +19,69 @@ fn sound() -> Value {
 }
 
 fn changed(pointer: &str, value: Value) -> SkillManifest {
-    let mut manifest = sound();
+    let mut manifest = valid_manifest();
     let (parent, name) = pointer.rsplit_once('/').unwrap();
     manifest.pointer_mut(parent).unwrap()[name] = value;
     serde_json::from_value(manifest).unwrap()
 }
 
-fn told(findings: &[Finding]) -> Vec<String> {
-    let told = findings.iter().map(|it| format!("{} {}", it.code, it.path));
-    told.collect()
+fn describe(findings: &[Finding]) -> Vec<String> {
+    let lines = findings.iter().map(|it| format!("{} {}", it.code, it.path));
+    lines.collect()
 }
 
 #[track_caller]
-fn refused(pointer: &str, value: Value, expected: &[&str]) {
+fn check_errors(pointer: &str, value: Value, expected: &[&str]) {
     let review = review(&changed(pointer, value));
-    assert_eq!(told(&review.errors), expected, "{review:#?}");
+    assert_eq!(describe(&review.errors), expected, "{review:#?}");
+}
+
+/// Checks that the only error is reported at the changed field itself.
+#[track_caller]
+fn check_error_at(pointer: &str, value: Value, code: &str) {
+    check_errors(pointer, value, &[&format!("{code} {pointer}")]);
 }
 
 #[track_caller]
-fn warned(pointer: &str, value: Value, expected: &[&str]) {
+fn check_warnings(pointer: &str, value: Value, expected: &[&str]) {
     let review = review(&changed(pointer, value));
-    assert_eq!(told(&review.warnings), expected, "{review:#?}");
+    assert_eq!(describe(&review.warnings), expected, "{review:#?}");
     assert_eq!(review.errors, []);
 }
 
 #[test]
 fn a_valid_manifest_produces_no_warnings() {
-    warned("/metadata/description", json!("orders"), &[]);
+    check_warnings("/metadata/description", json!("orders"), &[]);
 }
 
 #[test]
 fn a_manifest_has_the_same_retry_and_timeout_limits_as_a_draft() {
     let retry = "/metadata/actions/refund/retry";
-    let no_end = json!({ "maxAttempts": 4_000_000_000_u32, "backoffMs": 0, "backoffMsMax": 0 });
-    refused(
-        retry,
-        no_end,
-        &["RETRY_INVALID /metadata/actions/refund/retry"],
-    );
+    let endless = json!({ "maxAttempts": 4_000_000_000_u32, "backoffMs": 0, "backoffMsMax": 0 });
+    check_error_at(retry, endless, "RETRY_INVALID");
     let years = json!({ "backoffMsMax": u64::MAX });
-    refused(
-        retry,
-        years,
-        &["RETRY_INVALID /metadata/actions/refund/retry"],
-    );
-    refused(
-        "/metadata/actions/refund/timeoutMs",
-        json!(86_400_000),
-        &["TIMEOUT_INVALID /metadata/actions/refund/timeoutMs"],
-    );
-    warned(retry, json!({ "maxAttempts": 100 }), &[]);
+    check_error_at(retry, years, "RETRY_INVALID");
+    let timeout = "/metadata/actions/refund/timeoutMs";
+    check_error_at(timeout, json!(86_400_000), "TIMEOUT_INVALID");
+    check_warnings(retry, json!({ "maxAttempts": 100 }), &[]);
 }
 
 #[test]
 fn misspelled_fields_are_errors_and_other_unknown_fields_are_warnings() {
-    refused("/metadata/playbook", json!({}), &[]);
-    let mut manifest = sound();
+    check_errors("/metadata/playbook", json!({}), &[]);
+    let mut manifest = valid_manifest();
     let metadata = manifest["metadata"].as_object_mut().unwrap();
     let playbooks = metadata.remove("playbooks").unwrap();
     metadata.insert("playbook".to_owned(), playbooks);
     metadata.insert("homepage".to_owned(), json!("https://example.com"));
     let review = review(&serde_json::from_value(manifest).unwrap());
-    assert_eq!(told(&review.errors), ["UNKNOWN_MEMBER /metadata/playbook"]);
+    assert_eq!(
+        describe(&review.errors),
+        ["UNKNOWN_MEMBER /metadata/playbook"]
+    );
     assert!(review.errors[0].message.contains("`playbooks`"));
     assert_eq!(
-        told(&review.warnings),
+        describe(&review.warnings),
         ["UNKNOWN_MEMBER /metadata/homepage"]
     );
 }
@@ -93,7 +91,7 @@ fn all_errors_in_an_action_are_reported_together() {
     let action = json!({
         "inputs": {}, "output": {}, "effect": "mony", "risk": "low", "retry": { "maxAttemps": 2 },
     });
-    refused(
+    check_errors(
         "/metadata/actions/refund",
         action,
         &[
@@ -109,49 +107,33 @@ fn all_errors_in_an_action_are_reported_together() {
 fn an_amount_must_refer_to_declared_inputs() {
     let minor = "/metadata/actions/refund/amount/minor";
     let currency = "/metadata/actions/refund/amount/currency";
-    refused(
-        minor,
-        json!("/amountMinor"),
-        &["INVALID_VALUE /metadata/actions/refund/amount/minor"],
-    );
-    refused(
-        minor,
-        json!("/currency"),
-        &["WRONG_TYPE /metadata/actions/refund/amount/minor"],
-    );
-    refused(
-        currency,
-        json!("/ccy"),
-        &["INVALID_VALUE /metadata/actions/refund/amount/currency"],
-    );
+    check_error_at(minor, json!("/amountMinor"), "INVALID_VALUE");
+    check_error_at(minor, json!("/currency"), "WRONG_TYPE");
+    check_error_at(currency, json!("/ccy"), "INVALID_VALUE");
     let input = "/metadata/actions/refund/input";
     // If a schema lists some inputs and allows others, its author did not intend any particular unlisted input.
     let open = json!({ "properties": { "amount": {}, "ccy": {} } });
-    refused(
-        input,
-        open,
-        &["INVALID_VALUE /metadata/actions/refund/amount/currency"],
-    );
-    warned(input, json!(true), &[]);
-    warned(input, json!({ "type": "object" }), &[]);
+    check_errors(input, open, &[&format!("INVALID_VALUE {currency}")]);
+    check_warnings(input, json!(true), &[]);
+    check_warnings(input, json!({ "type": "object" }), &[]);
     let elsewhere = json!({ "properties": { "a": {} }, "allOf": [{ "$ref": "#/$defs/b" }], "$defs": { "b": {} } });
-    warned(input, elsewhere, &[]);
+    check_warnings(input, elsewhere, &[]);
 }
 
 #[test]
 fn values_visible_to_policies_must_refer_to_declared_inputs() {
     let visible = "/metadata/actions/refund/visible";
-    warned(
+    check_warnings(
         visible,
         json!({ "sum": "/amount", "currency": "/currency" }),
         &[],
     );
-    refused(
+    check_errors(
         visible,
         json!({ "customer": "/customer/id" }),
         &["INVALID_VALUE /metadata/actions/refund/visible/customer"],
     );
-    refused(
+    check_errors(
         visible,
         json!({ "all": "" }),
         &["WRONG_TYPE /metadata/actions/refund/visible/all"],
@@ -160,7 +142,7 @@ fn values_visible_to_policies_must_refer_to_declared_inputs() {
 
 #[test]
 fn a_money_action_without_an_amount_produces_a_warning() {
-    warned(
+    check_warnings(
         "/metadata/actions/refund/amount",
         Value::Null,
         &["MISSING_MEMBER /metadata/actions/refund/amount"],
@@ -179,7 +161,7 @@ fn an_unusable_playbook_is_reported_before_it_is_used() {
         "params": { "properties": { "ms": {} }, "additionalProperties": false },
         "draft": draft,
     });
-    warned(
+    check_warnings(
         "/metadata/playbooks/refund",
         playbook,
         &[
@@ -196,7 +178,7 @@ fn an_unusable_playbook_is_reported_before_it_is_used() {
 
 #[test]
 fn a_complete_review_reports_each_error_once() {
-    let mut manifest = sound();
+    let mut manifest = valid_manifest();
     manifest["schemaVersion"] = json!("2");
     manifest["skill"]["entryPoint"] = json!("nats:Orders");
     let refund = &mut manifest["metadata"]["actions"]["refund"];
@@ -205,7 +187,7 @@ fn a_complete_review_reports_each_error_once() {
     let manifest = serde_json::from_value(manifest).unwrap();
     let all = full_review(&manifest).errors;
     assert_eq!(
-        told(&all),
+        describe(&all),
         [
             "MANIFEST_INVALID /metadata/actions/refund/amount/minor",
             "MANIFEST_INVALID /metadata/actions/refund/retry/maxAttempts",
@@ -213,9 +195,9 @@ fn a_complete_review_reports_each_error_once() {
             "MANIFEST_INVALID /skill/entryPoint",
         ]
     );
-    let unplaced = all.iter().map(|it| Finding {
+    let without_paths = all.iter().map(|it| Finding {
         path: String::new(),
         ..it.clone()
     });
-    assert_eq!(with_paths(&manifest, unplaced.collect()), all);
+    assert_eq!(with_paths(&manifest, without_paths.collect()), all);
 }

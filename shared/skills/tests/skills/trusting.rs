@@ -1,6 +1,6 @@
 //! Checks of a manifest's origin: artifact, signature, publisher, key, provenance.
 
-use crate::case::{NOW, SIGNER, at, check, check_manifest, trusted};
+use crate::case::{Case, NOW, SIGNER, at, check, check_manifest, trusted};
 use contracts::bundle::Trust;
 use serde_json::{Value, json};
 use skills::key::{keygen, public_key_text};
@@ -16,14 +16,8 @@ fn the_artifact_must_match_the_signed_digest() {
 
 #[test]
 fn an_unsigned_manifest_is_rejected() {
-    check(
-        |case| {
-            case.tamper = |manifest| {
-                manifest.as_object_mut().unwrap().remove("signature");
-            };
-        },
-        &["SIGNATURE_MISSING"],
-    );
+    let unsign = |m: &mut Value| _ = m.as_object_mut().unwrap().remove("signature");
+    check(|case| case.tamper = unsign, &["SIGNATURE_MISSING"]);
 }
 
 #[test]
@@ -56,26 +50,16 @@ fn a_malformed_ed25519_signature_is_rejected() {
 
 #[test]
 fn a_signature_expires_at_its_expiration_time() {
-    check(
-        |case| case.validity.expires_at = Some(at(NOW)),
-        &["SIGNATURE_EXPIRED"],
-    );
-    check(
-        |case| case.validity.expires_at = Some(at("2030-06-01T12:00:00.001Z")),
-        &[],
-    );
+    let expiring = |time| move |case: &mut Case| case.validity.expires_at = Some(at(time));
+    check(expiring(NOW), &["SIGNATURE_EXPIRED"]);
+    check(expiring("2030-06-01T12:00:00.001Z"), &[]);
 }
 
 #[test]
 fn a_signature_from_the_future_is_rejected_beyond_the_allowed_clock_skew() {
-    check(
-        |case| case.validity.issued_at = Some(at("2030-06-01T12:06:00Z")),
-        &["SIGNATURE_INVALID"],
-    );
-    check(
-        |case| case.validity.issued_at = Some(at("2030-06-01T12:04:00Z")),
-        &[],
-    );
+    let issued = |time| move |case: &mut Case| case.validity.issued_at = Some(at(time));
+    check(issued("2030-06-01T12:06:00Z"), &["SIGNATURE_INVALID"]);
+    check(issued("2030-06-01T12:04:00Z"), &[]);
 }
 
 #[test]

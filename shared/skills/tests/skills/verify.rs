@@ -10,12 +10,12 @@ use skills::{
     verify::{Request, Runtime, verify},
 };
 
-use crate::case::{Case, MANIFEST, NOW, SIGNER, at, check, check_manifest, in_order};
+use crate::case::{Case, MANIFEST, NOW, SIGNER, at, check, check_invalid, check_manifest, valid};
 
 #[test]
 fn a_valid_manifest_is_verified() {
     check(|_| (), &[]);
-    let report = in_order().verified();
+    let report = valid().verified();
     assert!(report.signature_verified && report.publisher_trusted && report.compatibility_verified);
 }
 
@@ -104,7 +104,7 @@ fn only_a_relative_nats_name_is_an_entry_point() {
         "mcp:orders",
         "ftp:orders",
     ] {
-        check_manifest("/skill/entryPoint", json!(entry_point), MANIFEST);
+        check_invalid("/skill/entryPoint", json!(entry_point));
     }
     for entry_point in ["nats:orders", "nats:support-orders_2"] {
         check_manifest("/skill/entryPoint", json!(entry_point), &[]);
@@ -123,9 +123,9 @@ fn an_action_requires_valid_self_contained_schemas() {
         json!({ "pattern": "^(?:(?=.*a)b)*" }),
         json!([]),
     ] {
-        check_manifest("/metadata/actions/refund/input", schema.clone(), MANIFEST);
-        check_manifest("/metadata/actions/refund/output", schema.clone(), MANIFEST);
-        check_manifest("/metadata/playbooks/refund/params", schema, MANIFEST);
+        check_invalid("/metadata/actions/refund/input", schema.clone());
+        check_invalid("/metadata/actions/refund/output", schema.clone());
+        check_invalid("/metadata/playbooks/refund/params", schema);
     }
     check_manifest("/metadata/actions/refund/input", json!(true), &[]);
 }
@@ -134,12 +134,12 @@ fn an_action_requires_valid_self_contained_schemas() {
 #[test]
 fn a_pattern_with_lookaround_is_accepted_since_rules_2() {
     for (rules, expected) in [(1, MANIFEST), (2, &[])] {
-        let spoil = |case: &mut Case| {
+        let change = |case: &mut Case| {
             case.runtime = Runtime::of_rules(rules);
             let input = "/metadata/actions/refund/input";
             *case.manifest.pointer_mut(input).unwrap() = json!({ "pattern": "^(?=a)b" });
         };
-        check(spoil, expected);
+        check(change, expected);
     }
 }
 
@@ -147,115 +147,66 @@ fn a_pattern_with_lookaround_is_accepted_since_rules_2() {
 fn a_manifest_may_have_more_patterns_than_one_schema_since_rules_3() {
     for (rules, patterns, expected) in [(2, 300, MANIFEST), (3, 300, &[]), (3, 513, MANIFEST)] {
         let schema = |patterns| json!({ "anyOf": vec![json!({ "pattern": "^a" }); patterns] });
-        let spoil = |case: &mut Case| {
+        let change = |case: &mut Case| {
             case.runtime = Runtime::of_rules(rules);
             let action = &mut case.manifest["metadata"]["actions"]["refund"];
             (action["input"], action["output"]) = (schema(patterns), schema(300));
         };
-        check(spoil, expected);
+        check(change, expected);
     }
 }
 
 #[test]
 fn invalid_values_in_known_metadata_fields_are_rejected() {
     check_manifest("/metadata", json!({ "their": ["own"] }), &[]);
-    check_manifest(
-        "/metadata/actions/refund/effect",
-        json!("harmless"),
-        MANIFEST,
-    );
-    check_manifest("/metadata/actions/refund/risk", json!("none"), MANIFEST);
-    check_manifest("/metadata/actions", json!({ "no space": {} }), MANIFEST);
+    check_invalid("/metadata/actions/refund/effect", json!("harmless"));
+    check_invalid("/metadata/actions/refund/risk", json!("none"));
+    check_invalid("/metadata/actions", json!({ "no space": {} }));
 }
 
 #[test]
 fn amount_locations_must_be_json_pointers() {
+    let minor = "/metadata/actions/refund/amount/minor";
     for pointer in ["amount", "/a~2", "/a~"] {
-        check_manifest(
-            "/metadata/actions/refund/amount/minor",
-            json!(pointer),
-            MANIFEST,
-        );
-        check_manifest(
-            "/metadata/actions/refund/amount/currency",
-            json!(pointer),
-            MANIFEST,
-        );
+        check_invalid(minor, json!(pointer));
+        check_invalid("/metadata/actions/refund/amount/currency", json!(pointer));
     }
-    check_manifest(
-        "/metadata/actions/refund/amount/minor",
-        json!("/a~1b/0"),
-        &[],
-    );
+    check_manifest(minor, json!("/a~1b/0"), &[]);
 }
 
 #[test]
 fn invalid_timeouts_retries_and_visible_inputs_are_rejected() {
-    check_manifest("/metadata/actions/refund/timeoutMs", json!(0), MANIFEST);
+    check_invalid("/metadata/actions/refund/timeoutMs", json!(0));
     for visible in [
         json!({ "customer": "customer" }),
         json!({ "the customer": "/customer" }),
     ] {
-        let mut action = in_order().manifest["metadata"]["actions"]["refund"].clone();
+        let mut action = valid().manifest["metadata"]["actions"]["refund"].clone();
         action["visible"] = visible;
-        check_manifest("/metadata/actions/refund", action, MANIFEST);
+        check_invalid("/metadata/actions/refund", action);
     }
-    check_manifest(
-        "/metadata/actions/refund/retry",
-        json!({ "maxAttempts": 0 }),
-        MANIFEST,
-    );
-    check_manifest(
-        "/metadata/actions/refund/retry",
-        json!({ "backoffMs": 500, "backoffMsMax": 100 }),
-        MANIFEST,
-    );
+    let retry = "/metadata/actions/refund/retry";
+    check_invalid(retry, json!({ "maxAttempts": 0 }));
+    check_invalid(retry, json!({ "backoffMs": 500, "backoffMsMax": 100 }));
 }
 
 #[test]
 fn a_playbook_must_have_steps_and_must_not_match_every_text() {
-    check_manifest(
-        "/metadata/playbooks/refund/phrases",
-        json!(["refund", ""]),
-        MANIFEST,
-    );
-    check_manifest(
-        "/metadata/playbooks/refund/phrases",
-        json!(["  a "]),
-        MANIFEST,
-    );
-    check_manifest(
-        "/metadata/playbooks/refund/draft",
-        json!({ "steps": [] }),
-        MANIFEST,
-    );
-    check_manifest(
-        "/metadata/playbooks/refund/draft",
-        json!("refund"),
-        MANIFEST,
-    );
+    check_invalid("/metadata/playbooks/refund/phrases", json!(["refund", ""]));
+    check_invalid("/metadata/playbooks/refund/phrases", json!(["  a "]));
+    check_invalid("/metadata/playbooks/refund/draft", json!({ "steps": [] }));
+    check_invalid("/metadata/playbooks/refund/draft", json!("refund"));
 }
 
 #[test]
 fn files_stay_inside_the_artifact() {
+    let listing = |files| move |case: &mut Case| case.manifest["artifact"]["files"] = files;
+    let file = |path| json!({ "path": path, "digest": "ab", "size": 1 });
     for path in ["../worker", "/worker", "a//b", "a/./b", "a\\b", ""] {
-        check(
-            |case| {
-                case.manifest["artifact"]["files"] =
-                    json!([{ "path": path, "digest": "ab", "size": 1 }]);
-            },
-            MANIFEST,
-        );
+        check(listing(json!([file(path)])), MANIFEST);
     }
-    let file = json!({ "path": "a/b", "digest": "ab", "size": 1 });
-    check(
-        |case| case.manifest["artifact"]["files"] = json!([file, file]),
-        MANIFEST,
-    );
-    check(
-        |case| case.manifest["artifact"]["files"] = json!([file]),
-        &[],
-    );
+    check(listing(json!([file("a/b"), file("a/b")])), MANIFEST);
+    check(listing(json!([file("a/b")])), &[]);
 }
 
 #[test]
@@ -280,13 +231,13 @@ fn a_manifest_without_a_canonical_form_is_rejected() {
         json!({ "actions": {}, "名前": 1, "住所": 2 }),
         json!({ "own": { "é": 1, "e\u{301}": 2 } }),
     ] {
-        check_manifest("/metadata", metadata, MANIFEST);
+        check_invalid("/metadata", metadata);
     }
 }
 
 #[test]
 fn a_schema_may_have_64_bit_bounds_since_rules_3() {
-    let mut manifest = in_order().manifest;
+    let mut manifest = valid().manifest;
     manifest["metadata"]["actions"]["refund"]["input"] = json!({ "maximum": i64::MAX });
     let manifest = serde_json::from_value(manifest).unwrap();
     assert_eq!(skills::verify::manifest_errors(&manifest).len(), 0);
@@ -303,27 +254,15 @@ fn a_schema_may_have_64_bit_bounds_since_rules_3() {
 fn versions_that_are_too_old_too_new_or_unknown_are_rejected() {
     let spec = "/compatibility/contractsSpec";
     let plane = "/compatibility/controlPlaneFeature";
-    check_manifest(
-        spec,
-        json!({ "minVersion": "1.0.1" }),
-        &["CONTRACTS_SPEC_TOO_OLD"],
-    );
-    check_manifest(
-        spec,
-        json!({ "maxVersion": "0.9.0" }),
-        &["CONTRACTS_SPEC_TOO_NEW"],
-    );
-    check_manifest(
-        plane,
-        json!({ "minVersion": "2.0.0" }),
-        &["CONTROL_PLANE_TOO_OLD"],
-    );
-    check_manifest(
-        plane,
-        json!({ "maxVersion": "1.0.0-rc.1" }),
-        &["CONTROL_PLANE_TOO_NEW"],
-    );
-    check_manifest(spec, json!({ "minVersion": "one" }), MANIFEST);
+    for (pointer, bound, version, code) in [
+        (spec, "minVersion", "1.0.1", "CONTRACTS_SPEC_TOO_OLD"),
+        (spec, "maxVersion", "0.9.0", "CONTRACTS_SPEC_TOO_NEW"),
+        (plane, "minVersion", "2.0.0", "CONTROL_PLANE_TOO_OLD"),
+        (plane, "maxVersion", "1.0.0-rc.1", "CONTROL_PLANE_TOO_NEW"),
+    ] {
+        check_manifest(pointer, json!({ bound: version }), &[code]);
+    }
+    check_invalid(spec, json!({ "minVersion": "one" }));
     check(
         |case| case.runtime.contracts_spec = None,
         &["CONTRACTS_SPEC_VERSION_MISSING"],
@@ -350,7 +289,7 @@ fn missing_capabilities_are_reported() {
 
 #[test]
 fn verify_uses_the_runtime_of_this_build() {
-    let case = in_order();
+    let case = valid();
     let manifest: SkillManifest = serde_json::from_value(case.manifest.clone()).unwrap();
     let manifest = sign(&manifest, &keygen(SIGNER), Validity::default()).unwrap();
     let request = Request {
@@ -364,15 +303,11 @@ fn verify_uses_the_runtime_of_this_build() {
 
 #[test]
 fn findings_have_readable_messages() {
-    let mut case = in_order();
+    let mut case = valid();
     case.manifest["skill"]["entryPoint"] = json!("https://example.com");
     case.trust.publishers.clear();
-    let messages: Vec<_> = case
-        .verified()
-        .issues
-        .into_iter()
-        .map(|issue| issue.message)
-        .collect();
+    let issues = case.verified().issues;
+    let messages: Vec<_> = issues.into_iter().map(|issue| issue.message).collect();
     assert_eq!(
         messages,
         [
@@ -384,15 +319,9 @@ fn findings_have_readable_messages() {
 
 #[test]
 fn each_code_has_the_status_of_the_contract() {
-    let statuses: Vec<_> = Code::ALL
-        .iter()
-        .map(|code| {
-            (
-                code.as_str(),
-                code.as_str().parse::<problem::Code>().unwrap().http(),
-            )
-        })
-        .collect();
+    let status = |code: &str| code.parse::<problem::Code>().unwrap().http();
+    let codes = Code::ALL.iter().map(|code| code.as_str());
+    let statuses: Vec<_> = codes.map(|code| (code, status(code))).collect();
     assert_eq!(
         statuses,
         [
