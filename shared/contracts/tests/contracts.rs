@@ -16,7 +16,6 @@ mod contracts {
     mod files;
     mod hashes;
     mod ids;
-    mod instants;
     mod positions;
     mod reading;
     mod reference;
@@ -27,6 +26,7 @@ mod contracts {
     mod samples;
     mod schemas;
     mod subjects;
+    mod timestamps;
     mod wording;
 
     /// Returns a configuration that prints the failing input instead of saving it to a file next to the tests.

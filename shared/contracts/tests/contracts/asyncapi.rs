@@ -50,10 +50,10 @@ fn every_reference_resolves() {
 fn references_have_no_sibling_fields() {
     fn walk(value: &Value) {
         match value {
-            Value::Object(members) => {
-                let is_reference = members.get("$ref").is_some_and(Value::is_string);
-                assert!(!is_reference || members.len() == 1, "{value}");
-                members.values().for_each(walk);
+            Value::Object(fields) => {
+                let is_reference = fields.get("$ref").is_some_and(Value::is_string);
+                assert!(!is_reference || fields.len() == 1, "{value}");
+                fields.values().for_each(walk);
             }
             Value::Array(items) => items.iter().for_each(walk),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
@@ -109,14 +109,14 @@ fn every_operation_has_a_request_a_response_and_an_error_response() {
         assert_is(target(&request["payload"]), &entry.input().to_value());
         let reply = &described["reply"];
         assert_eq!(target(&reply["channel"])["address"], Value::Null);
-        let [answer, refusal] = reply["messages"].as_array().unwrap().as_slice() else {
+        let [response, error] = reply["messages"].as_array().unwrap().as_slice() else {
             panic!("{short}: {reply}");
         };
-        let answer = target(target(answer));
-        assert_is(target(&answer["payload"]), &entry.output().to_value());
-        let refusal = target(target(refusal));
-        assert_eq!(refusal["contentType"], "application/problem+json");
-        let statuses = refusal["headers"]["properties"]["Cp-Status"]["enum"].clone();
+        let response = target(target(response));
+        assert_is(target(&response["payload"]), &entry.output().to_value());
+        let error = target(target(error));
+        assert_eq!(error["contentType"], "application/problem+json");
+        let statuses = error["headers"]["properties"]["Cp-Status"]["enum"].clone();
         let statuses: BTreeSet<String> = serde_json::from_value(statuses).unwrap();
         for code in entry.all_errors() {
             if code == Code::MethodNotAllowed {
@@ -200,13 +200,13 @@ fn the_skill_call_and_its_valid_replies_are_documented() {
         target(&call["channel"])["address"],
         "cp.skill.{workspace}.{name}"
     );
-    let answers = call["reply"]["messages"].as_array().unwrap().iter();
-    let answers = answers.map(|it| target(&target(target(it))["payload"]));
-    let answers: Vec<_> = answers
+    let responses = call["reply"]["messages"].as_array().unwrap().iter();
+    let responses = responses.map(|it| target(&target(target(it))["payload"]));
+    let responses: Vec<_> = responses
         .map(|schema| jsonschema::validator_for(schema).unwrap())
         .collect();
-    let fitting = |answer: &Value| answers.iter().filter(|it| it.is_valid(answer)).count();
-    for answer in [
+    let matching = |response: &Value| responses.iter().filter(|it| it.is_valid(response)).count();
+    for response in [
         json!({ "output": { "any": ["thing"] } }),
         json!({ "output": null }),
         json!({ "error": { "code": "CARD_DECLINED" } }),
@@ -215,9 +215,9 @@ fn the_skill_call_and_its_valid_replies_are_documented() {
         json!({ "accepted": {} }),
         json!({ "accepted": { "expiresAfterMs": 60_000 } }),
     ] {
-        assert_eq!(fitting(&answer), 1, "{answer}");
+        assert_eq!(matching(&response), 1, "{response}");
     }
-    for answer in [
+    for response in [
         json!({}),
         json!({ "output": 1, "error": { "code": "X" } }),
         json!({ "error": { "message": "no code" } }),
@@ -225,7 +225,7 @@ fn the_skill_call_and_its_valid_replies_are_documented() {
         json!({ "accepted": { "expiresAfterMs": -1 } }),
         json!({ "done": true }),
     ] {
-        assert_eq!(fitting(&answer), 0, "{answer}");
+        assert_eq!(matching(&response), 0, "{response}");
     }
 }
 
@@ -237,27 +237,27 @@ fn assert_is(component: &Value, schema: &Value) {
 
 fn plain(value: &Value) -> Value {
     match value {
-        Value::Object(members) => {
-            let mut plain_members: Map<String, Value> = members
+        Value::Object(fields) => {
+            let mut plain_fields: Map<String, Value> = fields
                 .iter()
                 .filter(|(name, _)| !matches!(name.as_str(), "$id" | "$schema" | "$defs"))
-                .map(|(name, member)| (name.clone(), plain(member)))
+                .map(|(name, field)| (name.clone(), plain(field)))
                 .collect();
             // The title of a schema is its key.
-            if plain_members.get("title").is_some_and(Value::is_string) {
-                plain_members.remove("title");
+            if plain_fields.get("title").is_some_and(Value::is_string) {
+                plain_fields.remove("title");
             }
-            if let Some(Value::String(reference)) = members.get("$ref") {
+            if let Some(Value::String(reference)) = fields.get("$ref") {
                 let name = reference.rsplit('/').next().unwrap();
-                plain_members.remove("$ref");
-                if plain_members.is_empty() {
-                    plain_members.insert("of".to_owned(), name.into());
+                plain_fields.remove("$ref");
+                if plain_fields.is_empty() {
+                    plain_fields.insert("of".to_owned(), name.into());
                 } else {
                     let alone = json!([{ "of": name }]);
-                    plain_members.insert("allOf".to_owned(), alone);
+                    plain_fields.insert("allOf".to_owned(), alone);
                 }
             }
-            Value::Object(plain_members)
+            Value::Object(plain_fields)
         }
         Value::Array(items) => items.iter().map(plain).collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.clone(),

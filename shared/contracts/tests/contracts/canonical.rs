@@ -15,10 +15,10 @@ fn writes(value: &Value, expected: &str) {
 }
 
 #[track_caller]
-fn refuses(text: &str, path: &str) {
+fn rejects(text: &str, path: &str) {
     let value: Value = serde_json::from_str(text).unwrap();
-    let refused = Version::SafeIntegers.to_bytes(&value).unwrap_err();
-    assert_eq!(refused.path, path);
+    let error = Version::SafeIntegers.to_bytes(&value).unwrap_err();
+    assert_eq!(error.path, path);
 }
 
 /// Non-integral numbers, as bit patterns, and the result of ECMAScript's `String(x)` for each, taken from a
@@ -134,15 +134,15 @@ proptest! {
 
 #[test]
 fn version_1_rejects_integers_beyond_2_to_the_53_with_their_path() {
-    refuses("9007199254740993", "");
-    refuses("-9007199254740993", "");
-    refuses("18446744073709551615", "");
-    refuses("1e30", "");
-    refuses("-1e30", "");
-    refuses("1.7976931348623157e308", "");
-    refuses(r#"{"a":[1,{"b/c~d":9007199254740994.0}]}"#, "/a/1/b~1c~0d");
+    rejects("9007199254740993", "");
+    rejects("-9007199254740993", "");
+    rejects("18446744073709551615", "");
+    rejects("1e30", "");
+    rejects("-1e30", "");
+    rejects("1.7976931348623157e308", "");
+    rejects(r#"{"a":[1,{"b/c~d":9007199254740994.0}]}"#, "/a/1/b~1c~0d");
     // The first offending number in input order is reported.
-    refuses(r#"{"x":{"b":{},"a":0.5,"c":1e30},"b":1e30}"#, "/x/c");
+    rejects(r#"{"x":{"b":{},"a":0.5,"c":1e30},"b":1e30}"#, "/x/c");
 }
 
 #[test]
@@ -274,8 +274,8 @@ fn a_rust_type_is_serialized_like_its_json_value() {
 #[test]
 fn raw_json_is_rejected() {
     let raw: Box<RawValue> = serde_json::from_str("{ }").unwrap();
-    let refused = to_bytes(&[raw]).unwrap_err();
-    assert_eq!(refused.path, "/0");
+    let error = to_bytes(&[raw]).unwrap_err();
+    assert_eq!(error.path, "/0");
 }
 
 fn values() -> impl Strategy<Value = Value> {
@@ -294,7 +294,7 @@ fn values() -> impl Strategy<Value = Value> {
         prop_oneof![
             prop::collection::vec(inner.clone(), 0..6).prop_map(Value::from),
             prop::collection::btree_map(any::<String>(), inner, 0..6)
-                .prop_map(|members| Value::Object(members.into_iter().collect())),
+                .prop_map(|fields| Value::Object(fields.into_iter().collect())),
         ]
     })
 }
@@ -302,14 +302,11 @@ fn values() -> impl Strategy<Value = Value> {
 /// Returns the same value with the fields of every object inserted in reverse order.
 fn reversed(value: &Value) -> Value {
     match value {
-        Value::Object(members) => {
-            let members: Vec<_> = members.iter().collect();
-            let members = members.into_iter().rev();
-            Value::Object(
-                members
-                    .map(|(key, item)| (key.clone(), reversed(item)))
-                    .collect(),
-            )
+        Value::Object(fields) => {
+            let reversed_fields = fields.iter().rev();
+            reversed_fields
+                .map(|(key, item)| (key.clone(), reversed(item)))
+                .collect()
         }
         Value::Array(items) => items.iter().map(reversed).collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.clone(),

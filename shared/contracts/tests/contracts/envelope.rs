@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use contracts::{
     canonical::Digest,
     envelope::{
-        Attributes, HEADER_VALUE_BYTES_MAX, HEADERS_MAX, Headers, INLINE_PAYLOAD_BYTES_MAX,
-        InvalidHeaders, percent_decode, percent_encode,
+        Attributes, Envelope, HEADER_VALUE_BYTES_MAX, HEADERS_MAX, Headers,
+        INLINE_PAYLOAD_BYTES_MAX, InvalidHeaders, percent_decode, percent_encode,
     },
     event::{EventName, Service},
     events::{RULES_VERSION, host::IncidentRaised},
@@ -36,8 +36,7 @@ fn plain() -> Vec<(String, String)> {
 }
 
 fn with(name: &str, value: &str) -> Vec<(String, String)> {
-    let mut pairs = plain();
-    pairs.retain(|(given, _)| given != name);
+    let mut pairs = without(name);
     pairs.push((name.to_owned(), value.to_owned()));
     pairs
 }
@@ -53,7 +52,7 @@ fn read(pairs: Vec<(String, String)>) -> Result<Attributes, InvalidHeaders> {
 }
 
 #[track_caller]
-fn refuses(pairs: Vec<(String, String)>) -> InvalidHeaders {
+fn rejection(pairs: Vec<(String, String)>) -> InvalidHeaders {
     match read(pairs) {
         Ok(attributes) => panic!("accepted as {attributes:?}"),
         Err(error) => error,
@@ -78,10 +77,10 @@ fn both_spellings_of_the_content_type_are_read() {
     let mut pairs = without("ce-datacontenttype");
     pairs.push(("content-type".to_owned(), "application/msgpack".to_owned()));
     assert_eq!(read(pairs), read(plain()));
-    refuses(without("ce-datacontenttype"));
-    refuses(with("ce-datacontenttype", "application/json"));
-    refuses(with("ce-datacontenttype", "Application/MsgPack"));
-    refuses(with("content-type", "application/json"));
+    rejection(without("ce-datacontenttype"));
+    rejection(with("ce-datacontenttype", "application/json"));
+    rejection(with("ce-datacontenttype", "Application/MsgPack"));
+    rejection(with("content-type", "application/json"));
 }
 
 #[test]
@@ -146,20 +145,16 @@ fn invalid_header_names_are_rejected() {
 #[test]
 fn a_duplicate_header_is_rejected() {
     let mut pairs = plain();
-    pairs.push((
-        "ce-id".to_owned(),
-        "5f1c2b3a-0000-5000-8000-000000000001".to_owned(),
-    ));
-    assert_eq!(
-        refuses(pairs),
-        InvalidHeaders::Duplicate("ce-id".to_owned())
-    );
+    let id = "5f1c2b3a-0000-5000-8000-000000000001";
+    pairs.push(("ce-id".to_owned(), id.to_owned()));
+    let error = rejection(pairs);
+    assert_eq!(error, InvalidHeaders::Duplicate("ce-id".to_owned()));
 }
 
 #[test]
 fn control_characters_in_values_are_rejected() {
     for value in ["a\nce-id:1", "a\rb", "\u{0}", "a\tb", "\u{7f}"] {
-        let error = refuses(with("ce-note", value));
+        let error = rejection(with("ce-note", value));
         assert!(matches!(error, InvalidHeaders::Value { .. }), "{error}");
         assert!(!error.to_string().contains(|c: char| c.is_control()));
     }
@@ -169,21 +164,21 @@ fn control_characters_in_values_are_rejected() {
 fn oversized_values_and_too_many_headers_are_rejected() {
     let longest = "v".repeat(HEADER_VALUE_BYTES_MAX);
     assert!(read(with("ce-note", &longest)).is_ok());
-    let error = refuses(with("ce-note", &format!("{longest}v")));
+    let error = rejection(with("ce-note", &format!("{longest}v")));
     assert_eq!(error, InvalidHeaders::TooLong("ce-note".to_owned()));
 
     let mut pairs = plain();
     pairs.extend((pairs.len()..HEADERS_MAX).map(|n| (format!("ce-x{n}"), "x".to_owned())));
     assert!(read(pairs.clone()).is_ok());
     pairs.push(("ce-more".to_owned(), "x".to_owned()));
-    assert_eq!(refuses(pairs), InvalidHeaders::TooMany);
+    assert_eq!(rejection(pairs), InvalidHeaders::TooMany);
 }
 
 #[test]
 fn required_headers_must_be_present_and_well_formed() {
     for name in ["ce-specversion", "ce-id", "ce-source", "ce-type", "ce-time"] {
         assert!(
-            matches!(refuses(without(name)), InvalidHeaders::Missing(missing) if missing == name)
+            matches!(rejection(without(name)), InvalidHeaders::Missing(missing) if missing == name)
         );
     }
     for (name, value) in [
@@ -204,7 +199,7 @@ fn required_headers_must_be_present_and_well_formed() {
         ("ce-note", "%C3"),
         ("traceparent", "%C3"),
     ] {
-        let error = refuses(with(name, value));
+        let error = rejection(with(name, value));
         assert!(
             matches!(error, InvalidHeaders::Value { .. }),
             "{name}: {value}: {error}"
@@ -228,19 +223,17 @@ fn aggregate() -> AggregateId {
     AggregateId::incident("acme".parse().unwrap(), "x")
 }
 
+/// Seals an incident as the first event of its aggregate.
+fn sealed(cause: &str, at_ms: i64) -> (Envelope, RecordedEvent) {
+    let (event, at) = (incident(cause).into(), Timestamp::from_millis(at_ms));
+    let cause = Cause::default();
+    seal(&aggregate(), None, event, Service::Intake, &cause, at).unwrap()
+}
+
 #[test]
 fn sealed_events_are_chained_and_never_go_back_in_time() {
     let at = Timestamp::from_millis;
-    let event = incident("first").into();
-    let (first, recorded) = seal(
-        &aggregate(),
-        None,
-        event,
-        Service::Intake,
-        &Cause::default(),
-        at(5),
-    )
-    .unwrap();
+    let (first, recorded) = sealed("first", 5);
     assert_eq!(recorded.version(), 1);
     assert_eq!(recorded.attributes.prev_hash, None);
     assert_eq!(recorded.head().hash, first.hash());
@@ -251,16 +244,8 @@ fn sealed_events_are_chained_and_never_go_back_in_time() {
         tracestate: Some("shop=a b".to_owned()),
     };
     let event = incident("second").into();
-    let head = recorded.head();
-    let (second, next) = seal(
-        &aggregate(),
-        Some(&head),
-        event,
-        Service::Executor,
-        &cause,
-        at(3),
-    )
-    .unwrap();
+    let (head, writer) = (recorded.head(), Service::Executor);
+    let (second, next) = seal(&aggregate(), Some(&head), event, writer, &cause, at(3)).unwrap();
     assert_eq!(next.version(), 2);
     assert_eq!(next.time(), at(5));
     assert_eq!(next.attributes.prev_hash, Some(first.hash()));
@@ -271,35 +256,12 @@ fn sealed_events_are_chained_and_never_go_back_in_time() {
 
 #[test]
 fn sealing_is_deterministic() {
-    let sealed = || {
-        let at = Timestamp::from_millis(5);
-        let event = incident("once").into();
-        seal(
-            &aggregate(),
-            None,
-            event,
-            Service::Intake,
-            &Cause::default(),
-            at,
-        )
-        .unwrap()
-        .0
-    };
-    assert_eq!(sealed(), sealed());
+    assert_eq!(sealed("once", 5).0, sealed("once", 5).0);
 }
 
 #[test]
 fn the_type_header_must_match_the_subject() {
-    let event = incident("x").into();
-    let (mut envelope, recorded) = seal(
-        &aggregate(),
-        None,
-        event,
-        Service::Intake,
-        &Cause::default(),
-        Timestamp::from_millis(0),
-    )
-    .unwrap();
+    let (mut envelope, recorded) = sealed("x", 0);
     let attributes = Attributes {
         event: EventName::IncidentResolved,
         ..recorded.attributes
@@ -314,24 +276,14 @@ fn the_type_header_must_match_the_subject() {
 
 #[test]
 fn a_payload_that_does_not_match_the_event_type_is_undecodable() {
-    let event = incident("x").into();
-    let at = Timestamp::from_millis(0);
-    let (envelope, _) = seal(
-        &aggregate(),
-        None,
-        event,
-        Service::Intake,
-        &Cause::default(),
-        at,
-    )
-    .unwrap();
+    let (envelope, _) = sealed("x", 0);
     for payload in [
         &b""[..],
         b"\xc1",
         b"\x80",
         &envelope.payload[..envelope.payload.len() - 1],
     ] {
-        let broken = contracts::envelope::Envelope {
+        let broken = Envelope {
             payload: payload.to_vec().into(),
             ..envelope.clone()
         };
@@ -342,17 +294,7 @@ fn a_payload_that_does_not_match_the_event_type_is_undecodable() {
 
 #[test]
 fn a_large_payload_is_stored_by_digest_and_verified_against_it() {
-    let event = incident(&"x".repeat(INLINE_PAYLOAD_BYTES_MAX)).into();
-    let at = Timestamp::from_millis(0);
-    let (mut envelope, recorded) = seal(
-        &aggregate(),
-        None,
-        event,
-        Service::Intake,
-        &Cause::default(),
-        at,
-    )
-    .unwrap();
+    let (mut envelope, recorded) = sealed(&"x".repeat(INLINE_PAYLOAD_BYTES_MAX), 0);
     assert_eq!(
         recorded.attributes.data_ref,
         Some(Digest::of(&envelope.payload))

@@ -34,8 +34,8 @@ fn the_demo_files_match_the_schemas() {
 #[test]
 fn a_misspelled_field_is_detected() {
     let draft = json!({ "steps": [{ "id": "say", "uses": "core.echo/echo", "whit": {} }] });
-    let fault = jsonschema::validate(&Draft::schema(), &draft).unwrap_err();
-    assert!(fault.to_string().contains("whit"), "{fault}");
+    let error = jsonschema::validate(&Draft::schema(), &draft).unwrap_err();
+    assert!(error.to_string().contains("whit"), "{error}");
 
     let manifest = SkillManifest::complete_schema();
     let actions = json!({ "actions": { "refund": { "efect": "money" } } });

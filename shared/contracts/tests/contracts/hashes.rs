@@ -113,28 +113,14 @@ fn every_header_affects_the_hash() {
     for index in 0..chained().len() {
         let mut dropped = chained();
         let (name, value) = dropped.remove(index);
-        assert_ne!(
-            hash(CHAINED_SUBJECT, dropped.clone(), b""),
-            CHAINED,
-            "without {name}"
-        );
-
-        let longer = format!("{value}x");
-        dropped.push((name, &longer));
-        assert_ne!(
-            hash(CHAINED_SUBJECT, dropped, b""),
-            CHAINED,
-            "{name} changed"
-        );
-
-        let mut renamed = chained();
-        let other = format!("{name}x");
-        renamed[index].0 = &other;
-        assert_ne!(
-            hash(CHAINED_SUBJECT, renamed, b""),
-            CHAINED,
-            "{name} renamed"
-        );
+        let (other_name, other_value) = (format!("{name}x"), format!("{value}x"));
+        let (mut changed, mut renamed) = (chained(), chained());
+        changed[index].1 = &other_value;
+        renamed[index].0 = &other_name;
+        for headers in [dropped, changed, renamed] {
+            let found = hash(CHAINED_SUBJECT, headers.clone(), b"");
+            assert_ne!(found, CHAINED, "{name}: {headers:?}");
+        }
     }
     let mut added = chained();
     added.push(("x", ""));

@@ -16,7 +16,7 @@ const UUID: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192";
 const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 #[track_caller]
-fn takes<T: FromStr + Display>(texts: &[&str]) {
+fn accepts<T: FromStr + Display>(texts: &[&str]) {
     for text in texts {
         let Ok(parsed) = text.parse::<T>() else {
             panic!("`{text}` was rejected");
@@ -26,7 +26,7 @@ fn takes<T: FromStr + Display>(texts: &[&str]) {
 }
 
 #[track_caller]
-fn refuses<T: FromStr>(texts: &[&str]) {
+fn rejects<T: FromStr>(texts: &[&str]) {
     for text in texts {
         assert!(text.parse::<T>().is_err(), "`{text}` was accepted");
     }
@@ -34,8 +34,8 @@ fn refuses<T: FromStr>(texts: &[&str]) {
 
 #[test]
 fn a_uuid_has_one_spelling() {
-    takes::<ExecutionId>(&[UUID, "00000000-0000-0000-0000-000000000000"]);
-    refuses::<ExecutionId>(&[
+    accepts::<ExecutionId>(&[UUID, "00000000-0000-0000-0000-000000000000"]);
+    rejects::<ExecutionId>(&[
         "",
         "0198F3A0-7C1E-7D2A-9B3C-4D5E6F708192",
         "0198f3a07c1e7d2a9b3c4d5e6f708192",
@@ -48,8 +48,8 @@ fn a_uuid_has_one_spelling() {
 
 #[test]
 fn a_workspace_is_one_subject_token() {
-    takes::<WorkspaceId>(&["acme", "a", "0-9", "global", &"a".repeat(63)]);
-    refuses::<WorkspaceId>(&[
+    accepts::<WorkspaceId>(&["acme", "a", "0-9", "global", &"a".repeat(63)]);
+    rejects::<WorkspaceId>(&[
         "",
         "Acme",
         "a.b",
@@ -64,12 +64,12 @@ fn a_workspace_is_one_subject_token() {
 
 #[test]
 fn names_accept_only_their_documented_characters_and_lengths() {
-    takes::<StepId>(&["refund", "Step_1-b", &"s".repeat(64)]);
-    refuses::<StepId>(&["", "a.b", "a/b", "a b", "é", "a\n", &"s".repeat(65)]);
-    takes::<PrincipalId>(&["ada", "ada@example.org", "svc:planner+1", &"p".repeat(128)]);
-    refuses::<PrincipalId>(&["", "ada lovelace", "a/b", "a\u{0}", "é", &"p".repeat(129)]);
-    takes::<SkillKey>(&["core.echo", "support:desk", "klär"]);
-    refuses::<SkillKey>(&[
+    accepts::<StepId>(&["refund", "Step_1-b", &"s".repeat(64)]);
+    rejects::<StepId>(&["", "a.b", "a/b", "a b", "é", "a\n", &"s".repeat(65)]);
+    accepts::<PrincipalId>(&["ada", "ada@example.org", "svc:planner+1", &"p".repeat(128)]);
+    rejects::<PrincipalId>(&["", "ada lovelace", "a/b", "a\u{0}", "é", &"p".repeat(129)]);
+    accepts::<SkillKey>(&["core.echo", "support:desk", "klär"]);
+    rejects::<SkillKey>(&[
         "",
         "a/b",
         "a@1",
@@ -80,26 +80,26 @@ fn names_accept_only_their_documented_characters_and_lengths() {
         "a\u{feff}",
         &"k".repeat(201),
     ]);
-    takes::<ActionName>(&["refund", "order.look-up_2"]);
-    refuses::<ActionName>(&["", "a/b", "a b", "a@b", &"a".repeat(65)]);
-    takes::<SkillVersion>(&["1.4.0", "1.0.0-rc.1+build.5"]);
-    refuses::<SkillVersion>(&["", "1", "1.4", "v1.4.0", "1.4.0.0", "01.0.0", "1.4.0 "]);
+    accepts::<ActionName>(&["refund", "order.look-up_2"]);
+    rejects::<ActionName>(&["", "a/b", "a b", "a@b", &"a".repeat(65)]);
+    accepts::<SkillVersion>(&["1.4.0", "1.0.0-rc.1+build.5"]);
+    rejects::<SkillVersion>(&["", "1", "1.4", "v1.4.0", "1.4.0.0", "01.0.0", "1.4.0 "]);
 }
 
 #[test]
 fn run_numbers_start_at_one() {
-    takes::<RunId>(&[&format!("{UUID}:1"), &format!("{UUID}:4294967295")]);
-    let refused = ["0", "01", "+1", "-1", "", "1:1", "4294967296", " 1", "1 "];
-    for number in refused {
-        refuses::<RunId>(&[&format!("{UUID}:{number}")]);
+    accepts::<RunId>(&[&format!("{UUID}:1"), &format!("{UUID}:4294967295")]);
+    let invalid = ["0", "01", "+1", "-1", "", "1:1", "4294967296", " 1", "1 "];
+    for number in invalid {
+        rejects::<RunId>(&[&format!("{UUID}:{number}")]);
     }
-    refuses::<RunId>(&["", UUID, ":1", "x:1"]);
+    rejects::<RunId>(&["", UUID, ":1", "x:1"]);
 }
 
 #[test]
 fn a_pin_consists_of_a_key_a_version_and_a_digest() {
-    takes::<Pin>(&[&format!("support.desk@1.4.0#{DIGEST}")]);
-    refuses::<Pin>(&[
+    accepts::<Pin>(&[&format!("support.desk@1.4.0#{DIGEST}")]);
+    rejects::<Pin>(&[
         "",
         "support.desk@1.4.0",
         "support.desk@1.4.0#",
@@ -113,8 +113,8 @@ fn a_pin_consists_of_a_key_a_version_and_a_digest() {
 
 #[test]
 fn a_digest_is_64_lowercase_hexadecimal_digits() {
-    takes::<Digest>(&[DIGEST]);
-    refuses::<Digest>(&[
+    accepts::<Digest>(&[DIGEST]);
+    rejects::<Digest>(&[
         "",
         &DIGEST[1..],
         &DIGEST.to_uppercase(),
@@ -155,27 +155,21 @@ fn a_plan_id_is_derived_from_its_execution_and_its_hash() {
 
 #[test]
 fn a_timestamp_is_formatted_in_utc_with_three_decimals() {
-    let written = |text: &str| text.parse::<Timestamp>().map(|at| at.to_string());
-    assert_eq!(
-        written("2026-01-02T03:04:05.678Z").unwrap(),
-        "2026-01-02T03:04:05.678Z"
-    );
-    assert_eq!(
-        written("2026-01-02T05:04:05+02:00").unwrap(),
-        "2026-01-02T03:04:05.000Z"
-    );
-    assert_eq!(
-        written("1969-12-31T23:59:59.9999Z").unwrap(),
-        "1969-12-31T23:59:59.999Z"
-    );
-    refuses::<Timestamp>(&[
+    for (text, expected) in [
+        ("2026-01-02T03:04:05.678Z", "2026-01-02T03:04:05.678Z"),
+        ("2026-01-02T05:04:05+02:00", "2026-01-02T03:04:05.000Z"),
+        ("1969-12-31T23:59:59.9999Z", "1969-12-31T23:59:59.999Z"),
+    ] {
+        assert_eq!(text.parse::<Timestamp>().unwrap().to_string(), expected);
+    }
+    rejects::<Timestamp>(&[
         "",
         "2026-01-02",
         "2026-01-02T03:04:05",
         "2026-13-02T03:04:05Z",
         "now",
     ]);
-    refuses::<Timestamp>(&["0000-01-01T00:00:00+23:59", "9999-12-31T23:59:59.999-00:01"]);
+    rejects::<Timestamp>(&["0000-01-01T00:00:00+23:59", "9999-12-31T23:59:59.999-00:01"]);
 }
 
 proptest! {
@@ -199,8 +193,8 @@ proptest! {
 /// Approvers identify a skill by its visible name.
 #[test]
 fn a_skill_key_contains_no_invisible_characters() {
-    takes::<SkillKey>(&["orders.refund", "заказ", "注文.返金", "naïve"]);
-    refuses::<SkillKey>(&[
+    accepts::<SkillKey>(&["orders.refund", "заказ", "注文.返金", "naïve"]);
+    rejects::<SkillKey>(&[
         "orders\u{ad}.refund",
         "orders\u{200b}.refund",
         "orders\u{200d}.refund",

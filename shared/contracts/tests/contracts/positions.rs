@@ -32,7 +32,7 @@ fn a_token_has_one_spelling() {
         set(&[catalogue(9), log(0, 500)]).to_string(),
         "v1.00-1f4.c-9"
     );
-    let refused = [
+    let invalid = [
         "",
         "v2",
         "v1.",
@@ -53,7 +53,7 @@ fn a_token_has_one_spelling() {
         "v1.00-1 ",
         "v1.00-10000000000000000",
     ];
-    for text in refused {
+    for text in invalid {
         assert_eq!(text.parse::<Positions>(), Err(InvalidToken), "`{text}`");
     }
 }

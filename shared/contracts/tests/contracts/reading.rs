@@ -11,24 +11,36 @@ fn read(json: &str) -> Result<Value, JsonParseError> {
     Reader::INPUT.value(json.as_bytes())
 }
 
+/// Encodes a string in UTF-16, with a byte order mark.
+fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    let marked = format!("\u{feff}{text}");
+    marked.encode_utf16().flat_map(unit).collect()
+}
+
 /// Returns the code, line and path of each error.
-fn faults(reader: Reader, json: &str) -> Vec<String> {
+fn errors(reader: Reader, json: &str) -> Vec<String> {
     match reader.value(json.as_bytes()) {
         Ok(_) => Vec::new(),
-        Err(JsonParseError::InvalidContent(faults)) => {
-            let told = faults
+        Err(JsonParseError::InvalidContent(errors)) => {
+            let lines = errors
                 .iter()
                 .map(|it| format!("{} {} {}", it.code(), it.line, it.path));
-            told.collect()
+            lines.collect()
         }
         Err(other) => panic!("{other}"),
     }
 }
 
 #[track_caller]
-fn is_no_json(json: &str, why: &str) {
-    let refused = read(json).unwrap_err().to_string();
-    assert_eq!(refused, why, "{json}");
+fn assert_error(json: &str, expected: &str) {
+    let error = read(json).unwrap_err().to_string();
+    assert_eq!(error, expected, "{json}");
+}
+
+#[track_caller]
+fn assert_error_starts_with(json: impl AsRef<[u8]>, start: &str) {
+    let error = Reader::INPUT.value(json.as_ref()).unwrap_err().to_string();
+    assert!(error.starts_with(start), "{error}");
 }
 
 #[test]
@@ -41,15 +53,15 @@ fn all_duplicate_fields_are_reported_with_their_lines() {
 }"#;
 
     assert_eq!(
-        faults(Reader::INPUT, json),
+        errors(Reader::INPUT, json),
         [
             "DUPLICATE_MEMBER 3 /with/amountMinor",
             "DUPLICATE_MEMBER 4 /steps/1/a~1b/c~0",
             "DUPLICATE_MEMBER 5 /with",
         ]
     );
-    assert_eq!(faults(Reader::THIRD_PARTY, json).len(), 3);
-    assert_eq!(faults(Reader::WORKER_REPLY, json).len(), 3);
+    assert_eq!(errors(Reader::THIRD_PARTY, json).len(), 3);
+    assert_eq!(errors(Reader::WORKER_REPLY, json).len(), 3);
     assert_eq!(
         read(r#"{"a":"\"a\":1,","b":{"a":1},"c":{"a":1}}"#).unwrap()["b"]["a"],
         1
@@ -58,7 +70,7 @@ fn all_duplicate_fields_are_reported_with_their_lines() {
 
 #[test]
 fn a_whole_number_is_an_integer_in_any_notation() {
-    for (spelt, value) in [
+    for (notation, value) in [
         ("20000.0", json!(20000)),
         ("2e4", json!(20000)),
         ("200000E-1", json!(20000)),
@@ -69,8 +81,8 @@ fn a_whole_number_is_an_integer_in_any_notation() {
         ("9007199254740992.0", json!(9_007_199_254_740_992_i64)),
         ("0.5", json!(0.5)),
     ] {
-        assert_eq!(read(spelt).unwrap(), value, "{spelt}");
-        assert_eq!(read(spelt).unwrap().to_string(), value.to_string());
+        assert_eq!(read(notation).unwrap(), value, "{notation}");
+        assert_eq!(read(notation).unwrap().to_string(), value.to_string());
     }
 }
 
@@ -89,7 +101,7 @@ fn a_number_keeps_every_digit_or_is_rejected() {
         "9007199254740993",
         "18446744073709551615",
     ] {
-        assert_eq!(faults(Reader::INPUT, kept), [""; 0], "{kept}");
+        assert_eq!(errors(Reader::INPUT, kept), [""; 0], "{kept}");
     }
     for lost in [
         "1.000000000000000001",
@@ -101,106 +113,86 @@ fn a_number_keeps_every_digit_or_is_rejected() {
         "9007199254740993.0",
     ] {
         assert_eq!(
-            faults(Reader::INPUT, lost),
+            errors(Reader::INPUT, lost),
             ["NUMBER_NOT_EXACT 1 "],
             "{lost}"
         );
         // Worker replies preserve such a number as a tagged string.
-        assert_eq!(faults(Reader::WORKER_REPLY, lost), [""; 0], "{lost}");
-        assert_eq!(faults(Reader::THIRD_PARTY, lost), [""; 0], "{lost}");
+        assert_eq!(errors(Reader::WORKER_REPLY, lost), [""; 0], "{lost}");
+        assert_eq!(errors(Reader::THIRD_PARTY, lost), [""; 0], "{lost}");
     }
     // C prints 0.1 and 19.99 like this, with 17 digits.
-    for spelt in ["0.10000000000000001", "19.989999999999998", "4.9e-324"] {
-        assert_eq!(faults(Reader::INPUT, spelt), [""; 0]);
-        assert_eq!(faults(Reader::WORKER_REPLY, spelt), [""; 0]);
+    for notation in ["0.10000000000000001", "19.989999999999998", "4.9e-324"] {
+        assert_eq!(errors(Reader::INPUT, notation), [""; 0]);
+        assert_eq!(errors(Reader::WORKER_REPLY, notation), [""; 0]);
     }
     assert!(read("1e400").is_err());
 }
 
 #[test]
 fn common_json_mistakes_are_reported_with_their_cause_and_line() {
-    is_no_json("", "the document is empty, at line 1, column 0");
+    assert_error("", "the document is empty, at line 1, column 0");
     let comment = "JSON does not allow comments; remove the comment";
-    is_no_json("{ // why\n}", &format!("{comment}, at line 1, column 3"));
-    is_no_json(
-        "{\"a\": 1, # why\n}",
-        &format!("{comment}, at line 1, column 10"),
-    );
-    is_no_json(
-        "{\"a\": 1\n/* why */}",
-        &format!("{comment}, at line 2, column 1"),
-    );
+    for (json, location) in [
+        ("{ // why\n}", "line 1, column 3"),
+        ("{\"a\": 1, # why\n}", "line 1, column 10"),
+        ("{\"a\": 1\n/* why */}", "line 2, column 1"),
+    ] {
+        assert_error(json, &format!("{comment}, at {location}"));
+    }
     let fence = "a Markdown code fence is not valid JSON; remove the lines that start with ```";
-    is_no_json("```json\n{}\n```", &format!("{fence}, at line 1, column 1"));
-    is_no_json("{}\n```", &format!("{fence}, at line 2, column 1"));
+    assert_error("```json\n{}\n```", &format!("{fence}, at line 1, column 1"));
+    assert_error("{}\n```", &format!("{fence}, at line 2, column 1"));
     let yaml = "the document appears to be YAML; convert it to JSON";
     for text in [
         "steps:\n  - id: a",
         "---\nsteps: []",
         "# a draft\nsteps: []",
     ] {
-        let refused = read(text).unwrap_err().to_string();
+        let error = read(text).unwrap_err().to_string();
         assert!(
-            refused.starts_with(yaml) || refused.starts_with(comment),
-            "{refused}"
+            error.starts_with(yaml) || error.starts_with(comment),
+            "{error}"
         );
     }
     let quotes = "strings and field names must be enclosed in straight double quotes";
     for text in ["{'a': 1}", "{“a”: 1}", "{\"a\": ‘b’}"] {
-        let refused = read(text).unwrap_err().to_string();
-        assert!(refused.starts_with(quotes), "{refused}");
+        assert_error_starts_with(text, quotes);
     }
     for number in ["NaN", "Infinity", "-Infinity"] {
-        let refused = read(&format!("[{number}]")).unwrap_err().to_string();
-        assert!(
-            refused.starts_with("JSON does not support NaN or Infinity"),
-            "{refused}"
+        assert_error_starts_with(
+            format!("[{number}]"),
+            "JSON does not support NaN or Infinity",
         );
     }
     for word in ["True", "None", "undefined"] {
-        let refused = read(&format!("[{word}]")).unwrap_err().to_string();
-        assert!(
-            refused.starts_with("invalid literal; use `true`"),
-            "{refused}"
-        );
+        assert_error_starts_with(format!("[{word}]"), "invalid literal; use `true`");
     }
-    is_no_json("{\"a\": 1,}", "trailing comma, at line 1, column 9");
+    assert_error("{\"a\": 1,}", "trailing comma, at line 1, column 9");
     // On the wire, only one encoding is allowed.
-    let utf16: Vec<u8> = "\u{feff}{}"
-        .encode_utf16()
-        .flat_map(u16::to_le_bytes)
-        .collect();
-    let refused = Reader::INPUT.value(&utf16).unwrap_err().to_string();
-    assert!(
-        refused.starts_with("the document is encoded in UTF-16; send UTF-8"),
-        "{refused}"
-    );
+    let encoded = utf16("{}", u16::to_le_bytes);
+    assert_error_starts_with(encoded, "the document is encoded in UTF-16; send UTF-8");
 }
 
 #[test]
 fn a_file_is_decoded_according_to_its_byte_order_mark() {
     let clean = "{\"name\": \"Zoë 🙂\"}\r\n";
-    let utf16 = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> {
-        format!("\u{feff}{clean}")
-            .encode_utf16()
-            .flat_map(unit)
-            .collect()
-    };
+
     for bytes in [
         clean.as_bytes().to_vec(),
         format!("\u{feff}{clean}").into_bytes(),
-        utf16(u16::to_le_bytes),
-        utf16(u16::to_be_bytes),
+        utf16(clean, u16::to_le_bytes),
+        utf16(clean, u16::to_be_bytes),
     ] {
         assert_eq!(text::decode_text(&bytes).unwrap(), clean);
     }
     assert_eq!(read("\u{feff}{}").unwrap(), json!({}));
-    let refused = |bytes: &[u8]| text::decode_text(bytes).unwrap_err().to_string();
-    assert!(refused(b"{\n\"name\": \"Zo\xeb\"}").starts_with("line 2 is not valid UTF-8"));
-    assert!(refused(b"{\0}\0").contains("UTF-16 without a byte-order mark"));
-    assert!(refused(b"\0{\0}").contains("UTF-16 without a byte-order mark"));
-    assert!(refused(b"\xff\xfe{").contains("is not valid UTF-16"));
-    assert!(refused(b"\xff\xfe\0\0{\0\0\0").contains("is not valid UTF-16"));
+    let error = |bytes: &[u8]| text::decode_text(bytes).unwrap_err().to_string();
+    assert!(error(b"{\n\"name\": \"Zo\xeb\"}").starts_with("line 2 is not valid UTF-8"));
+    assert!(error(b"{\0}\0").contains("UTF-16 without a byte-order mark"));
+    assert!(error(b"\0{\0}").contains("UTF-16 without a byte-order mark"));
+    assert!(error(b"\xff\xfe{").contains("is not valid UTF-16"));
+    assert!(error(b"\xff\xfe\0\0{\0\0\0").contains("is not valid UTF-16"));
 }
 
 #[test]
@@ -235,14 +227,14 @@ proptest! {
             let read = read(&text).unwrap();
             prop_assert_eq!(read.as_f64(), Some(number + 0.0), "{}", text);
         }
-        let spelt = format!("{number:.16e}");
-        prop_assert_eq!(Reader::INPUT.value(spelt.as_bytes()).unwrap().as_f64(), Some(number + 0.0));
+        let notation = format!("{number:.16e}");
+        prop_assert_eq!(Reader::INPUT.value(notation.as_bytes()).unwrap().as_f64(), Some(number + 0.0));
     }
 
     #[test]
     fn arbitrary_bytes_never_cause_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
-        let _ = Reader::INPUT.value(&bytes).map_err(|refused| refused.to_string());
-        let _ = text::decode_text(&bytes).map_err(|refused| refused.to_string());
+        let _ = Reader::INPUT.value(&bytes).map_err(|error| error.to_string());
+        let _ = text::decode_text(&bytes).map_err(|error| error.to_string());
     }
 }
 

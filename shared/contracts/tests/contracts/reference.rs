@@ -13,7 +13,7 @@ use contracts::{
 };
 use serde_json::Value;
 
-use self::fixture::{Reference, Type, reference};
+use self::fixture::{Type, reference};
 
 fn served() -> impl Iterator<Item = &'static Operation> {
     OperationName::ALL
@@ -76,11 +76,7 @@ fn operation_metadata_matches_the_reference() {
         for error in expected.all("error") {
             assert!(errors.contains(error), "{key} lacks the error {error}");
         }
-        let emits: BTreeSet<_> = operation
-            .emits
-            .iter()
-            .map(|event| event_key(*event))
-            .collect();
+        let emits: BTreeSet<_> = operation.emits.iter().copied().map(event_key).collect();
         for event in expected.all("emits") {
             assert!(emits.contains(event), "{key} does not emit {event}");
         }
@@ -90,21 +86,21 @@ fn operation_metadata_matches_the_reference() {
 #[test]
 fn an_operation_has_the_fields_of_the_reference() {
     let reference = reference();
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for operation in served() {
         let expected = &reference.operations[operation.key];
         for (side, schema) in [("input", operation.input()), ("output", operation.output())] {
             let schema = schema.to_value();
             let at = format!("{} {side}", operation.key);
-            let compare = Comparison {
-                root: &schema,
-                reference: &reference,
-                faults: &mut faults,
-            };
-            compare.model(&schema, &expected.fields(side), &at, side == "input");
+            errors.extend(mismatches(
+                &schema,
+                &expected.fields(side),
+                &at,
+                side == "input",
+            ));
         }
     }
-    assert!(faults.is_empty(), "{faults:#?}");
+    assert!(errors.is_empty(), "{errors:#?}");
 }
 
 #[test]
@@ -117,26 +113,17 @@ fn an_event_has_the_fields_of_the_reference() {
         .collect();
     assert_eq!(ours, reference.events.keys().cloned().collect());
 
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for event in EventName::ALL {
         let Some(expected) = reference.events.get(&event_key(event)) else {
             continue;
         };
         assert_eq!(expected.head[2], "1.0.0");
         let schema = event_schema(event).to_value();
-        let compare = Comparison {
-            root: &schema,
-            reference: &reference,
-            faults: &mut faults,
-        };
-        compare.model(
-            &schema,
-            &expected.fields("payload"),
-            &event_key(event),
-            false,
-        );
+        let fields = expected.fields("payload");
+        errors.extend(mismatches(&schema, &fields, &event_key(event), false));
     }
-    assert!(faults.is_empty(), "{faults:#?}");
+    assert!(errors.is_empty(), "{errors:#?}");
 }
 
 #[test]
@@ -182,23 +169,31 @@ fn capabilities_match_the_reference() {
 }
 
 /// Compares a generated schema with the reference contract, collecting all mismatches instead of stopping at the
-/// first.
+/// first. A `closed` schema must reject unknown fields.
+fn mismatches(root: &Value, expected: &Fields, at: &str, closed: bool) -> Vec<String> {
+    let mut comparison = Comparison {
+        root,
+        models: reference().models,
+        closed,
+        errors: Vec::new(),
+    };
+    comparison.model(root, expected, at);
+    comparison.errors
+}
+
+type Fields = BTreeMap<String, Type>;
+
 struct Comparison<'a> {
     root: &'a Value,
-    reference: &'a Reference,
-    faults: &'a mut Vec<String>,
+    models: BTreeMap<String, Fields>,
+    closed: bool,
+    errors: Vec<String>,
 }
 
 impl Comparison<'_> {
-    fn model(
-        self,
-        schema: &Value,
-        expected: &BTreeMap<String, Type>,
-        at: &str,
-        closed: bool,
-    ) -> Self {
-        if closed && schema.get("additionalProperties") != Some(&Value::Bool(false)) {
-            self.faults.push(format!("{at}: accepts unknown fields"));
+    fn model(&mut self, schema: &Value, expected: &Fields, at: &str) {
+        if self.closed && schema.get("additionalProperties") != Some(&Value::Bool(false)) {
+            self.errors.push(format!("{at}: accepts unknown fields"));
         }
         let required = required(schema);
         let wanted: BTreeSet<_> = expected
@@ -207,35 +202,33 @@ impl Comparison<'_> {
             .map(|(name, _)| name.as_str())
             .collect();
         if required != wanted {
-            self.faults
+            self.errors
                 .push(format!("{at}: requires {required:?}, not {wanted:?}"));
         }
-        expected.iter().fold(self, |compare, (name, field)| {
+        for (name, field) in expected {
             let at = format!("{at}.{name}");
-            if let Some(property) = schema.pointer(&format!("/properties/{name}")) {
-                compare.field(property, field, &at, closed)
-            } else {
-                compare.faults.push(format!("{at}: missing"));
-                compare
+            match schema.pointer(&format!("/properties/{name}")) {
+                Some(property) => self.field(property, field, &at),
+                None => self.errors.push(format!("{at}: missing")),
             }
-        })
+        }
     }
 
-    fn field(self, schema: &Value, expected: &Type, at: &str, closed: bool) -> Self {
+    fn field(&mut self, schema: &Value, expected: &Type, at: &str) {
         let (mut schema, null) = self.resolve(schema);
         if null && expected.required {
-            self.faults.push(format!("{at}: may be null"));
+            self.errors.push(format!("{at}: may be null"));
         }
         if expected.list {
             if types(&schema) != ["array"] {
-                self.faults.push(format!("{at}: not a list"));
-                return self;
+                self.errors.push(format!("{at}: not a list"));
+                return;
             }
             schema = self.resolve(&schema["items"]).0;
         }
         let types = types(&schema);
-        let is_model = self.reference.models.get(&expected.name);
-        let fits = match expected.name.as_str() {
+        let model = self.models.get(&expected.name).cloned();
+        let matches = match expected.name.as_str() {
             "ID" | "String" => {
                 types == ["string"] && schema.get("format") != Some(&"date-time".into())
             }
@@ -243,15 +236,14 @@ impl Comparison<'_> {
             "Int" => types == ["integer"],
             "Boolean" => types == ["boolean"],
             "JSONObject" => types == ["object"] && schema["additionalProperties"] == true,
-            _ => types == ["object"] && is_model.is_some(),
+            _ => types == ["object"] && model.is_some(),
         };
-        if !fits {
-            self.faults
+        if !matches {
+            self.errors
                 .push(format!("{at}: not {}: {schema}", expected.name));
         }
-        match is_model {
-            Some(fields) => self.model(&schema, fields, at, closed),
-            None => self,
+        if let Some(fields) = model {
+            self.model(&schema, &fields, at);
         }
     }
 
@@ -284,11 +276,8 @@ impl Comparison<'_> {
 }
 
 fn required(schema: &Value) -> BTreeSet<&str> {
-    schema
-        .get("required")
-        .and_then(Value::as_array)
-        .map(|names| names.iter().map(|name| name.as_str().unwrap()).collect())
-        .unwrap_or_default()
+    let names = schema["required"].as_array().into_iter().flatten();
+    names.map(|name| name.as_str().unwrap()).collect()
 }
 
 /// Returns the distinct JSON types that a schema allows.

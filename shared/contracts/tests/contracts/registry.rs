@@ -21,22 +21,20 @@ fn actor(kind: ActorType, grants: &[Grant]) -> Actor {
         via: None,
         kind,
         id: "ada".parse().unwrap(),
-        grants: grants
-            .iter()
-            .map(|grant| grant.as_str().to_owned())
-            .collect(),
+        grants: grants.iter().map(Grant::to_string).collect(),
     }
 }
 
-fn members(value: Value) -> Map<String, Value> {
+fn fields(value: Value) -> Map<String, Value> {
     serde_json::from_value(value).unwrap()
 }
 
+/// Checks which grant, if any, a user lacks for a request.
 #[track_caller]
-fn authorise(operation: OperationName, grants: &[Grant], input: Value) -> Result<(), Grant> {
-    operation
-        .entry()
-        .authorize(&actor(ActorType::User, grants), &members(input))
+fn check(operation: OperationName, grants: &[Grant], input: &Value, missing: Option<Grant>) {
+    let (user, input) = (actor(ActorType::User, grants), fields(input.clone()));
+    let result = operation.entry().authorize(&user, &input);
+    assert_eq!(result.err(), missing, "{operation:?}");
 }
 
 #[test]
@@ -78,36 +76,24 @@ fn everything_that_a_capability_provides_exists() {
 fn without_grants_nothing_is_allowed() {
     for operation in OperationName::ALL {
         let grant = operation.entry().grant;
-        assert_eq!(authorise(operation, &[], json!({})), Err(grant));
-        assert_eq!(authorise(operation, &[grant], json!({})), Ok(()));
-        let others: Vec<_> = Grant::ALL
-            .into_iter()
-            .filter(|other| *other != grant)
-            .collect();
+        check(operation, &[], &json!({}), Some(grant));
+        check(operation, &[grant], &json!({}), None);
+        let others = Grant::ALL.into_iter().filter(|other| *other != grant);
         let including = [Grant::ExecutionSignal, Grant::ExecutionApprove];
-        let (including, others): (Vec<_>, Vec<_>) = (others.into_iter())
-            .partition(|it| grant == Grant::ExecutionComment && including.contains(it));
+        let (including, others): (Vec<_>, Vec<_>) =
+            others.partition(|it| grant == Grant::ExecutionComment && including.contains(it));
         for other in including {
-            assert_eq!(authorise(operation, &[other], json!({})), Ok(()));
+            check(operation, &[other], &json!({}), None);
         }
-        assert_eq!(
-            authorise(operation, &others, json!({})),
-            Err(grant),
-            "{operation:?}"
-        );
+        check(operation, &others, &json!({}), Some(grant));
     }
 }
 
 #[test]
 fn approving_and_rejecting_require_the_same_grant() {
-    assert_eq!(
-        OperationName::ExecutionApprove.entry().grant,
-        Grant::ExecutionApprove
-    );
-    assert_eq!(
-        OperationName::ExecutionReject.entry().grant,
-        Grant::ExecutionApprove
-    );
+    let grant = Grant::ExecutionApprove;
+    assert_eq!(OperationName::ExecutionApprove.entry().grant, grant);
+    assert_eq!(OperationName::ExecutionReject.entry().grant, grant);
 }
 
 #[test]
@@ -116,14 +102,14 @@ fn an_agent_cannot_approve_or_resolve_regardless_of_its_grants() {
     for operation in OperationName::ALL {
         let allowed = operation.entry().authorize(&agent, &Map::new());
         let grant = operation.entry().grant;
-        let expected = if PEOPLES.contains(&grant) {
+        let expected = if DENIED_TO_AGENTS.contains(&grant) {
             Err(grant)
         } else {
             Ok(())
         };
         assert_eq!(allowed, expected);
     }
-    for grant in PEOPLES {
+    for grant in DENIED_TO_AGENTS {
         assert!(!grant.may_be_held_by(ActorType::Agent));
         assert!(grant.may_be_held_by(ActorType::User));
         assert!(grant.may_be_held_by(ActorType::Service));
@@ -131,25 +117,21 @@ fn an_agent_cannot_approve_or_resolve_regardless_of_its_grants() {
 }
 
 /// The grants that an agent can never hold.
-const PEOPLES: [Grant; 2] = [Grant::ExecutionApprove, Grant::ExecutionResolve];
+const DENIED_TO_AGENTS: [Grant; 2] = [Grant::ExecutionApprove, Grant::ExecutionResolve];
 
 #[test]
 fn an_external_planner_needs_only_the_draft_grant() {
-    let compile = OperationName::PlanCompile;
-    assert_eq!(
-        authorise(compile, &[Grant::PlanDraft], json!({ "draft": {} })),
-        Ok(())
+    let (compile, draft) = (OperationName::PlanCompile, json!({ "draft": {} }));
+    check(compile, &[Grant::PlanDraft], &draft, None);
+    let missing = Some(Grant::PlanCompile);
+    check(compile, &[Grant::PlanDraft], &json!({}), missing);
+    check(
+        compile,
+        &[Grant::PlanDraft],
+        &json!({ "draft": null }),
+        missing,
     );
-    let refused = Err(Grant::PlanCompile);
-    assert_eq!(authorise(compile, &[Grant::PlanDraft], json!({})), refused);
-    assert_eq!(
-        authorise(compile, &[Grant::PlanDraft], json!({ "draft": null })),
-        refused
-    );
-    assert_eq!(
-        authorise(compile, &[Grant::PlanCompile], json!({ "draft": {} })),
-        Ok(())
-    );
+    check(compile, &[Grant::PlanCompile], &draft, None);
 }
 
 /// The requester of an execution needs no grant for its payloads, so the service that handles the query checks who
@@ -159,16 +141,12 @@ fn the_payloads_grant_does_not_replace_the_trace_grant() {
     let trace = OperationName::TraceGet;
     let with = json!({ "includePayloads": true });
     let without = json!({ "includePayloads": false });
-    assert_eq!(authorise(trace, &[Grant::TraceRead], without), Ok(()));
-    assert_eq!(authorise(trace, &[Grant::TraceRead], with.clone()), Ok(()));
-    assert_eq!(
-        authorise(trace, &[Grant::TracePayloads], with.clone()),
-        Err(Grant::TraceRead)
-    );
-    assert_eq!(
-        authorise(trace, &[Grant::TraceRead, Grant::TracePayloads], with),
-        Ok(())
-    );
+    check(trace, &[Grant::TraceRead], &without, None);
+    check(trace, &[Grant::TraceRead], &with, None);
+    let missing = Some(Grant::TraceRead);
+    check(trace, &[Grant::TracePayloads], &with, missing);
+    let both = [Grant::TraceRead, Grant::TracePayloads];
+    check(trace, &both, &with, None);
 }
 
 #[test]
@@ -243,8 +221,8 @@ fn a_problem_round_trips_with_all_its_findings() {
 #[test]
 fn a_misspelled_option_is_an_error() {
     let submit = |extra: Value| {
-        let mut input = members(json!({ "workspaceId": "acme", "text": "hello" }));
-        input.extend(members(extra));
+        let mut input = fields(json!({ "workspaceId": "acme", "text": "hello" }));
+        input.extend(fields(extra));
         serde_json::from_value::<intent::SubmitInput>(Value::Object(input))
     };
     assert!(submit(json!({})).is_ok());
@@ -321,28 +299,27 @@ fn the_grants_page_matches_the_committed_file() {
         let grants: Vec<String> = role.grants().iter().map(|it| format!("`{it}`")).collect();
         format!("| `{role}` | {} | {} |", role.what(), grants.join(", "))
     };
-    let mut lines = vec![
-        "# Grants and roles".to_owned(),
-        String::new(),
-        "A grant is a permission. Each operation requires the grant listed below. This page is generated \
-         from the operation registry.".to_owned(),
-        String::new(),
-        "| operation | grant |".to_owned(),
-        "| --- | --- |".to_owned(),
-    ];
-    lines.extend(OperationName::ALL.map(|name| needs(name.entry())));
-    lines.extend([
-        String::new(),
-        "A role is a set of grants. No role includes `act-as`. Regardless of its roles, an agent never holds"
-            .to_owned(),
-        "`execution.approve` or `execution.resolve`, and holds `schedule.create` only if it is granted explicitly."
-            .to_owned(),
-        String::new(),
-        "| role | does | grants |".to_owned(),
-        "| --- | --- | --- |".to_owned(),
-    ]);
-    lines.extend(Role::ALL.map(holds));
-    expect_file!["../../../../schemas/grants.md"].assert_eq(&(lines.join("\n") + "\n"));
+    let operations = OperationName::ALL.map(|name| needs(name.entry()));
+    let (operations, roles) = (operations.join("\n"), Role::ALL.map(holds).join("\n"));
+    let page = format!(
+        "# Grants and roles
+
+A grant is a permission. Each operation requires the grant listed below. This page is generated \
+from the operation registry.
+
+| operation | grant |
+| --- | --- |
+{operations}
+
+A role is a set of grants. No role includes `act-as`. Regardless of its roles, an agent never holds
+`execution.approve` or `execution.resolve`, and holds `schedule.create` only if it is granted explicitly.
+
+| role | does | grants |
+| --- | --- | --- |
+{roles}
+"
+    );
+    expect_file!["../../../../schemas/grants.md"].assert_eq(&page);
 }
 
 #[test]

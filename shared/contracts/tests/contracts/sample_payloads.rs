@@ -3,7 +3,7 @@
 
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "`members` matches every event; each function below it handles only its own subset"
+    reason = "`fields` matches every event; each function below it handles only its own subset"
 )]
 
 use contracts::event::EventName;
@@ -16,11 +16,9 @@ use super::sample_documents::{
 };
 
 /// Adds the fields common to all decisions that are based on the catalog.
-fn on_facts(mut payload: Value) -> Value {
-    let members = payload.as_object_mut().unwrap();
-    members.insert("catalogue".to_owned(), json!(17));
-    members.insert("factsdigest".to_owned(), json!(digest(&facts())));
-    payload
+fn on_facts(payload: Value) -> Value {
+    let catalogue = json!({ "catalogue": 17, "factsdigest": digest(&facts()) });
+    merged(payload, catalogue)
 }
 
 fn of_execution(payload: Value) -> Value {
@@ -28,27 +26,33 @@ fn of_execution(payload: Value) -> Value {
 }
 
 fn of_run(payload: Value) -> Value {
-    merged(
-        json!({ "executionId": EXECUTION, "runId": run_id() }),
-        payload,
-    )
+    merged(of_execution(json!({ "runId": run_id() })), payload)
 }
 
 fn of_step(payload: Value) -> Value {
     merged(of_run(json!({ "stepId": "refund" })), payload)
 }
 
+fn of_skill(payload: Value) -> Value {
+    let skill = json!({ "skillKey": "support.desk", "version": "1.4.0" });
+    merged(skill, payload)
+}
+
+fn of_bundle(payload: Value) -> Value {
+    merged(json!({ "hash": digest(&bundle()) }), payload)
+}
+
 fn merged(first: Value, second: Value) -> Value {
-    let mut members: Map<String, Value> = serde_json::from_value(first).unwrap();
-    members.extend(serde_json::from_value::<Map<_, _>>(second).unwrap());
-    Value::Object(members)
+    let mut fields: Map<String, Value> = serde_json::from_value(first).unwrap();
+    fields.extend(serde_json::from_value::<Map<_, _>>(second).unwrap());
+    Value::Object(fields)
 }
 
 pub fn payload(event: EventName) -> Value {
-    merged(members(event), json!({ "rules": 1 }))
+    merged(fields(event), json!({ "rules": 1 }))
 }
 
-fn members(event: EventName) -> Value {
+fn fields(event: EventName) -> Value {
     match event {
         EventName::IntentReceived
         | EventName::PlanDrafted
@@ -66,7 +70,7 @@ fn members(event: EventName) -> Value {
         | EventName::StepReopened
         | EventName::ExecutionSignalled
         | EventName::ExecutionCommented
-        | EventName::CallerReported => told(event),
+        | EventName::CallerReported => interventions(event),
         EventName::SkillInstallRequested
         | EventName::SkillDisabled
         | EventName::SkillInstalled
@@ -243,7 +247,7 @@ fn requests(event: EventName) -> Value {
 }
 
 /// Returns the payload of an event that users or clients send to a running execution.
-fn told(event: EventName) -> Value {
+fn interventions(event: EventName) -> Value {
     match event {
         EventName::StepResolved => of_step(json!({
             "resolution": "done",
@@ -259,95 +263,72 @@ fn told(event: EventName) -> Value {
             "correctedAt": AT,
         })),
         EventName::StepReopened => of_step(json!({ "by": grace(), "reopenedAt": AT })),
-        EventName::ExecutionSignalled => json!({
-            "executionId": EXECUTION,
+        EventName::ExecutionSignalled => of_execution(json!({
             "name": "delivered",
             "data": { "door": 7 },
             "by": ada(),
             "signalledAt": AT,
-        }),
-        EventName::ExecutionCommented => json!({
-            "executionId": EXECUTION,
+        })),
+        EventName::ExecutionCommented => of_execution(json!({
             "text": "the customer called again",
             "by": ada(),
             "commentedAt": AT,
-        }),
-        EventName::CallerReported => json!({
-            "executionId": EXECUTION,
+        })),
+        EventName::CallerReported => of_execution(json!({
             "state": "collected",
             "by": ada(),
             "reportedAt": AT,
-        }),
+        })),
         other => unreachable!("`{other}` is not sent to a running execution"),
     }
 }
 
 fn catalogue(event: EventName) -> Value {
-    let skill = json!({ "skillKey": "support.desk", "version": "1.4.0" });
-    let bundle_hash = json!({ "hash": digest(&bundle()) });
-    let verdict = merged(
-        bundle_hash.clone(),
-        json!({
-            "findings": [{ "path": "/policies/reads.cedar", "code": "UNUSED", "message": "never met" }],
-            "engineVersion": "cedar-4.14.1",
-        }),
-    );
+    let verdict = of_bundle(json!({
+        "findings": [{ "path": "/policies/reads.cedar", "code": "UNUSED", "message": "never met" }],
+        "engineVersion": "cedar-4.14.1",
+    }));
     let hold = json!({ "scope": "skill:support.desk", "by": ada(), "reason": "under review" });
     match event {
-        EventName::SkillInstallRequested => merged(
-            skill,
-            json!({
-                "installationId": INSTALLATION,
-                "artifactDigest": "sha256:0f1e",
-                "manifest": manifest(),
-                "loweringReason": "the tool only reads",
-                "by": ada(),
-                "requestedAt": AT,
-            }),
-        ),
-        EventName::SkillDisabled => merged(
-            skill,
-            json!({
-                "by": ada(),
-                "reason": "replaced by 1.5.0",
-                "disabledAt": AT,
-            }),
-        ),
-        EventName::SkillInstalled => merged(
-            skill,
-            json!({
-                "installationId": INSTALLATION,
-                "installedAt": AT,
-                "publisher": "acme-support",
-                "provenance": "internal",
-                "manifestDigest": digest(&manifest()),
-                "trustDigest": digest(&bundle()["trust"]),
-                "report": report(),
-                "catalogue": 17,
-            }),
-        ),
-        EventName::SkillRejected => merged(
-            skill,
-            json!({
-                "installationId": INSTALLATION,
-                "rejectedAt": AT,
-                "reason": "PUBLISHER_UNTRUSTED",
-                "provenance": "internal",
-                "manifestDigest": digest(&manifest()),
-                "issues": report()["issues"],
-                "trustDigest": digest(&bundle()["trust"]),
-                "report": report(),
-                "catalogue": 17,
-            }),
-        ),
-        EventName::PolicyActivationRequested => merged(
-            bundle_hash,
-            json!({
-                "bundle": bundle(),
-                "by": ada(),
-                "requestedAt": AT,
-            }),
-        ),
+        EventName::SkillInstallRequested => of_skill(json!({
+            "installationId": INSTALLATION,
+            "artifactDigest": "sha256:0f1e",
+            "manifest": manifest(),
+            "loweringReason": "the tool only reads",
+            "by": ada(),
+            "requestedAt": AT,
+        })),
+        EventName::SkillDisabled => of_skill(json!({
+            "by": ada(),
+            "reason": "replaced by 1.5.0",
+            "disabledAt": AT,
+        })),
+        EventName::SkillInstalled => of_skill(json!({
+            "installationId": INSTALLATION,
+            "installedAt": AT,
+            "publisher": "acme-support",
+            "provenance": "internal",
+            "manifestDigest": digest(&manifest()),
+            "trustDigest": digest(&bundle()["trust"]),
+            "report": report(),
+            "catalogue": 17,
+        })),
+        EventName::SkillRejected => of_skill(json!({
+            "installationId": INSTALLATION,
+            "rejectedAt": AT,
+            "reason": "PUBLISHER_UNTRUSTED",
+            "provenance": "internal",
+            "manifestDigest": digest(&manifest()),
+            "issues": report()["issues"],
+            "trustDigest": digest(&bundle()["trust"]),
+            "report": report(),
+            "catalogue": 17,
+        })),
+        EventName::PolicyActivationRequested => of_bundle(json!({
+            "bundle": bundle(),
+            "by": ada(),
+            "requestedAt": AT,
+        })),
         EventName::PolicyActivated => merged(verdict, json!({ "activatedAt": AT })),
         EventName::PolicyRefused => merged(verdict, json!({ "refusedAt": AT })),
         EventName::HoldPlaced => merged(hold, json!({ "placedAt": AT })),

@@ -15,8 +15,8 @@ use contracts::{
     canonical::Digest,
     envelope::{Envelope, Headers},
     event::{Event, EventName},
-    ids::EventId,
-    record::{Cause, Head, RecordedEvent, seal},
+    events::RULES_VERSION,
+    record::{Cause, EventDecodeError, Head, RecordedEvent, seal},
     registry::event_schema,
     subject::{AggregateId, AggregateKind, Subject},
     time::Timestamp,
@@ -24,7 +24,10 @@ use contracts::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{sample_documents::EXECUTION, sample_payloads::payload};
+use super::{
+    sample_documents::{AT, EVENT, EXECUTION},
+    sample_payloads::payload,
+};
 
 /// An event in its stored form, and its decoded content.
 #[derive(Serialize, Deserialize)]
@@ -69,9 +72,9 @@ fn write(event: EventName) -> String {
         clippy::disallowed_methods,
         reason = "an environment variable enables update mode"
     )]
-    let asked = std::env::var("UPDATE_SAMPLES").is_ok_and(|value| value == "1");
+    let update = std::env::var("UPDATE_SAMPLES").is_ok_and(|value| value == "1");
     assert!(
-        asked,
+        update,
         "`{event}` has no sample; create one with: UPDATE_SAMPLES=1 cargo test --test contracts"
     );
     let envelope = sealed(event);
@@ -101,35 +104,25 @@ fn sealed(name: EventName) -> Envelope {
         AggregateKind::Skill => AggregateId::skill(workspace, &"support.desk".parse().unwrap()),
         AggregateKind::Policy => AggregateId::policy(workspace),
         AggregateKind::Hold => hold(),
-        AggregateKind::Budget => AggregateId::budget(
-            hold().workspace().clone(),
-            &contracts::canonical::Digest::of(b"refunds"),
-        ),
+        AggregateKind::Budget => AggregateId::budget(workspace, &Digest::of(b"refunds")),
         AggregateKind::Schedule => AggregateId::schedule(workspace, &"nightly".parse().unwrap()),
     };
-    let time: Timestamp = "2026-01-02T03:04:05.678Z".parse().unwrap();
+    let time: Timestamp = AT.parse().unwrap();
     // The first event of an execution has no predecessor. All other events get a fictitious one.
     let head = (name != EventName::IntentReceived).then(|| Head {
         version: 6,
         hash: Digest::of(b"the event before"),
         time,
     });
-    let cause: EventId = "5f1c2b3a-9d4e-5a6b-8c7d-0e1f2a3b4c5d".parse().unwrap();
+
     let cause = Cause {
-        id: Some(cause),
+        id: Some(EVENT.parse().unwrap()),
         traceparent: Some("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01".to_owned()),
         tracestate: None,
     };
-    seal(
-        &aggregate,
-        head.as_ref(),
-        event,
-        name.writers()[0],
-        &cause,
-        time,
-    )
-    .unwrap()
-    .0
+    let writer = name.writers()[0];
+    let (envelope, _) = seal(&aggregate, head.as_ref(), event, writer, &cause, time).unwrap();
+    envelope
 }
 
 /// Returns the aggregate of the committed hold samples, parsed from their subject.
@@ -171,11 +164,8 @@ fn events_round_trip_through_encoding() {
         let sample = sample(event);
         let decoded = RecordedEvent::decode(&sample.envelope()).unwrap();
         let encoded = decoded.event.encode().unwrap();
-        assert_eq!(
-            Event::decode(event, &encoded).unwrap(),
-            decoded.event,
-            "{event}"
-        );
+        let again = Event::decode(event, &encoded).unwrap();
+        assert_eq!(again, decoded.event, "{event}");
         let from_json = Event::from_json(event, sample.json).unwrap();
         assert_eq!(from_json.encode().unwrap(), encoded, "{event}");
     }
@@ -190,11 +180,8 @@ fn old_and_new_payloads_match_the_published_schema() {
             .build(&schema)
             .unwrap();
         for json in [sample(event).json, payload(event)] {
-            let faults: Vec<_> = validator
-                .iter_errors(&json)
-                .map(|fault| fault.to_string())
-                .collect();
-            assert!(faults.is_empty(), "{event}: {faults:?}");
+            let errors: Vec<_> = validator.iter_errors(&json).collect();
+            assert!(errors.is_empty(), "{event}: {errors:?}");
         }
     }
 }
@@ -234,9 +221,7 @@ fn a_field_added_by_a_newer_writer_is_ignored() {
     for event in EventName::ALL {
         let sample = sample(event);
         let mut json = sample.json.clone();
-        json.as_object_mut()
-            .unwrap()
-            .insert("fromANewerWriter".to_owned(), Value::from(1));
+        json["fromANewerWriter"] = Value::from(1);
         let newer = rmp_serde::to_vec_named(&json).unwrap();
         let decoded = Event::decode(event, &newer).unwrap();
         assert_eq!(decoded.to_json().unwrap(), sample.json, "{event}");
@@ -247,7 +232,6 @@ fn a_field_added_by_a_newer_writer_is_ignored() {
 /// decode.
 #[test]
 fn an_event_with_newer_rules_is_distinguished_from_a_corrupt_one() {
-    use contracts::record::{EventDecodeError, RecordedEvent};
     let sample = sample(EventName::ExecutionFailed);
     let read = |rules: u32| {
         let mut json = sample.json.clone();
@@ -257,24 +241,20 @@ fn an_event_with_newer_rules_is_distinguished_from_a_corrupt_one() {
         envelope.payload = rmp_serde::to_vec_named(&json).unwrap().into();
         RecordedEvent::decode(&envelope).unwrap_err()
     };
-    let newer = contracts::events::RULES_VERSION + 1;
+    let newer = RULES_VERSION + 1;
     assert!(matches!(read(newer), EventDecodeError::NewerRules { rules } if rules == newer));
-    assert!(matches!(
-        read(contracts::events::RULES_VERSION),
-        EventDecodeError::Payload(_)
-    ));
+    assert!(matches!(read(RULES_VERSION), EventDecodeError::Payload(_)));
 }
 
 /// The decoder is recursive. Its depth limit applies long before the stack would overflow.
 #[test]
 fn a_deeply_nested_payload_is_rejected_without_a_stack_overflow() {
-    use contracts::record::{EventDecodeError, RecordedEvent};
     let mut envelope = sample(EventName::IntentReceived).envelope();
     for level in [0x91_u8, 0x81] {
         let mut payload = b"\x81\xa8metadata\x81\xa1a".to_vec();
         payload.extend([level, 0xa0].repeat(100_000));
         envelope.payload = payload.into();
-        let broken = RecordedEvent::decode(&envelope).unwrap_err();
-        assert!(matches!(broken, EventDecodeError::Payload(_)), "{broken}");
+        let error = RecordedEvent::decode(&envelope).unwrap_err();
+        assert!(matches!(error, EventDecodeError::Payload(_)), "{error}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt::Display,
     fs,
     path::{Path, PathBuf},
 };
@@ -17,44 +18,25 @@ const COMMAND: &str = "UPDATE_EXPECT=1 cargo test --test contracts";
 
 #[test]
 fn operation_schemas_match_the_committed_files() {
-    let mut files = BTreeMap::new();
-    for operation in OperationName::ALL.map(OperationName::entry) {
-        files.insert(
-            format!("{}.input.json", operation.key),
-            operation.input().to_value(),
-        );
-        files.insert(
-            format!("{}.output.json", operation.key),
-            operation.output().to_value(),
-        );
-    }
-    agree("operations", &files);
+    let operations = OperationName::ALL.map(OperationName::entry);
+    let inputs = operations.map(|it| (format!("{}.input", it.key), it.input().to_value()));
+    let outputs = operations.map(|it| (format!("{}.output", it.key), it.output().to_value()));
+    assert_committed("operations", inputs.into_iter().chain(outputs));
 }
 
 #[test]
 fn event_schemas_match_the_committed_files() {
-    let files = EventName::ALL
-        .into_iter()
-        .map(|event| {
-            (
-                format!("{}.json", event_key(event)),
-                event_schema(event).to_value(),
-            )
-        })
-        .collect();
-    agree("events", &files);
+    let schemas = EventName::ALL.map(|event| (event_key(event), event_schema(event).to_value()));
+    assert_committed("events", schemas);
 }
 
 #[test]
 fn the_http_api_documents_match_the_committed_files() {
-    let document = openapi::document();
-    agree(
-        "http",
-        &BTreeMap::from([
-            ("capabilities.json".to_owned(), capabilities::document()),
-            ("openapi.json".to_owned(), document),
-        ]),
-    );
+    let documents = [
+        ("capabilities", capabilities::document()),
+        ("openapi", openapi::document()),
+    ];
+    assert_committed("http", documents);
 }
 
 /// The responses to these examples are tested against a running system in `controlplane_it`.
@@ -65,31 +47,21 @@ fn every_example_input_matches_its_schema() {
         let example = Value::Object(examples::input(name));
         let schema = entry.input().to_value();
         let validator = jsonschema::validator_for(&schema).unwrap();
-        let faults: Vec<_> = validator.iter_errors(&example).collect();
-        assert!(faults.is_empty(), "{}: {faults:?}", entry.key);
+        let errors: Vec<_> = validator.iter_errors(&example).collect();
+        assert!(errors.is_empty(), "{}: {errors:?}", entry.key);
     }
 }
 
 #[test]
 fn the_asyncapi_document_matches_the_committed_file() {
-    let document = asyncapi::document();
-    agree(
-        "nats",
-        &BTreeMap::from([("asyncapi.json".to_owned(), document)]),
-    );
+    assert_committed("nats", [("asyncapi", asyncapi::document())]);
 }
 
 /// Two different definitions with the same name would collapse into one component of an API description.
 #[test]
 fn definition_names_are_unambiguous() {
-    let operations = OperationName::ALL.map(OperationName::entry);
-    let schemas = operations
-        .iter()
-        .flat_map(|operation| [operation.input(), operation.output()])
-        .chain(EventName::ALL.map(event_schema));
     let mut defined: BTreeMap<String, Value> = BTreeMap::new();
-    for schema in schemas {
-        let schema = schema.to_value();
+    for schema in all_schemas() {
         let definitions = schema.get("$defs").and_then(Value::as_object);
         for (name, definition) in definitions.into_iter().flatten() {
             let known = defined.entry(name.clone()).or_insert(definition.clone());
@@ -117,15 +89,24 @@ fn every_reference_in_the_openapi_document_resolves() {
     assert_eq!(distinct.len(), ids.len(), "{ids:?}");
 }
 
+/// Returns the schemas of all operations and events.
+fn all_schemas() -> impl Iterator<Item = Value> {
+    let operations = OperationName::ALL.map(OperationName::entry).into_iter();
+    operations
+        .flat_map(|operation| [operation.input(), operation.output()])
+        .chain(EventName::ALL.map(event_schema))
+        .map(schemars::Schema::to_value)
+}
+
 /// Returns every `$ref` in a document.
 pub(super) fn references(document: &Value) -> Vec<&str> {
     fn walk<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
         match value {
-            Value::Object(members) => {
-                for (name, member) in members {
-                    match member.as_str().filter(|_| name == "$ref") {
+            Value::Object(fields) => {
+                for (name, field) in fields {
+                    match field.as_str().filter(|_| name == "$ref") {
                         Some(text) => found.push(text),
-                        None => walk(member, found),
+                        None => walk(field, found),
                     }
                 }
             }
@@ -140,14 +121,8 @@ pub(super) fn references(document: &Value) -> Vec<&str> {
 
 #[test]
 fn every_schema_is_valid_and_has_a_unique_id() {
-    let operations = OperationName::ALL.map(OperationName::entry);
-    let schemas = operations
-        .iter()
-        .flat_map(|operation| [operation.input(), operation.output()])
-        .chain(EventName::ALL.map(event_schema));
     let mut ids = BTreeSet::new();
-    for schema in schemas {
-        let schema = schema.to_value();
+    for schema in all_schemas() {
         assert!(jsonschema::meta::is_valid(&schema), "{schema}");
         jsonschema::validator_for(&schema).unwrap();
         let id = schema["$id"].as_str().unwrap();
@@ -158,21 +133,13 @@ fn every_schema_is_valid_and_has_a_unique_id() {
 #[test]
 fn fields_marked_as_personal_data_match_the_registry() {
     for operation in OperationName::ALL.map(OperationName::entry) {
-        let listed = |paths: &[&str]| paths.iter().map(|path| (*path).to_owned()).collect();
-        let expected: BTreeSet<String> = listed(operation.pii);
-        assert_eq!(
-            marked(&operation.input().to_value()),
-            expected,
-            "{}",
-            operation.key
-        );
-        let expected: BTreeSet<String> = listed(operation.output_pii);
-        assert_eq!(
-            marked(&operation.output().to_value()),
-            expected,
-            "{}",
-            operation.key
-        );
+        for (schema, listed) in [
+            (operation.input(), operation.pii),
+            (operation.output(), operation.output_pii),
+        ] {
+            let expected: BTreeSet<_> = listed.iter().map(ToString::to_string).collect();
+            assert_eq!(marked(&schema.to_value()), expected, "{}", operation.key);
+        }
     }
     let intent = event_schema(EventName::IntentReceived).to_value();
     assert_eq!(marked(&intent), BTreeSet::from(["text".to_owned()]));
@@ -188,12 +155,7 @@ fn marked(root: &Value) -> BTreeSet<String> {
             let target = root.pointer(reference.strip_prefix('#').unwrap()).unwrap();
             walk(root, target, path, found);
         }
-        for alternative in schema
-            .get("anyOf")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-        {
+        for alternative in schema["anyOf"].as_array().into_iter().flatten() {
             walk(root, alternative, path, found);
         }
         if let Some(items) = schema.get("items") {
@@ -210,9 +172,13 @@ fn marked(root: &Value) -> BTreeSet<String> {
     found
 }
 
-/// Compares the files in a directory with the generated schemas, or updates them.
+/// Compares the files in a directory with the generated schemas, named without `.json`, or updates them.
 #[track_caller]
-fn agree(folder: &str, files: &BTreeMap<String, Value>) {
+fn assert_committed(folder: &str, schemas: impl IntoIterator<Item = (impl Display, Value)>) {
+    let files: BTreeMap<String, Value> = schemas
+        .into_iter()
+        .map(|(name, schema)| (format!("{name}.json"), schema))
+        .collect();
     #[expect(
         clippy::disallowed_methods,
         reason = "an environment variable enables update mode"
@@ -223,7 +189,7 @@ fn agree(folder: &str, files: &BTreeMap<String, Value>) {
         .join(folder);
     let committed = committed(&folder);
     let mut differing = Vec::new();
-    for (name, schema) in files {
+    for (name, schema) in &files {
         let text = pretty(schema);
         if committed.get(name) != Some(&text) {
             differing.push(name.as_str());
@@ -263,22 +229,20 @@ fn committed(folder: &Path) -> BTreeMap<String, String> {
 fn pretty(schema: &Value) -> String {
     fn sorted(value: &Value) -> Value {
         match value {
-            Value::Object(members) => {
-                let members: BTreeMap<_, _> = members.iter().collect();
-                let members = members.into_iter().map(|(key, item)| {
+            Value::Object(fields) => {
+                let fields: BTreeMap<_, _> = fields.iter().collect();
+                let fields = fields.into_iter().map(|(key, item)| {
                     let mut item = sorted(item);
                     if let (true, Value::Array(names)) = (key == "required", &mut item) {
                         names.sort_by_key(Value::to_string);
                     }
                     (key.clone(), item)
                 });
-                Value::Object(members.collect::<Map<_, _>>())
+                Value::Object(fields.collect::<Map<_, _>>())
             }
             Value::Array(items) => items.iter().map(sorted).collect(),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.clone(),
         }
     }
-    let mut text = serde_json::to_string_pretty(&sorted(schema)).unwrap();
-    text.push('\n');
-    text
+    format!("{:#}\n", sorted(schema))
 }

@@ -15,7 +15,7 @@ const SUBJECT: &str =
     "controlPlane.acme.execution.29.0198f3a0-0000-7000-8000-000000000001.4.execution.step.started";
 
 #[track_caller]
-fn refused(text: &str) -> InvalidSubject {
+fn rejection(text: &str) -> InvalidSubject {
     match text.parse::<Subject>() {
         Ok(subject) => panic!("`{text}` was accepted as {subject:?}"),
         Err(error) => error,
@@ -69,35 +69,38 @@ fn a_non_canonical_subject_is_rejected() {
         (".execution.step.started", "."),
     ] {
         assert!(SUBJECT.contains(from));
-        refused(&SUBJECT.replacen(from, to, 1));
+        rejection(&SUBJECT.replacen(from, to, 1));
     }
-    refused("");
-    refused(".......");
-    refused("controlPlane.>");
+    rejection("");
+    rejection(".......");
+    rejection("controlPlane.>");
 }
 
 #[test]
 fn the_error_identifies_the_invalid_part() {
     let kind = SUBJECT.replacen(".execution.", ".lane.", 1);
-    assert_eq!(refused(&kind), InvalidSubject::Aggregate(kind.clone()));
+    assert_eq!(rejection(&kind), InvalidSubject::Aggregate(kind.clone()));
     let shard = SUBJECT.replacen(".29.", ".2a.", 1);
-    assert_eq!(refused(&shard), InvalidSubject::Shard(shard.clone()));
+    assert_eq!(rejection(&shard), InvalidSubject::Shard(shard.clone()));
     // The shard is checked even if the rest may come from a newer version, because newer versions format it the
     // same way.
     for other in [".+29.", ".029.", ".2G.", ".."] {
         let shard = SUBJECT
             .replacen(".29.", other, 1)
             .replacen("started", "begun", 1);
-        assert_eq!(refused(&shard), InvalidSubject::Shard(shard.clone()));
+        assert_eq!(rejection(&shard), InvalidSubject::Shard(shard.clone()));
     }
     let newer = SUBJECT.replacen("step.started", "step.started.v2", 1);
-    assert_eq!(refused(&newer), InvalidSubject::UnknownEvent(newer.clone()));
+    assert_eq!(
+        rejection(&newer),
+        InvalidSubject::UnknownEvent(newer.clone())
+    );
 }
 
 #[test]
 fn an_event_belongs_to_one_kind_of_aggregate() {
     let stray = SUBJECT.replacen("execution.step.started", "policy.activated", 1);
-    assert_eq!(refused(&stray), InvalidSubject::Shape(stray.clone()));
+    assert_eq!(rejection(&stray), InvalidSubject::Shape(stray.clone()));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 /// `reference.txt`, parsed: blocks of lines, each with a head and indented properties.
+#[derive(Default)]
 pub struct Reference {
     pub operations: BTreeMap<String, Block>,
     pub not_served: BTreeSet<String>,
@@ -58,13 +59,7 @@ fn parse_fields(text: &str) -> BTreeMap<String, Type> {
 }
 
 pub fn reference() -> Reference {
-    let mut reference = Reference {
-        operations: BTreeMap::new(),
-        not_served: BTreeSet::new(),
-        events: BTreeMap::new(),
-        capabilities: BTreeMap::new(),
-        models: BTreeMap::new(),
-    };
+    let mut reference = Reference::default();
     let mut blocks: Vec<Block> = Vec::new();
     for line in include_str!("../reference.txt").lines() {
         if line.is_empty() || line.starts_with('#') {
