@@ -22,10 +22,9 @@ use ring::{
     },
 };
 use serde_json::{Value, json};
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpListener,
-};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+use crate::http::listen;
 
 const RSA: &str = include_str!("../keys/rsa.pem");
 const P256: &str = include_str!("../keys/p256.pem");
@@ -184,13 +183,7 @@ pub struct KeyServer {
 
 impl KeyServer {
     pub async fn start(keys: &Value) -> Self {
-        let listener = match TcpListener::bind("127.0.0.1:0").await {
-            Ok(listener) => listener,
-            Err(error) => panic!("cannot listen: {error}"),
-        };
-        let Ok(address) = listener.local_addr() else {
-            panic!("cannot determine the listen address")
-        };
+        let (listener, address) = listen().await;
         let server = Self {
             address,
             response: Arc::default(),

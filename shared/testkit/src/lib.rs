@@ -3,18 +3,37 @@
 //! includes the process's output. This crate also creates the certificates and tokens that these processes need.
 //!
 //! * [`process`]: a child process, its output and signals
+//! * [`sandbox`]: a temporary directory for the files, logs and failpoints of processes
+//! * [`time`]: the clock, and waiting with a timeout
+//! * [`http`]: raw HTTP requests, and assertions on their responses
+//! * [`principals`]: tokens and entries of the principals file
 //! * [`nats`]: nats-server, standalone or as a cluster
 //! * [`relay`]: a TCP proxy whose connections can be delayed, stalled or dropped
 //! * [`issuer`]: an identity provider with its keys and tokens
 //! * [`authority`]: a certificate authority and its certificates
 //! * [`user_client`]: a client that tests the permissions of a broker user
 //! * [`stub`]: a broker that only announces a version
-#![expect(clippy::panic, reason = "a test fails by panicking")]
+#![expect(
+    clippy::panic,
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    reason = "a test fails by panicking"
+)]
 
 pub mod authority;
+pub mod http;
 pub mod issuer;
 pub mod nats;
+pub mod principals;
 pub mod process;
 pub mod relay;
+pub mod sandbox;
 pub mod stub;
+pub mod time;
 pub mod user_client;
+
+#[track_caller]
+pub fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "`{part}` is missing from: {text}");
+}

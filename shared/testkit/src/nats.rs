@@ -2,7 +2,7 @@
 
 use std::{
     ffi::OsStr,
-    fs, io,
+    io,
     net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     process::Command,
@@ -11,10 +11,9 @@ use std::{
 };
 
 use futures::future::join_all;
-use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-use crate::{process::Process, relay::Relay};
+use crate::{process::Process, relay::Relay, sandbox::Sandbox};
 
 /// The oldest version that supports everything under test. Older versions have no or only partial support for
 /// batched appends.
@@ -37,27 +36,26 @@ pub struct NatsServer {
     // Fields are dropped in declaration order: the process must exit before its directory is removed.
     process: Process,
     name: String,
-    directory: TempDir,
+    directory: Sandbox,
     config: String,
     port: Port,
 }
 
 impl NatsServer {
     pub async fn start(options: ServerOptions) -> Self {
-        let directory = temp_directory();
         let jetstream = if options.config.contains("jetstream") {
             String::new()
         } else {
             jetstream(options.sync_always)
         };
         let config = format!("{jetstream}{}", options.config);
-        Self::launch("nats".to_owned(), directory, config).await
+        Self::launch("nats".to_owned(), config).await
     }
 
-    async fn launch(name: String, directory: TempDir, config: String) -> Self {
-        let port = Port::free();
+    async fn launch(name: String, config: String) -> Self {
+        let (directory, port) = (Sandbox::default(), Port::free());
         let server = Self {
-            process: spawn(&name, directory.path(), &config, &port),
+            process: spawn(&name, &directory, &config, &port),
             name,
             directory,
             config,
@@ -91,7 +89,7 @@ impl NatsServer {
     /// Restarts the server with the same port and data. The previous process must have exited.
     pub async fn restart(&mut self) {
         assert!(!self.process.is_running(), "kill `{}` first", self.name);
-        self.process = spawn(&self.name, self.directory.path(), &self.config, &self.port);
+        self.process = spawn(&self.name, &self.directory, &self.config, &self.port);
         self.ready().await;
     }
 
@@ -111,10 +109,8 @@ impl NatsServer {
 
     /// Connects a client without credentials.
     pub async fn client(&self) -> async_nats::Client {
-        match async_nats::connect(self.url()).await {
-            Ok(client) => client,
-            Err(error) => panic!("cannot connect to `{}`: {error}", self.name),
-        }
+        let client = async_nats::connect(self.url()).await;
+        client.unwrap_or_else(|error| panic!("cannot connect to `{}`: {error}", self.name))
     }
 }
 
@@ -172,7 +168,7 @@ impl Cluster {
                 port.number,
                 address(index, port)
             );
-            NatsServer::launch(name, temp_directory(), config)
+            NatsServer::launch(name, config)
         });
         let servers = join_all(starting).await;
         for server in &servers {
@@ -193,10 +189,8 @@ impl Cluster {
     }
 
     pub fn server(&mut self, name: &str) -> &mut NatsServer {
-        match self.servers.iter_mut().find(|server| server.name == name) {
-            Some(server) => server,
-            None => panic!("no server is named `{name}`"),
-        }
+        let found = self.servers.iter_mut().find(|server| server.name == name);
+        found.unwrap_or_else(|| panic!("no server is named `{name}`"))
     }
 }
 
@@ -209,13 +203,10 @@ fn jetstream(sync_always: bool) -> String {
     format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\"{sync} }}\n")
 }
 
-fn spawn(name: &str, directory: &Path, config: &str, port: &Port) -> Process {
-    let file = directory.join("nats.conf");
-    let data = directory.join("data");
+fn spawn(name: &str, directory: &Sandbox, config: &str, port: &Port) -> Process {
+    let data = directory.path("data");
     let config = config.replace(DATA_DIRECTORY, &data.to_string_lossy());
-    if let Err(error) = fs::write(&file, config) {
-        panic!("cannot write {}: {error}", file.display());
-    }
+    let file = directory.write("nats.conf", &config);
     let mut command = Command::new(server_binary());
     command
         .arg("-c")
@@ -223,7 +214,7 @@ fn spawn(name: &str, directory: &Path, config: &str, port: &Port) -> Process {
         .args(["-a", "127.0.0.1", "-p"])
         .arg(port.number.to_string())
         .env("GOMEMLIMIT", "512MiB");
-    Process::spawn(name, command, &directory.join("log"))
+    directory.spawn(name, command)
 }
 
 /// Returns the nats-server binary to run: `CONTROL_PLANE_NATS_SERVER` if it is set, otherwise the one on PATH if it
@@ -286,15 +277,5 @@ impl Port {
             })
         };
         reserve().unwrap_or_else(|error| panic!("no free port: {error}"))
-    }
-}
-
-fn temp_directory() -> TempDir {
-    match tempfile::Builder::new()
-        .prefix("control-plane-nats-")
-        .tempdir()
-    {
-        Ok(directory) => directory,
-        Err(error) => panic!("cannot create a temporary directory: {error}"),
     }
 }

@@ -3,6 +3,7 @@
 use std::{
     fs::File,
     io::{self, BufRead as _, BufReader, Write as _},
+    net::SocketAddr,
     os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
@@ -133,6 +134,13 @@ impl Process {
         found.unwrap_or_else(|| panic!("`{}` did not print `{text}`\n{}", self.name, self.tail()))
     }
 
+    /// Waits until a service is running, and returns the address on which it listens.
+    pub async fn address(&self) -> SocketAddr {
+        let line = self.line("running").await;
+        let (_, rest) = line.split_once("address=").unwrap();
+        rest.split(' ').next().unwrap().parse().unwrap()
+    }
+
     /// Returns the output since the process started, one string per line.
     pub fn output(&self) -> Vec<String> {
         self.output.borrow().clone()
@@ -238,11 +246,8 @@ fn spawn_from_lasting_thread(command: &mut Command) -> io::Result<Child> {
     });
     let (done, result) = mpsc::channel();
     let taken = std::mem::replace(command, Command::new("true"));
-    let spawner_exited = |_| io::Error::other("the thread that spawns processes has exited");
-    spawner
-        .send((taken, done))
-        .map_err(|_| io::Error::other("the thread that spawns processes has exited"))?;
-    let (returned, child) = result.recv().map_err(spawner_exited)?;
+    spawner.send((taken, done)).unwrap();
+    let (returned, child) = result.recv().unwrap();
     *command = returned;
     child
 }

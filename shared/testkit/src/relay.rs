@@ -1,7 +1,7 @@
 //! A TCP proxy in front of a server, which can delay, stall or drop its connections.
 
 use std::{
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -12,13 +12,15 @@ use std::{
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{
-        TcpListener, TcpStream,
+        TcpStream,
         tcp::{OwnedReadHalf, OwnedWriteHalf},
     },
     sync::{mpsc, watch},
     task::JoinSet,
     time::{Instant, sleep_until},
 };
+
+use crate::http::listen;
 
 /// The maximum number of bytes that one connection reads at a time.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -47,14 +49,7 @@ impl Relay {
         let Ok(target) = url.trim_start_matches("nats://").parse() else {
             panic!("invalid address `{url}`");
         };
-        let listener = match TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await {
-            Ok(listener) => listener,
-            Err(error) => panic!("cannot bind a port for the relay: {error}"),
-        };
-        let address = match listener.local_addr() {
-            Ok(address) => address,
-            Err(error) => panic!("the relay has no address: {error}"),
-        };
+        let (listener, address) = listen().await;
         let (link, link_receiver) = watch::channel(LinkConditions::default());
         let open_count = Arc::new(AtomicUsize::new(0));
         let mut accepting = JoinSet::new();

@@ -2,9 +2,11 @@
 
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     task::JoinHandle,
 };
+
+use crate::http::listen;
 
 pub struct StubServer {
     port: u16,
@@ -13,14 +15,8 @@ pub struct StubServer {
 
 impl StubServer {
     pub async fn announcing(version: &str) -> Self {
-        let listener = match TcpListener::bind("127.0.0.1:0").await {
-            Ok(listener) => listener,
-            Err(error) => panic!("cannot listen: {error}"),
-        };
-        let port = match listener.local_addr() {
-            Ok(address) => address.port(),
-            Err(error) => panic!("cannot listen: {error}"),
-        };
+        let (listener, address) = listen().await;
+        let port = address.port();
         let info = format!(
             "INFO {{\"server_id\":\"STUB\",\"server_name\":\"stub\",\"version\":\"{version}\",\
              \"go\":\"\",\"host\":\"127.0.0.1\",\"port\":{port},\"headers\":true,\

@@ -124,11 +124,7 @@ impl UserClient {
             .payload(payload.into())
             .timeout(Some(RESPONSE_TIMEOUT));
         match self.client.send_request(subject.to_owned(), request).await {
-            Ok(message) => Some(ReceivedMessage {
-                subject: message.subject.to_string(),
-                headers: message.headers.as_ref().map(pairs).unwrap_or_default(),
-                payload: message.payload.to_vec(),
-            }),
+            Ok(message) => Some(received(&message)),
             Err(error) if error.kind() == RequestErrorKind::NoResponders => None,
             Err(error) => panic!("no response on `{subject}`: {error}"),
         }
@@ -141,13 +137,7 @@ impl UserClient {
         let (sender, receiver) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             while let Some(message) = subscriber.next().await {
-                let headers = message.headers.as_ref().map(pairs).unwrap_or_default();
-                let outcome = sender.send(ReceivedMessage {
-                    subject: message.subject.to_string(),
-                    headers,
-                    payload: message.payload.to_vec(),
-                });
-                if outcome.is_err() {
+                if sender.send(received(&message)).is_err() {
                     return;
                 }
             }
@@ -195,6 +185,14 @@ impl UserClient {
                 return was_denied;
             }
         }
+    }
+}
+
+fn received(message: &async_nats::Message) -> ReceivedMessage {
+    ReceivedMessage {
+        subject: message.subject.to_string(),
+        headers: message.headers.as_ref().map(pairs).unwrap_or_default(),
+        payload: message.payload.to_vec(),
     }
 }
 

@@ -4,7 +4,7 @@ use std::{
     fs,
     os::fd::{FromRawFd as _, OwnedFd},
     path::{Path, PathBuf},
-    process::{Command, Output},
+    process::Command,
     time::Duration,
 };
 
@@ -27,7 +27,6 @@ pub struct World {
     // Dropped before the directory it writes to.
     up: Process,
     pub directory: TempDir,
-    starts: u32,
 }
 
 /// The output and exit code of a command.
@@ -39,13 +38,7 @@ pub struct Answer {
 
 impl World {
     pub async fn up() -> Self {
-        let directory = directory();
-        let up = start(directory.path(), 0, &[]).await;
-        Self {
-            up,
-            directory,
-            starts: 1,
-        }
+        Self::up_with(&[]).await
     }
 
     /// Starts a control plane with a notifier that serves requests but has no destinations.
@@ -54,22 +47,12 @@ impl World {
         let file = directory.path().join("notices.json");
         fs::write(&file, r#"{"destinations": {}}"#).unwrap();
         let options = ["--notices", file.to_str().unwrap()];
-        let up = start(directory.path(), 0, &options).await;
-        Self {
-            up,
-            directory,
-            starts: 1,
-        }
+        Self::launch(up_command(directory.path(), &options), directory).await
     }
 
     pub async fn up_with(options: &[&str]) -> Self {
         let directory = directory();
-        let up = start(directory.path(), 0, options).await;
-        Self {
-            up,
-            directory,
-            starts: 1,
-        }
+        Self::launch(up_command(directory.path(), options), directory).await
     }
 
     /// Starts a control plane with these environment variables.
@@ -77,37 +60,29 @@ impl World {
         let directory = directory();
         let mut command = up_command(directory.path(), &[]);
         command.envs(variables.iter().copied());
-        let up = started(directory.path(), 0, command).await;
-        Self {
-            up,
-            directory,
-            starts: 1,
-        }
+        Self::launch(command, directory).await
     }
 
     /// Starts a control plane on the existing data in `directory`.
     pub async fn up_in(directory: TempDir) -> Self {
-        let up = start(directory.path(), 0, &[]).await;
-        Self {
-            up,
-            directory,
-            starts: 1,
-        }
+        Self::launch(up_command(directory.path(), &[]), directory).await
+    }
+
+    async fn launch(command: Command, directory: TempDir) -> Self {
+        let up = start(directory.path(), command).await;
+        Self { up, directory }
     }
 
     /// Restarts the control plane with the same directory.
     pub async fn again(&mut self) {
-        self.up = start(self.directory.path(), self.starts, &[]).await;
-        self.starts += 1;
+        let directory = self.directory.path();
+        self.up = start(directory, up_command(directory, &[])).await;
     }
 
     /// Kills `up` with SIGKILL and waits until its services have also exited.
     pub async fn kill9(&self) {
-        let ends: Vec<End> = self
-            .processes()
-            .into_iter()
-            .map(|(pid, _)| End::of(pid))
-            .collect();
+        let processes = self.processes();
+        let ends: Vec<End> = processes.iter().map(|(pid, _)| End::of(*pid)).collect();
         self.up.kill9().await;
         for end in ends {
             end.wait().await;
@@ -172,19 +147,15 @@ impl World {
 
 /// Runs a command. It has no context unless its arguments specify one.
 pub fn type_in(words: &[&str]) -> Answer {
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = Command::new(binary("controlplane"))
+    let output = Command::new(binary("controlplane"))
         .args(words)
         .env_remove("CONTROL_PLANE_CONTEXT")
         .output()
         .unwrap();
     Answer {
-        code: status.code().unwrap_or(-1),
-        out: String::from_utf8(stdout).unwrap(),
-        err: String::from_utf8(stderr).unwrap(),
+        code: output.status.code().unwrap_or(-1),
+        out: String::from_utf8(output.stdout).unwrap(),
+        err: String::from_utf8(output.stderr).unwrap(),
     }
 }
 
@@ -207,10 +178,6 @@ pub fn data_in(directory: &Path) -> PathBuf {
     directory.join("data")
 }
 
-async fn start(directory: &Path, number: u32, options: &[&str]) -> Process {
-    started(directory, number, up_command(directory, options)).await
-}
-
 fn up_command(directory: &Path, options: &[&str]) -> Command {
     let data = data_in(directory);
     let mut words = vec!["up", "--json"];
@@ -222,9 +189,8 @@ fn up_command(directory: &Path, options: &[&str]) -> Command {
     command(&words)
 }
 
-async fn started(directory: &Path, number: u32, command: Command) -> Process {
-    let log = directory.join(format!("up-{number}.log"));
-    let up = Process::spawn("controlplane up", command, &log);
+async fn start(directory: &Path, command: Command) -> Process {
+    let up = Process::spawn("controlplane up", command, &directory.join("up.log"));
     up.line("\"topic\":\"up\"").await;
     up
 }

@@ -4,17 +4,12 @@ use std::{
     collections::BTreeMap,
     net::SocketAddr,
     path::{Path, PathBuf},
-    sync::{Arc, Once},
+    sync::Arc,
     time::Duration,
 };
 
-use auth::{
-    principals::{Credential, Document, token, token_hash},
-    secret::Secret,
-};
-use contracts::{
-    event::Service, facts::ActorType, ids::WorkspaceId, registry::routing, time::Timestamp,
-};
+use auth::secret::Secret;
+use contracts::{event::Service, ids::WorkspaceId, registry::routing, time::Timestamp};
 use edge::{
     config::Config,
     http::server::{self, ConnectionLimits},
@@ -23,9 +18,11 @@ use edge::{
 };
 use host::{clock::System, process::Host};
 use journal::{Journal, layout::StreamCount, memory::MemoryJournal};
-use serde_json::Value;
+use serde_json::{Value, json};
 use telemetry::logging::LogFormat;
 use tempfile::TempDir;
+use testkit::principals::entry;
+pub use testkit::principals::token as token_of;
 use tokio::{
     net::{TcpListener, TcpSocket},
     task::JoinHandle,
@@ -52,6 +49,15 @@ pub const CROWD: [&str; 8] = [
     "crowd-0", "crowd-1", "crowd-2", "crowd-3", "crowd-4", "crowd-5", "crowd-6", "crowd-7",
 ];
 
+const READ_ALL: &[&str] = &[
+    "execution.read",
+    "trace.read",
+    "trace.payloads",
+    "evidence.read",
+    "policy.read",
+    "skill.read",
+];
+
 /// The callers: one that can read everything except payloads, one that can also read payloads, one without grants,
 /// one with every grant in another workspace, and several with a few grants.
 const CALLERS: [(&str, &str, &[&str]); 7] = [
@@ -63,31 +69,9 @@ const CALLERS: [(&str, &str, &[&str]); 7] = [
         "acme",
         &["execution.read", "trace.read", "policy.read", "skill.read"],
     ),
-    (
-        AUDITOR,
-        "acme",
-        &[
-            "execution.read",
-            "trace.read",
-            "trace.payloads",
-            "evidence.read",
-            "policy.read",
-            "skill.read",
-        ],
-    ),
+    (AUDITOR, "acme", READ_ALL),
     (NOBODY, "acme", &[]),
-    (
-        STRANGER,
-        "other",
-        &[
-            "execution.read",
-            "trace.read",
-            "trace.payloads",
-            "evidence.read",
-            "policy.read",
-            "skill.read",
-        ],
-    ),
+    (STRANGER, "other", READ_ALL),
 ];
 
 /// The file name of the checkpoint signing key in a world's directory.
@@ -219,28 +203,13 @@ fn listener() -> TcpListener {
     socket.listen(1024).unwrap()
 }
 
-/// Returns a caller's token. Real tokens are random, but this one is derived from the name.
-pub fn token_of(name: &str) -> String {
-    token(*contracts::canonical::Digest::of(name.as_bytes()).bytes())
-}
-
 pub fn principals(directory: &Path) -> PathBuf {
     let crowd = CROWD.map(|id| (id, "acme", ["execution.read"].as_slice()));
     let callers = CALLERS.into_iter().chain(crowd);
-    let credentials = callers.map(|(id, workspace, grants)| Credential {
-        id: id.parse().unwrap(),
-        kind: ActorType::User,
-        workspace: workspace.parse().unwrap(),
-        roles: std::collections::BTreeSet::new(),
-        grants: grants.iter().map(|grant| (*grant).to_owned()).collect(),
-        token_hash: token_hash(&token_of(id)),
-        not_after: None,
-    });
-    let document = Document {
-        principals: credentials.collect(),
-    };
+    let entries = callers.map(|(id, workspace, grants)| entry(id, "user", workspace, grants));
+    let document = json!({ "principals": entries.collect::<Value>() });
     let path = directory.join("principals.json");
-    std::fs::write(&path, serde_json::to_vec(&document).unwrap()).unwrap();
+    std::fs::write(&path, document.to_string()).unwrap();
     path
 }
 
@@ -272,10 +241,8 @@ pub struct Caller {
 /// Creates an HTTP client. Tests with many callers should share one, because each new client loads the system's CA
 /// certificates.
 pub fn client() -> reqwest::Client {
-    static TLS: Once = Once::new();
-    TLS.call_once(|| {
-        let _ = rustls::crypto::ring::default_provider().install_default();
-    });
+    // This fails if the provider is already installed.
+    let _ = rustls::crypto::ring::default_provider().install_default();
     reqwest::Client::new()
 }
 
@@ -301,11 +268,12 @@ impl Caller {
     }
 
     pub async fn get(&self, path: &str) -> (u16, Value) {
-        let request = self
-            .client
-            .get(format!("{}{path}", self.base))
-            .bearer_auth(&self.token);
-        answer(request.send().await.unwrap()).await
+        answer(self.request(path).send().await.unwrap()).await
+    }
+
+    fn request(&self, path: &str) -> reqwest::RequestBuilder {
+        let url = format!("{}{path}", self.base);
+        self.client.get(url).bearer_auth(&self.token)
     }
 
     pub async fn post(&self, operation: &str, input: &Value) -> (u16, Value) {
@@ -321,8 +289,7 @@ impl Caller {
 
     /// Requests a path again with the `ETag` of an earlier response.
     pub async fn revalidate(&self, path: &str, tag: &str) -> reqwest::Response {
-        let request = self.client.get(format!("{}{path}", self.base));
-        let request = request.bearer_auth(&self.token);
+        let request = self.request(path);
         request.header("If-None-Match", tag).send().await.unwrap()
     }
 
@@ -354,8 +321,7 @@ impl Caller {
 
     /// Opens a feed, or returns `None` if the connection fails.
     pub async fn try_open(&self, path: &str, after: Option<&str>) -> Option<Feed> {
-        let url = format!("{}{path}", self.base);
-        let mut request = self.client.get(url).bearer_auth(&self.token);
+        let mut request = self.request(path);
         if let Some(after) = after {
             request = request.header("Last-Event-ID", after);
         }

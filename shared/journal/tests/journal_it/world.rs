@@ -12,6 +12,7 @@ use journal::{
     memory::MemoryJournal,
 };
 use testkit::nats::{Cluster, NatsServer, ServerOptions};
+pub use testkit::time::{now, soon};
 
 pub enum World {
     Memory(MemoryJournal),
@@ -85,20 +86,19 @@ impl World {
 
     /// Connects another process to the log.
     pub async fn journal(&self) -> Arc<dyn Journal> {
-        let (url, count, durability) = match self {
-            Self::Memory(journal) => return Arc::new(journal.clone()),
+        match self {
+            Self::Memory(journal) => Arc::new(journal.clone()),
             Self::One {
                 server,
                 count,
                 durability,
-            } => (server.url(), *count, *durability),
+            } => connect_for(&server.url(), *count, *durability).await,
             Self::Three {
                 cluster,
                 count,
                 durability,
-            } => (cluster.url(), *count, *durability),
-        };
-        connect_for(&url, count, durability).await
+            } => connect_for(&cluster.url(), *count, *durability).await,
+        }
     }
 
     /// Returns the number of sequences in an archive window.
@@ -176,18 +176,18 @@ pub async fn archiver(url: &str, count: StreamCount) -> Archiver {
 
 async fn archive(url: &str, count: StreamCount, stream: StreamId) -> u64 {
     let archiver = archiver(url, count).await;
-    let mut standing = archiver.progress(stream).await.unwrap();
+    let mut progress = archiver.progress(stream).await.unwrap();
     while archiver
-        .due(stream, standing.sealed, standing.last)
+        .due(stream, progress.sealed, progress.last)
         .await
         .unwrap()
         == SealDue::Now
     {
-        let sealing = archiver.open(stream, standing.sealed).await.unwrap();
+        let sealing = archiver.open(stream, progress.sealed).await.unwrap();
         sealing.seal().await.unwrap();
-        standing.sealed += 1;
+        progress.sealed += 1;
     }
-    for index in archiver.first_live(&standing)..standing.sealed {
+    for index in archiver.first_live(&progress)..progress.sealed {
         let verified = archiver.verify(stream, index).await.unwrap();
         let done = archiver.purge(verified).await.unwrap();
         assert!(matches!(done, PurgeOutcome::UpTo(_)), "{done:?}");
@@ -198,9 +198,9 @@ async fn archive(url: &str, count: StreamCount, stream: StreamId) -> u64 {
 
 async fn purged(url: &str, count: StreamCount, stream: StreamId) -> u64 {
     let archiver = archiver(url, count).await;
-    let standing = archiver.progress(stream).await.unwrap();
+    let progress = archiver.progress(stream).await.unwrap();
     archiver.close().await;
-    standing.first - 1
+    progress.first - 1
 }
 
 pub async fn make_streams(url: &str, streams: u8, replicas: u8) {
@@ -231,34 +231,13 @@ pub fn count(streams: u8) -> StreamCount {
     StreamCount::try_new(streams).unwrap()
 }
 
-/// Reads the real clock, because these tests measure time.
-#[allow(
-    clippy::disallowed_methods,
-    reason = "the host's clock is not available here"
-)]
-pub fn now() -> Timestamp {
-    let since = std::time::SystemTime::now()
-        .duration_since(std::time::UNIX_EPOCH)
-        .unwrap();
-    Timestamp::from_millis(i64::try_from(since.as_millis()).unwrap())
-}
-
-/// Waits for something that must happen, and fails after a minute. This is long enough for a split leader election
-/// (18 s) on a busy machine.
-pub async fn soon<T>(waiting: impl Future<Output = T>) -> T {
-    let patience = Duration::from_mins(1);
-    tokio::time::timeout(patience, waiting)
-        .await
-        .expect("timed out after a minute")
-}
-
 /// Checks that nothing arrives within a short time.
 pub async fn nothing<T: std::fmt::Debug>(world: &World, waiting: impl Future<Output = T>) {
-    let patience = match world {
+    let timeout = match world {
         World::Memory(_) => Duration::from_millis(1),
         World::One { .. } | World::Three { .. } => Duration::from_millis(400),
     };
-    if let Ok(came) = tokio::time::timeout(patience, waiting).await {
-        panic!("unexpectedly received {came:?}");
+    if let Ok(received) = tokio::time::timeout(timeout, waiting).await {
+        panic!("unexpectedly received {received:?}");
     }
 }

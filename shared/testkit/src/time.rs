@@ -1,0 +1,35 @@
+//! The clock, and waiting with a timeout.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use contracts::time::Timestamp;
+
+use crate::process::WAIT_TIMEOUT;
+
+/// Reads the real clock.
+pub fn now() -> Timestamp {
+    let since = UNIX_EPOCH.elapsed().unwrap();
+    Timestamp::from_millis(i64::try_from(since.as_millis()).unwrap())
+}
+
+/// Waits for something that must happen, and fails after a minute. This is long enough for a split leader election
+/// (18 s) on a busy machine.
+pub fn soon<T>(waiting: impl Future<Output = T>) -> impl Future<Output = T> {
+    within(WAIT_TIMEOUT.as_secs(), "a result", Box::pin(waiting))
+}
+
+/// Waits for `what`, and fails after `seconds`.
+pub async fn within<T>(seconds: u64, what: &str, waiting: impl Future<Output = T>) -> T {
+    let result = tokio::time::timeout(Duration::from_secs(seconds), waiting).await;
+    result.unwrap_or_else(|_| panic!("timed out after {seconds} s waiting for {what}"))
+}
+
+/// Checks a condition every 50 ms until it holds, and fails after 30 s.
+pub async fn poll(what: &str, condition: impl AsyncFn() -> bool) {
+    let polling = async {
+        while !condition().await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    within(30, what, polling).await;
+}
