@@ -1,127 +1,75 @@
 //! Intake as a process, with two users who can call it.
 
-use std::time::Duration;
-
-use contracts::{canonical::Digest, event::Service};
-use serde_json::{Value, json};
-use testkit::process::Process;
-
 use super::world::World;
+use contracts::event::Service;
+use edge::config::names;
+use serde_json::{Value, json};
+use std::net::SocketAddr;
+use testkit::{
+    http::{self, Headers, Response},
+    principals::{entry, token},
+    process::Process,
+};
 
-/// The token of Ann, who approves, pauses, retries and cancels.
-pub const ANN: &str = "ann-has-a-token-that-only-this-test-knows";
-/// The token of Sam, who submits intents.
-pub const SAM: &str = "sam-has-a-token-that-only-this-test-knows";
+/// The user who approves, pauses, retries and cancels.
+pub const ANN: &str = "ann";
+/// The user who submits intents.
+pub const SAM: &str = "sam";
 
-pub struct Door {
-    process: Process,
-    url: String,
-    client: reqwest::Client,
+pub struct Api {
+    pub process: Process,
+    pub address: SocketAddr,
 }
 
-impl Door {
+impl Api {
     pub async fn open(world: &World, name: &str) -> Self {
         Self::open_with(world, name, &[]).await
     }
 
-    pub async fn open_with(world: &World, name: &str, more: &[(String, String)]) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let principal = |id: &str, token: &str, grants: &[&str]| {
-            json!({
-                "id": id,
-                "type": "user",
-                "workspace": "demo",
-                "grants": grants,
-                "tokenHash": Digest::of(token.as_bytes()),
-            })
-        };
+    pub async fn open_with(world: &World, name: &str, settings: &[(&str, &str)]) -> Self {
+        let grants = [
+            "execution.approve",
+            "execution.cancel",
+            "execution.pause",
+            "execution.retry",
+            "hold.set",
+            "execution.resolve",
+            "step.report",
+        ];
         let document = json!({ "principals": [
-            principal(
-                "ann",
-                ANN,
-                &[
-                    "execution.approve",
-                    "execution.cancel",
-                    "execution.pause",
-                    "execution.retry",
-                    "hold.set",
-                    "execution.resolve",
-                    "step.report",
-                ],
-            ),
-            principal("sam", SAM, &["intent.submit"]),
+            entry(ANN, "user", "demo", &grants),
+            entry(SAM, "user", "demo", &["intent.submit"]),
         ]});
-        let principals = world.file(&format!("{name}.json"), &document.to_string());
-        let mut settings = vec![(
-            edge::config::names::PRINCIPALS_FILE,
-            principals.to_str().unwrap(),
-        )];
-        settings.extend(
-            more.iter()
-                .map(|(name, value)| (name.as_str(), value.as_str())),
-        );
-        let process = world.spawn_with(Service::Intake, name, &settings);
-        let line = process.line("running").await;
-        let address = line
-            .split_whitespace()
-            .find_map(|word| word.strip_prefix("address="))
-            .unwrap();
-        Self {
-            url: format!("http://{address}/v1"),
-            process,
-            client: reqwest::Client::new(),
-        }
+        let principals = world.sandbox.write(&format!("{name}.json"), &document);
+        let own = [(names::PRINCIPALS_FILE, principals.to_str().unwrap())];
+        let process = world.spawn_with(Service::Intake, name, &[&own[..], settings].concat());
+        let address = process.address().await;
+        Self { process, address }
     }
 
-    /// Waits until the process has exited.
-    pub async fn dies(&self) {
-        self.process.wait(Duration::from_mins(1)).await;
+    /// Sends a request as Ann.
+    pub async fn call(&self, operation: &str, body: &Value) -> Response {
+        self.call_as(ANN, operation, &[], body).await
     }
 
-    pub async fn ask(&self, token: &str, operation: &str, body: &Value) -> (u16, Value) {
-        self.ask_with(token, operation, None, body).await
-    }
-
-    /// Sends a request with an optional idempotency key.
-    pub async fn ask_with(
+    pub async fn call_as(
         &self,
-        token: &str,
+        who: &str,
         operation: &str,
-        key: Option<&str>,
+        headers: &Headers<'_>,
         body: &Value,
-    ) -> (u16, Value) {
-        let answer = self
-            .request(token, operation, key, body)
-            .send()
-            .await
-            .unwrap();
-        (answer.status().as_u16(), answer.json().await.unwrap())
+    ) -> Response {
+        let path = format!("/v1/{operation}");
+        http::post_json(self.address, &path, &token(who), headers, body).await
     }
 
-    /// Sends a request that may get no response, and returns the status if there is one.
-    pub async fn try_ask(
-        &self,
-        token: &str,
-        operation: &str,
-        key: &str,
-        body: &Value,
-    ) -> Option<u16> {
-        let request = self.request(token, operation, Some(key), body);
-        Some(request.send().await.ok()?.status().as_u16())
+    /// Submits an intent as Sam.
+    pub async fn submit(&self, headers: &Headers<'_>, body: &Value) -> Response {
+        self.call_as(SAM, "intent.submit", headers, body).await
     }
+}
 
-    pub fn request(
-        &self,
-        token: &str,
-        operation: &str,
-        key: Option<&str>,
-        body: &Value,
-    ) -> reqwest::RequestBuilder {
-        let url = format!("{}/{operation}", self.url);
-        let request = self.client.post(url).bearer_auth(token).json(body);
-        match key {
-            Some(key) => request.header("Idempotency-Key", key),
-            None => request,
-        }
-    }
+/// Returns the body of an intent with a draft of `steps`.
+pub fn submission(steps: &Value) -> Value {
+    json!({ "workspaceId": "demo", "text": "run these steps", "draft": { "steps": steps } })
 }

@@ -21,15 +21,15 @@ use host::{
     wake::Wake,
 };
 use journal::{
-    Journal, archive::WindowSize, delivery::Message, history::ReadConsistency,
-    jetstream::InstallOptions, layout::StreamCount, memory::MemoryJournal,
+    Journal, archive::WindowSize, delivery::Message, jetstream::InstallOptions,
+    layout::StreamCount, memory::MemoryJournal,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::process::Process;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::world::{World, intent, names as names_of, trusting, workspace};
+use super::world::{World, execution, intent, load, names as names_of, trusting};
 
 const WINDOW: u64 = 16;
 
@@ -40,18 +40,19 @@ fn settings() -> Vec<(&'static str, &'static str)> {
     vec![(names::LIVE_EVENTS, "1"), (names::LIVE_AGE, LIVE_AGE)]
 }
 
+fn echo() -> Value {
+    json!([{ "id": "say", "uses": "core.echo/echo", "with": {} }])
+}
+
 fn archiver(world: &World) -> Process {
-    let password = world.file("password", "any: this broker asks nobody");
-    let principals = world.file("principals.json", r#"{"principals":[]}"#);
-    let database = format!("sqlite://{}", world.mark("read.db").display());
+    let sandbox = &world.sandbox;
+    let password = sandbox.write("password", "any: this broker asks nobody");
+    let principals = sandbox.write("principals.json", r#"{"principals":[]}"#);
+    let database = format!("sqlite://{}", sandbox.path("read.db").display());
     let mut settings = settings();
-    let (password, principals) = (
-        password.display().to_string(),
-        principals.display().to_string(),
-    );
     settings.extend([
-        (names::ARCHIVER_PASSWORD_FILE, password.as_str()),
-        (names::PRINCIPALS_FILE, principals.as_str()),
+        (names::ARCHIVER_PASSWORD_FILE, password.to_str().unwrap()),
+        (names::PRINCIPALS_FILE, principals.to_str().unwrap()),
         (names::DATABASE_URL, database.as_str()),
     ]);
     world.spawn_with(Service::Projector, "projector", &settings)
@@ -86,34 +87,17 @@ impl Running {
         self.processes.insert(service, process);
     }
 
-    async fn submit(&self) -> ExecutionId {
-        let say = json!([{ "id": "say", "uses": "core.echo/echo", "with": {} }]);
-        self.world.submit(&intent(&say)).await
-    }
-
     /// Starts a second process of the same service, which finishes the execution. Then archives and purges the
     /// whole history, and resumes the `stopped` process.
-    async fn goes_on_when_all_is_archived(
-        mut self,
-        service: Service,
-        stopped: Process,
-        id: ExecutionId,
-    ) {
+    async fn resume_after_archiving(mut self, service: Service, stopped: Process, id: ExecutionId) {
         self.start(service, "again");
         let history = self.world.finished(id).await;
-        let (journal, aggregate) = (
-            Arc::clone(&self.world.journal),
-            AggregateId::execution(workspace(), id),
-        );
-        let stored = journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        let (journal, aggregate) = (Arc::clone(&self.world.journal), execution(id));
+        let stored = load(&journal, &aggregate).await;
         let last = stored.last().unwrap().0;
         let target = last.sequence.div_ceil(WINDOW) * WINDOW;
         while journal.last_sequence(last.stream).await.unwrap() <= target {
-            let other = self.submit().await;
-            self.world.finished(other).await;
+            self.world.run(&echo()).await;
         }
         let projector = archiver(&self.world);
         projector.line(&format!("sequence={target}")).await;
@@ -122,15 +106,10 @@ impl Running {
         assert!(stopped.is_running());
         stopped.resume();
         // The process handles its remaining messages before it exits.
-        let other = self.submit().await;
-        self.world.finished(other).await;
+        self.world.run(&echo()).await;
         stopped.term();
         assert!(stopped.wait(Duration::from_secs(30)).await.success());
-        let again = journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
-        assert_eq!(again, stored);
+        assert_eq!(load(&journal, &aggregate).await, stored);
         let entries = journal.read(last.stream, before, 1000).await.unwrap();
         let of_it = entries
             .iter()
@@ -140,39 +119,42 @@ impl Running {
 }
 
 /// Suspends a process after its decision, right before its append.
-async fn stands_still_before_it_appends(service: Service) {
+async fn suspend_before_append(service: Service) {
     let mut running = Running::new().await;
     // Kill the regular process so that the one with the failpoint makes the decision.
     running.processes.remove(&service).unwrap().kill9().await;
-    let armed = running.world.failpoint("before-append");
-    let mut stopping = settings();
-    stopping.extend(
-        armed
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str())),
-    );
-    stopping.push(("CONTROL_PLANE_FAILPOINT_STOPS", "on"));
+    let armed = running.world.sandbox.failpoint("before-append");
+    let stopping = [settings(), armed.suspend()].concat();
     let stopped = running.world.spawn_with(service, "stopped", &stopping);
-    let id = running.submit().await;
+    let id = running.world.submit(&echo()).await;
     stopped.line("suspended at failpoint").await;
-    running
-        .goes_on_when_all_is_archived(service, stopped, id)
-        .await;
+    running.resume_after_archiving(service, stopped, id).await;
 }
 
 #[tokio::test]
 async fn resumed_planner_appends_nothing_to_an_archived_execution() {
-    stands_still_before_it_appends(Service::Planner).await;
+    suspend_before_append(Service::Planner).await;
 }
 
 #[tokio::test]
 async fn resumed_verifier_appends_nothing_to_an_archived_execution() {
-    stands_still_before_it_appends(Service::Verifier).await;
+    suspend_before_append(Service::Verifier).await;
 }
 
 #[tokio::test]
 async fn resumed_executor_appends_nothing_to_an_archived_execution() {
-    stands_still_before_it_appends(Service::Executor).await;
+    suspend_before_append(Service::Executor).await;
+}
+
+fn new_execution() -> AggregateId {
+    execution(ExecutionId::of(uuid::Uuid::now_v7()))
+}
+
+/// Handles a delivery as the planner does.
+async fn plan(host: &Host, wake: &Wake, received: Instant) {
+    let nothing = |_: &Execution| Vec::new();
+    let settled = engine::settle(host, wake, received, planning::decide, nothing);
+    settled.await.unwrap();
 }
 
 fn planner(journal: &Arc<dyn Journal>) -> Host {
@@ -187,9 +169,8 @@ fn planner(journal: &Arc<dyn Journal>) -> Host {
 
 /// Builds the first event of an execution, `intent.received`.
 fn received(aggregate: &AggregateId, at: Timestamp) -> (Envelope, RecordedEvent) {
-    let say = json!([{ "id": "say", "uses": "core.echo/echo", "with": {} }]);
     let id = aggregate.execution_id().unwrap();
-    let events = intake::submit(&Execution::NeverReceived, id, &intent(&say), at);
+    let events = intake::submit(&Execution::NeverReceived, id, &intent(&echo()), at);
     let event = events.unwrap().remove(0);
     let cause = Cause::default();
     seal(aggregate, None, event, Service::Intake, &cause, at).unwrap()
@@ -202,28 +183,18 @@ async fn event_delivered_over_a_lost_connection_is_not_trusted() {
         let memory = MemoryJournal::new(StreamCount::ONE, System.now());
         let journal: Arc<dyn Journal> = Arc::new(memory.clone());
         let host = planner(&journal);
-        let aggregate = AggregateId::execution(workspace(), ExecutionId::of(uuid::Uuid::now_v7()));
-        let (_, first) = received(&aggregate, System.now());
+        let aggregate = new_execution();
+        let (_, recorded) = received(&aggregate, System.now());
         let position = Position {
             stream: StreamCount::ONE.stream_of(&aggregate),
             sequence: 1,
         };
-        let message = Message::Event {
-            position,
-            recorded: first,
-        };
+        let message = Message::Event { position, recorded };
         let wake = Wake::of(&message, journal.epoch()).unwrap();
         if lost {
             memory.reconnect();
         }
-        let settled = engine::settle::<Execution, _, _>(
-            &host,
-            &wake,
-            Instant::now(),
-            planning::decide,
-            |_| Vec::new(),
-        );
-        settled.await.unwrap();
+        plan(&host, &wake, Instant::now()).await;
         // A process that did not detect the loss continues.
         let appended = journal.last_sequence(position.stream).await.unwrap();
         assert_eq!(appended == 0, lost);
@@ -237,45 +208,24 @@ async fn delivered_late(received_ago: Duration, stored_ago_ms: i64) {
     let memory = MemoryJournal::new(StreamCount::ONE, now);
     let journal: Arc<dyn Journal> = Arc::new(memory.clone());
     let host = planner(&journal);
-    let aggregate = AggregateId::execution(workspace(), ExecutionId::of(uuid::Uuid::now_v7()));
-    let (envelope, first) = received(&aggregate, stored_at);
+    let aggregate = new_execution();
+    let (envelope, recorded) = received(&aggregate, stored_at);
     let position = journal.append(&envelope).await.unwrap();
-    let message = Message::Event {
-        position,
-        recorded: first,
-    };
+    let message = Message::Event { position, recorded };
     let wake = Wake::of(&message, journal.epoch()).unwrap();
-    let settle = |received| {
-        engine::settle::<Execution, _, _>(&host, &wake, received, planning::decide, |_| Vec::new())
-    };
-    settle(Instant::now()).await.unwrap();
-    let planned = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
+    plan(&host, &wake, Instant::now()).await;
+    let planned = load(&journal, &aggregate).await;
     assert!(planned.len() > 1);
-    let (other, _) = seal(
-        &AggregateId::execution(workspace(), ExecutionId::of(uuid::Uuid::now_v7())),
-        None,
-        planned[0].1.event.clone(),
-        Service::Intake,
-        &Cause::default(),
-        now,
-    )
-    .unwrap();
+    let (event, cause) = (planned[0].1.event.clone(), Cause::default());
+    let (other, _) = seal(&new_execution(), None, event, Service::Intake, &cause, now).unwrap();
     journal.append(&other).await.unwrap();
     let end = journal.last_sequence(position.stream).await.unwrap();
     assert_eq!(memory.archive(position.stream, end), end - 1);
 
-    settle(Instant::now().checked_sub(received_ago).unwrap())
-        .await
-        .unwrap();
+    let delivered = Instant::now().checked_sub(received_ago).unwrap();
+    plan(&host, &wake, delivered).await;
     assert_eq!(journal.last_sequence(position.stream).await.unwrap(), end);
-    let again = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
-    assert_eq!(again, planned);
+    assert_eq!(load(&journal, &aggregate).await, planned);
 }
 
 /// The first event counts as an execution's whole history only if it was stored and delivered recently.

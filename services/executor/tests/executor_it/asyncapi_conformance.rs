@@ -3,40 +3,30 @@
 use std::collections::BTreeSet;
 
 use apidocs::asyncapi;
-use contracts::event::EventName;
-use journal::request::{Reply, skill_subject};
 use serde_json::{Map, Value, json};
+use testkit::assert_contains;
 
 use super::{
-    api_client::{Door, SAM},
-    world::{World, names, workspace},
+    api_client::{Api, submission},
+    worker::{reply, shop_calls},
+    world::{World, one_step},
 };
 
 #[tokio::test]
 async fn call_matches_the_asyncapi_description() {
     let (world, _services) = World::running(1).await;
-    let subject = skill_subject(&workspace(), "shop");
-    let mut calls = world.journal.serve(&subject, "shop").await.unwrap();
-    let door = Door::open(&world, "intake").await;
-    let intent = json!({
-        "workspaceId": "demo",
-        "text": "refund this order",
-        "draft": { "steps": [
-            { "id": "pay", "uses": "test.shop/refund", "with": { "order": "7" } },
-        ]},
-    });
-    let traced = door
-        .request(SAM, "intent.submit", None, &intent)
-        .header(
-            "traceparent",
-            "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
-        )
-        .header("tracestate", "shop=1")
-        .header("tracestate", "desk=a b");
-    let answer: Value = traced.send().await.unwrap().json().await.unwrap();
-    let id = answer["executionId"].as_str().unwrap().parse().unwrap();
-    world.until(id, EventName::StepBlocked).await;
-    world.approve(id, "pay").await.unwrap();
+    let mut calls = shop_calls(&world.journal).await;
+    let api = Api::open(&world, "intake").await;
+    let intent = submission(&one_step("pay", "test.shop/refund"));
+    let parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+    let headers = [
+        ("traceparent", parent),
+        ("tracestate", "shop=1"),
+        ("tracestate", "desk=a b"),
+    ];
+    let submitted = api.submit(&headers, &intent).await;
+    let id = submitted.text("executionId").parse().unwrap();
+    world.approve(id, "pay").await;
 
     let call = calls.next().await.unwrap();
     let document = asyncapi::document();
@@ -62,22 +52,14 @@ async fn call_matches_the_asyncapi_description() {
         found.next().map(|(_, value)| value.as_str())
     };
     let trace = header("traceparent").unwrap();
-    assert!(
-        trace.contains("-4bf92f3577b34da6a3ce929d0e0e4736-"),
-        "{trace}"
-    );
+    assert_contains(trace, "-4bf92f3577b34da6a3ce929d0e0e4736-");
     assert_eq!(header("tracestate"), Some("shop=1,desk=a b"));
-    let reply = call.reply.clone().unwrap();
-    assert!(reply.starts_with("_INBOX_executor."), "{reply}");
+    let inbox = call.reply.clone().unwrap();
+    assert!(inbox.starts_with("_INBOX_executor."), "{inbox}");
 
     let output = json!({ "output": { "did": "refund", "with": body["inputs"] } });
-    let reply = Reply {
-        headers: Vec::new(),
-        payload: output.to_string().into_bytes().into(),
-    };
-    call.respond(reply).await.unwrap();
-    let history = world.finished(id).await;
-    assert_eq!(names(&history).last().unwrap(), "execution.completed");
+    call.respond(reply(&output)).await.unwrap();
+    let history = world.completed(id).await;
     // Only the vote, which this test stores directly, has no trace.
     let traced = history.iter().map(|event| &event.attributes);
     let traced: Vec<_> = traced.filter(|it| it.traceparent.is_some()).collect();

@@ -1,59 +1,42 @@
 //! Each idempotency key produces one effect, however often it is sent.
 
-use std::time::Duration;
-
-use contracts::{event::EventName, ids::ExecutionId};
+use contracts::{ids::ExecutionId, problem::Code};
 use serde_json::{Value, json};
+use testkit::{http, principals::token};
 
 use super::{
-    api_client::{Door, SAM},
-    worker::Worker,
+    api_client::{Api, SAM, submission},
     world::{World, names, trusting},
 };
 
 fn refund(order: &str) -> Value {
-    json!({
-        "workspaceId": "demo",
-        "text": "refund this order",
-        "draft": { "steps": [
-            { "id": "pay", "uses": "test.shop/refund", "with": { "order": order } },
-        ]},
-    })
+    submission(&json!([{ "id": "pay", "uses": "test.shop/refund", "with": { "order": order } }]))
 }
 
 #[tokio::test]
 async fn each_key_has_one_effect_and_a_different_body_is_a_conflict() {
     let (world, _services) = World::running(1).await;
-    let worker = Worker::serve(&world.journal, Duration::ZERO).await;
-    let door = Door::open(&world, "intake").await;
+    let worker = world.worker(0).await;
+    let api = Api::open(&world, "intake").await;
     let submit = async |key: &str, order: &str| {
-        door.ask_with(SAM, "intent.submit", Some(key), &refund(order))
+        api.submit(&[("Idempotency-Key", key)], &refund(order))
             .await
     };
 
-    let (status, one) = submit("key-1", "7").await;
-    assert_eq!(status, 201, "{one}");
-    let (status, again) = submit("key-1", "7").await;
-    assert_eq!(status, 200, "{again}");
-    assert_eq!(one["executionId"], again["executionId"]);
-    let (_, two) = submit("key-2", "7").await;
-    assert_ne!(one["executionId"], two["executionId"]);
-    let (status, conflict) = submit("key-1", "8").await;
-    assert_eq!(
-        (status, &conflict["code"]),
-        (409, &json!("IDEMPOTENCY_CONFLICT"))
-    );
-    assert!(
-        conflict["detail"].as_str().unwrap().contains("key"),
-        "{conflict}"
-    );
+    let one = submit("key-1", "7").await;
+    let id = &one.has_status(201)["executionId"];
+    let again = submit("key-1", "7").await;
+    assert_eq!(*id, again.has_status(200)["executionId"]);
+    let two = submit("key-2", "7").await;
+    assert_ne!(*id, two.body["executionId"]);
+    let conflict = submit("key-1", "8").await;
+    conflict.is(Code::IdempotencyConflict).has_status(409);
+    conflict.mentions("key");
 
-    for answer in [one, two] {
-        let id: ExecutionId = answer["executionId"].as_str().unwrap().parse().unwrap();
-        world.until(id, EventName::StepBlocked).await;
-        world.approve(id, "pay").await.unwrap();
-        let history = world.finished(id).await;
-        assert_eq!(names(&history).last().unwrap(), "execution.completed");
+    for response in [one, two] {
+        let id: ExecutionId = response.text("executionId").parse().unwrap();
+        world.approve(id, "pay").await;
+        world.completed(id).await;
     }
     assert_eq!(worker.counts(), [1, 1]);
 }
@@ -64,31 +47,22 @@ async fn retry_after_intake_crashes_returns_the_same_execution() {
     let world = World::new(1).await;
     let _services = world.services();
     world.activate(&trusting()).await;
-    let armed = world.failpoint("intake.appended");
-    let body = json!({
-        "workspaceId": "demo",
-        "text": "say it",
-        "draft": { "steps": [ { "id": "say", "uses": "core.echo/echo", "with": {} } ] },
-    });
-    let doomed = Door::open_with(&world, "doomed", &armed).await;
-    let unanswered = doomed.try_ask(SAM, "intent.submit", "key-1", &body).await;
-    assert!(unanswered.is_none(), "unexpected response: {unanswered:?}");
-    assert!(world.mark("intake.appended").exists());
+    let armed = world.sandbox.failpoint("intake.appended");
+    let body = submission(&json!([{ "id": "say", "uses": "core.echo/echo", "with": {} }]));
+    let key = [("Idempotency-Key", "key-1")];
+    let doomed = Api::open_with(&world, "doomed", &armed.kill()).await;
+    let text = body.to_string();
+    let head = http::json_head("/v1/intent.submit", &token(SAM), &key, text.len());
+    let received = http::exchange(doomed.address, &head, text.as_bytes()).await;
+    assert!(received.is_empty(), "unexpected response: {received:?}");
+    assert!(armed.was_reached());
 
-    let door = Door::open(&world, "intake").await;
-    let (status, answer) = door
-        .ask_with(SAM, "intent.submit", Some("key-1"), &body)
-        .await;
+    let api = Api::open(&world, "intake").await;
+    let response = api.submit(&key, &body).await;
     // The execution is not created again, because it was stored before the process died.
-    assert_eq!(status, 200, "{answer}");
-    let id: ExecutionId = answer["executionId"].as_str().unwrap().parse().unwrap();
-    let history = world.finished(id).await;
-    assert_eq!(names(&history).last().unwrap(), "execution.completed");
-    assert_eq!(
-        names(&history)
-            .iter()
-            .filter(|name| *name == "intent.received")
-            .count(),
-        1
-    );
+    response.has_status(200);
+    let id: ExecutionId = response.text("executionId").parse().unwrap();
+    let names = names(&world.completed(id).await);
+    let received = names.iter().filter(|name| *name == "intent.received");
+    assert_eq!(received.count(), 1);
 }

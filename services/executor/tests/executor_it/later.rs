@@ -3,55 +3,48 @@
 use contracts::{
     event::{Event, EventName, Service},
     ids::ExecutionId,
+    problem::Code,
 };
-use journal::request::{Reply, skill_subject};
 use serde_json::{Value, json};
+use testkit::http::Response;
 use tokio::sync::mpsc;
 
 use super::{
-    api_client::{ANN, Door, SAM},
-    world::{World, intent, names, workspace},
+    api_client::{ANN, Api, SAM},
+    worker::{reply, shop_calls},
+    world::{World, one_step},
 };
 
 /// Replies `accepted` to every call to the `shop` skill, and forwards the tokens.
 async fn accepting(world: &World) -> mpsc::UnboundedReceiver<String> {
     let (tokens, given) = mpsc::unbounded_channel();
-    let subject = skill_subject(&workspace(), "shop");
-    let mut requests = world.journal.serve(&subject, "shop").await.unwrap();
+    let mut requests = shop_calls(&world.journal).await;
     tokio::spawn(async move {
         while let Some(request) = requests.next().await {
             let token = request.headers.iter().find(|(name, _)| name == "Cp-Token");
             tokens.send(token.unwrap().1.clone()).unwrap();
             let payload = json!({ "accepted": { "expiresAfterMs": 3_600_000 } });
-            let reply = Reply {
-                headers: Vec::new(),
-                payload: payload.to_string().into_bytes().into(),
-            };
             // The caller may have died in the meantime.
-            let _ = request.respond(reply).await;
+            let _ = request.respond(reply(&payload)).await;
         }
     });
     given
 }
 
-async fn report(door: &Door, who: &str, id: ExecutionId, more: &Value) -> (u16, Value) {
+async fn report(api: &Api, who: &str, id: ExecutionId, more: &Value) -> Response {
     let mut body = json!({ "executionId": id, "stepId": "look" });
-    for (member, value) in more.as_object().unwrap() {
-        body[member] = value.clone();
+    for (field, value) in more.as_object().unwrap() {
+        body[field] = value.clone();
     }
-    door.ask(who, "execution.step.report", &body).await
-}
-
-fn looking() -> Value {
-    json!([{ "id": "look", "uses": "test.shop/look", "with": { "order": "7" } }])
+    api.call_as(who, "execution.step.report", &[], &body).await
 }
 
 #[tokio::test]
 async fn accepted_step_can_be_completed_after_an_executor_restart() {
     let (world, services) = World::running(1).await;
-    let door = Door::open(&world, "intake").await;
+    let api = Api::open(&world, "intake").await;
     let mut tokens = accepting(&world).await;
-    let id = world.submit(&intent(&looking())).await;
+    let id = world.submit(&one_step("look", "test.shop/look")).await;
     let token = tokens.recv().await.unwrap();
     let accepted = world.until(id, EventName::StepAccepted).await;
     let Event::StepAccepted(accepted) = accepted.event else {
@@ -65,18 +58,12 @@ async fn accepted_step_can_be_completed_after_an_executor_restart() {
     let _another = world.spawn(Service::Executor, "executor-2");
 
     let done = json!({ "token": token, "outcome": "completed", "output": { "found": true } });
-    assert_eq!(report(&door, SAM, id, &done).await.1["code"], "FORBIDDEN");
+    report(&api, SAM, id, &done).await.is(Code::Forbidden);
     let mut forged = done.clone();
     forged["token"] = "f".repeat(64).into();
-    assert_eq!(
-        report(&door, ANN, id, &forged).await.1["code"],
-        "TOKEN_INVALID"
-    );
-    let (status, first) = report(&door, ANN, id, &done).await;
-    assert_eq!(status, 200, "{first}");
-    let history = world.finished(id).await;
-    let told = names(&history);
-    assert_eq!(told.last().unwrap(), "execution.completed", "{told:#?}");
+    report(&api, ANN, id, &forged).await.is(Code::TokenInvalid);
+    report(&api, ANN, id, &done).await.has_status(200);
+    let history = world.completed(id).await;
     let output = history.iter().find_map(|recorded| match &recorded.event {
         Event::StepCompleted(completed) => Some(completed.output.clone()),
         _ => None,
@@ -84,25 +71,22 @@ async fn accepted_step_can_be_completed_after_an_executor_restart() {
     assert_eq!(output, Some(json!({ "found": true })));
     // The skill was called only once, and a report after completion is rejected.
     assert!(tokens.try_recv().is_err());
-    assert_eq!(
-        report(&door, ANN, id, &done).await.1["code"],
-        "EXECUTION_ENDED"
-    );
+    report(&api, ANN, id, &done).await.is(Code::ExecutionEnded);
 }
 
 #[tokio::test]
 async fn reported_output_is_validated_against_the_actions_schema() {
     let (world, _services) = World::running(1).await;
-    let door = Door::open(&world, "intake").await;
+    let api = Api::open(&world, "intake").await;
     let mut tokens = accepting(&world).await;
-    let id = world.submit(&intent(&looking())).await;
+    let id = world.submit(&one_step("look", "test.shop/look")).await;
     let token = tokens.recv().await.unwrap();
     let both = json!({ "token": token, "outcome": "failed", "output": 1, "errorCode": "X" });
-    let (status, refused) = report(&door, ANN, id, &both).await;
-    assert_eq!((status, &refused["code"]), (400, &json!("INVALID_INPUT")));
-    assert_eq!(refused["findings"][0]["path"], "/output");
+    let rejected = report(&api, ANN, id, &both).await;
+    rejected.is(Code::InvalidInput).has_status(400);
+    assert_eq!(rejected.body["findings"][0]["path"], "/output");
     let text = json!({ "token": token, "outcome": "completed", "output": "a text" });
-    assert_eq!(report(&door, ANN, id, &text).await.0, 200);
+    report(&api, ANN, id, &text).await.has_status(200);
     let history = world.finished(id).await;
     let failed = history.iter().find_map(|recorded| match &recorded.event {
         Event::StepFailed(failed) => Some(failed.error_code.clone()),

@@ -10,78 +10,72 @@ use edge::config::names as settings;
 use journal::{
     Journal,
     jetstream::{ConnectOptions, JetStreamJournal},
-    request::{Incoming, Reply, Requests, skill_subject},
+    request::{Incoming, Requests, skill_subject},
 };
 use serde_json::{Value, json};
-use testkit::relay::Relay;
+use testkit::{process::Process, relay::Relay};
 use tokio::time::timeout;
 
-use super::world::{World, intent, names, trusting, workspace};
+use super::{
+    worker::reply,
+    world::{World, names, workspace},
+};
 
 /// The time limit for a call to be resent. It is well below the step timeout.
-const ASKED_AGAIN_WITHIN: Duration = Duration::from_secs(15);
+const RESEND_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The services, and a worker whose replies the test controls.
 struct Stage {
     world: World,
     /// The worker's and the executor's connections to the broker.
-    wires: [Relay; 2],
+    relays: [Relay; 2],
     calls: Box<dyn Requests>,
-    _services: Vec<testkit::process::Process>,
+    _services: Vec<Process>,
 }
 
 impl Stage {
-    async fn set() -> Self {
+    async fn start() -> Self {
         let world = World::with_an_account().await;
         let url = world.servers[0].url();
-        let wires = [Relay::start(&url).await, Relay::start(&url).await];
-        let over = wires[1].url();
+        let relays = [Relay::start(&url).await, Relay::start(&url).await];
+        let url = relays[1].url();
+        let relayed = [(settings::NATS_URL, url.as_str())];
         let services = vec![
             world.spawn(Service::Planner, "planner"),
             world.spawn(Service::Verifier, "verifier"),
-            world.spawn_with(
-                Service::Executor,
-                "executor",
-                &[(settings::NATS_URL, &over)],
-            ),
+            world.spawn_with(Service::Executor, "executor", &relayed),
         ];
-        world.activate(&trusting()).await;
-        world.install_shop().await;
-        let worker = ConnectOptions::new(wires[0].url(), "worker");
+        world.equip().await;
+        let worker = ConnectOptions::new(relays[0].url(), "worker");
         let worker: Arc<dyn Journal> = Arc::new(JetStreamJournal::connect(&worker).await.unwrap());
         let subject = skill_subject(&workspace(), "shop");
         let calls = worker.serve(&subject, "worker").await.unwrap();
         Self {
             world,
-            wires,
+            relays,
             calls,
             _services: services,
         }
     }
 
     async fn call(&mut self) -> (Incoming, Value) {
-        let call = timeout(ASKED_AGAIN_WITHIN, self.calls.next()).await;
+        let call = timeout(RESEND_TIMEOUT, self.calls.next()).await;
         let call = call.expect("no call arrived").unwrap();
         let body = serde_json::from_slice(&call.payload).unwrap();
         (call, body)
     }
 
     /// Cuts a connection during the first call and expects a second call. The reply to the first is lost.
-    async fn comes_again(mut self, wire: usize) {
+    async fn expect_resend(mut self, relay: usize) {
         let steps = json!([{ "id": "one", "uses": "test.shop/look", "with": {} }]);
-        let id = self.world.submit(&intent(&steps)).await;
+        let id = self.world.submit(&steps).await;
         let (_lost, first) = self.call().await;
-        self.wires[wire].cut();
+        self.relays[relay].cut();
         let (call, again) = self.call().await;
-        for member in ["idempotencyKey", "attempt", "deadline"] {
-            assert_eq!(first[member], again[member], "{member}");
+        for field in ["idempotencyKey", "attempt", "deadline"] {
+            assert_eq!(first[field], again[field], "{field}");
         }
-        let payload = json!({ "output": {} }).to_string().into();
-        let answer = Reply {
-            headers: Vec::new(),
-            payload,
-        };
-        call.respond(answer).await.unwrap();
+        call.respond(reply(&json!({ "output": {} }))).await.unwrap();
         let history = names(&self.world.finished(id).await);
         let steps = history.iter().filter(|name| name.contains(" one "));
         let steps: Vec<_> = steps.map(String::as_str).collect();
@@ -97,29 +91,25 @@ impl Stage {
 
 #[tokio::test]
 async fn call_is_resent_after_the_worker_reconnects() {
-    Stage::set().await.comes_again(0).await;
+    Stage::start().await.expect_resend(0).await;
 }
 
 #[tokio::test]
 async fn call_is_resent_after_the_executor_reconnects() {
-    Stage::set().await.comes_again(1).await;
+    Stage::start().await.expect_resend(1).await;
 }
 
 #[tokio::test]
 async fn error_after_a_lost_reply_leaves_the_outcome_unknown() {
-    let mut stage = Stage::set().await;
+    let mut stage = Stage::start().await;
     let steps = json!([{ "id": "one", "uses": "test.shop/refund", "with": {} }]);
-    let id = stage.world.submit(&intent(&steps)).await;
-    stage.world.until(id, EventName::StepBlocked).await;
-    stage.world.approve(id, "one").await.unwrap();
+    let id = stage.world.submit(&steps).await;
+    stage.world.approve(id, "one").await;
     let _lost = stage.call().await;
-    stage.wires[0].cut();
+    stage.relays[0].cut();
     let (call, _) = stage.call().await;
-    let reply = Reply {
-        headers: Vec::new(),
-        payload: json!({ "error": { "code": "EXISTS" } }).to_string().into(),
-    };
-    call.respond(reply).await.unwrap();
+    let error = json!({ "error": { "code": "EXISTS" } });
+    call.respond(reply(&error)).await.unwrap();
     let history = stage.world.finished(id).await;
     let is_unknown = |event: &Event| matches!(event, Event::StepFailed(it) if it.error_code == "EXISTS" && it.outcome == EffectOutcome::Unknown);
     assert!(
@@ -130,14 +120,13 @@ async fn error_after_a_lost_reply_leaves_the_outcome_unknown() {
 
 #[tokio::test]
 async fn non_repeatable_call_is_not_resent() {
-    let mut stage = Stage::set().await;
+    let mut stage = Stage::start().await;
     let steps = json!([{ "id": "one", "uses": "test.shop/post", "with": {}, "timeoutMs": 10_000 }]);
-    let id = stage.world.submit(&intent(&steps)).await;
-    stage.world.until(id, EventName::StepBlocked).await;
-    stage.world.approve(id, "one").await.unwrap();
+    let id = stage.world.submit(&steps).await;
+    stage.world.approve(id, "one").await;
     let _lost = stage.call().await;
-    for wire in &stage.wires {
-        wire.cut();
+    for relay in &stage.relays {
+        relay.cut();
     }
     stage.world.until(id, EventName::StepFailed).await;
     let again = timeout(Duration::from_millis(500), stage.calls.next()).await;

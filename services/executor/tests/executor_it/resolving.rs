@@ -6,14 +6,18 @@ use axum::{Json, Router, extract::State, routing::post};
 use contracts::{
     event::{Event, EventName},
     ids::ExecutionId,
+    problem::Code,
 };
 use serde_json::{Value, json};
-use testkit::process::{Process, binary};
-use tokio::{net::TcpListener, sync::watch};
+use testkit::{
+    http::{Response, listen},
+    process::{Process, binary},
+};
+use tokio::sync::watch;
 
 use super::{
-    api_client::{ANN, Door},
-    world::{World, intent, names},
+    api_client::Api,
+    world::{World, assert_last},
 };
 
 /// A mock API that sends letters and counts them.
@@ -27,9 +31,9 @@ struct PostOffice {
 
 impl PostOffice {
     async fn open() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (listener, address) = listen().await;
         let office = Self {
-            url: format!("http://{}", listener.local_addr().unwrap()),
+            url: format!("http://{address}"),
             sent: watch::Sender::new(0),
             is_silent: watch::Sender::new(false),
         };
@@ -60,11 +64,11 @@ impl PostOffice {
                 "actions": { "post": { "method": "POST", "path": "/letters" } },
             } },
         }] });
-        let file = world.file("bridge.json", &file.to_string());
+        let file = world.sandbox.write("bridge.json", &file);
         let mut command = Command::new(binary("controlplane"));
         command.args(["bridge", "http", "--workspace", "demo", "--nats-url"]);
         command.arg(world.url()).arg(file);
-        let worker = world.process("bridge", command);
+        let worker = world.sandbox.spawn("bridge", command);
         worker.line("the bridge serves").await;
         worker
     }
@@ -80,27 +84,21 @@ async fn in_doubt(world: &World, office: &PostOffice) -> ExecutionId {
     let before = office.sent();
     office.is_silent.send_replace(true);
     let worker = office.worker(world).await;
-    let id = world.submit(&intent(&steps)).await;
-    world.blocked(id, 1).await;
-    world.approve(id, "post").await.unwrap();
+    let id = world.submit(&steps).await;
+    world.approve(id, "post").await;
     let mut sent = office.sent.subscribe();
     sent.wait_for(|sent| *sent > before).await.unwrap();
     worker.kill9().await;
-    let told = names(&world.finished(id).await);
-    assert_eq!(
-        told.last().unwrap(),
-        "execution.failed STEP_FAILED",
-        "{told:#?}"
-    );
+    assert_last(&world.finished(id).await, "execution.failed STEP_FAILED");
     office.is_silent.send_replace(false);
     id
 }
 
-async fn say(door: &Door, id: ExecutionId, more: Value) -> (u16, Value) {
+async fn resolve(api: &Api, id: ExecutionId, more: Value) -> Response {
     let mut body = json!({ "executionId": id, "stepId": "post", "reason": "I asked them" });
-    let members = more.as_object().unwrap().clone();
-    body.as_object_mut().unwrap().extend(members);
-    door.ask(ANN, "execution.resolve", &body).await
+    let fields = more.as_object().unwrap().clone();
+    body.as_object_mut().unwrap().extend(fields);
+    api.call("execution.resolve", &body).await
 }
 
 /// Returns the receipt that the last step recorded.
@@ -117,37 +115,35 @@ async fn noted(world: &World, id: ExecutionId) -> Value {
 #[tokio::test]
 async fn user_resolves_the_outcome_of_a_call_whose_worker_died() {
     let (world, _services) = World::running(1).await;
-    let door = Door::open(&world, "intake").await;
+    let api = Api::open(&world, "intake").await;
     let office = PostOffice::open().await;
 
     let id = in_doubt(&world, &office).await;
     let done = json!({ "resolution": "done", "output": { "body": { "receipt": "seen by ann" } } });
-    let (status, answer) = say(&door, id, done.clone()).await;
-    assert_eq!(status, 200, "{answer}");
-    assert_eq!(answer["runId"], format!("{id}:2"));
+    let response = resolve(&api, id, done.clone()).await;
+    assert_eq!(response.has_status(200)["runId"], format!("{id}:2"));
     assert_eq!(noted(&world, id).await, "seen by ann");
     assert_eq!(office.sent(), 1);
-    let (_, again) = say(&door, id, done).await;
-    assert_eq!(again["resolvedAt"], answer["resolvedAt"]);
-    let (status, other) = say(&door, id, json!({ "resolution": "not_done" })).await;
-    assert_eq!(status, 409, "{other}");
-    assert_eq!(other["code"], "ALREADY_RESOLVED");
+    let again = resolve(&api, id, done).await;
+    assert_eq!(again.body["resolvedAt"], response.body["resolvedAt"]);
+    let other = resolve(&api, id, json!({ "resolution": "not_done" })).await;
+    other.is(Code::AlreadyResolved).has_status(409);
 
     let id = in_doubt(&world, &office).await;
     let worker = office.worker(&world).await;
-    let (status, answer) = say(&door, id, json!({ "resolution": "not_done" })).await;
-    assert_eq!(status, 200, "{answer}");
+    let response = resolve(&api, id, json!({ "resolution": "not_done" })).await;
+    response.has_status(200);
     assert_eq!(noted(&world, id).await, "by the post office");
     assert_eq!(office.sent(), 3);
     worker.kill9().await;
 
     let id = in_doubt(&world, &office).await;
     let _worker = office.worker(&world).await;
-    let (status, answer) = say(&door, id, json!({ "resolution": "retry" })).await;
-    assert_eq!(status, 200, "{answer}");
+    let response = resolve(&api, id, json!({ "resolution": "retry" })).await;
+    response.has_status(200);
     // The approval covered one letter, not a second one.
     world.blocked(id, 2).await;
-    world.approve(id, "post").await.unwrap();
+    world.approve(id, "post").await;
     assert_eq!(noted(&world, id).await, "by the post office");
     assert_eq!(office.sent(), 5);
 }

@@ -2,7 +2,7 @@
 //!
 //! Each schedule is backdated by some minutes, so that its first runs are due immediately.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use contracts::{
     event::{Event, EventName},
@@ -11,7 +11,6 @@ use contracts::{
         host::IncidentRaised,
         intake::{IntentReceived, ScheduleCreated},
     },
-    ids::ExecutionId,
     plan::{Mode, Start},
     position::StreamId,
     schedule::{CATCH_UP_MS_MIN, Overlap},
@@ -19,11 +18,11 @@ use contracts::{
     time::Timestamp,
 };
 use serde_json::{Value, json};
+use testkit::{assert_contains, process::WAIT_TIMEOUT, time::now};
 
 use super::{
-    api_client::Door,
-    worker::Worker,
-    world::{World, actor, names, now, workspace},
+    api_client::Api,
+    world::{World, actor, names, workspace},
 };
 
 const MINUTE_MS: i64 = 60_000;
@@ -75,35 +74,28 @@ async fn runs(world: &World) -> BTreeMap<Timestamp, IntentReceived> {
 
 /// Waits until `count` runs are submitted, and returns the first `count`.
 async fn first_runs(world: &World, count: usize) -> Vec<IntentReceived> {
-    let received = |seen: &mut usize, event: &Event| {
-        *seen += usize::from(event.name() == EventName::IntentReceived);
-        *seen == count
-    };
     let mut seen = 0;
-    world
-        .until_anywhere(|event| received(&mut seen, event))
-        .await;
+    let is_last = |event: &Event| {
+        seen += usize::from(event.name() == EventName::IntentReceived);
+        seen == count
+    };
+    world.until_anywhere(is_last).await;
     runs(world).await.into_values().take(count).collect()
-}
-
-async fn completed(world: &World, id: ExecutionId) {
-    let told = names(&world.finished(id).await);
-    assert_eq!(told.last().unwrap(), "execution.completed", "{told:#?}");
 }
 
 #[tokio::test]
 async fn each_time_runs_once_even_if_intake_crashes_before_arming_the_next_timer() {
     let (world, _services) = World::running(1).await;
-    let worker = Worker::serve(&world.journal, Duration::ZERO).await;
-    let failpoint = world.failpoint("schedule.submitted");
-    let doomed = Door::open_with(&world, "doomed", &failpoint).await;
+    let worker = world.worker(0).await;
+    let failpoint = world.sandbox.failpoint("schedule.submitted");
+    let doomed = Api::open_with(&world, "doomed", &failpoint.kill()).await;
     create(&world, every_minute(&look(), 4)).await;
     // The first run's intent is stored, but the second run's timer is not armed.
-    doomed.dies().await;
-    assert!(world.mark("schedule.submitted").exists());
+    doomed.process.wait(WAIT_TIMEOUT).await;
+    assert!(failpoint.was_reached());
     assert_eq!(runs(&world).await.len(), 1);
 
-    let _door = Door::open(&world, "intake").await;
+    let _api = Api::open(&world, "intake").await;
     let runs = first_runs(&world, 4).await;
     let times: Vec<i64> = runs
         .iter()
@@ -115,7 +107,7 @@ async fn each_time_runs_once_even_if_intake_crashes_before_arming_the_next_timer
     );
     for run in &runs {
         assert_eq!(run.actor.id.as_str(), "sam");
-        completed(&world, run.execution_id).await;
+        world.completed(run.execution_id).await;
     }
     assert!(worker.counts().iter().all(|count| *count == 1));
 }
@@ -123,7 +115,7 @@ async fn each_time_runs_once_even_if_intake_crashes_before_arming_the_next_timer
 #[tokio::test]
 async fn run_is_skipped_while_an_earlier_one_is_in_progress() {
     let (world, _services) = World::running(1).await;
-    let _door = Door::open(&world, "intake").await;
+    let _api = Api::open(&world, "intake").await;
     let wait = json!({ "id": "wait", "uses": "core.wait/wait", "with": { "ms": 3_600_000 } });
     let schedule = ScheduleCreated {
         overlap: Overlap::Skip,
@@ -131,17 +123,20 @@ async fn run_is_skipped_while_an_earlier_one_is_in_progress() {
     };
     create(&world, schedule).await;
     let runs = first_runs(&world, 3).await;
-    let (first, left_out) = runs.split_first().unwrap();
+    let (first, skipped) = runs.split_first().unwrap();
     assert_eq!(first.schedule.as_ref().unwrap().after, None);
-    for run in left_out {
+    for run in skipped {
         // Each refers to the run in progress, not to its immediate predecessor.
         assert_eq!(
             run.schedule.as_ref().unwrap().after,
             Some(first.execution_id)
         );
-        let told = names(&world.finished(run.execution_id).await);
-        assert_eq!(told.last().unwrap(), "execution.failed CANCELLED");
-        assert!(!told.contains(&"execution.started".to_owned()), "{told:#?}");
+        let events = names(&world.finished(run.execution_id).await);
+        assert_eq!(events.last().unwrap(), "execution.failed CANCELLED");
+        assert!(
+            !events.contains(&"execution.started".to_owned()),
+            "{events:#?}"
+        );
     }
 }
 
@@ -158,7 +153,7 @@ async fn incident(world: &World) -> IncidentRaised {
 #[tokio::test]
 async fn nothing_is_submitted_if_the_owner_has_lost_the_submit_grant() {
     let (world, _services) = World::running(1).await;
-    let _door = Door::open(&world, "intake").await;
+    let _api = Api::open(&world, "intake").await;
     let schedule = ScheduleCreated {
         by: actor("ann", &["intent.submit"]),
         ..every_minute(&look(), 1)
@@ -166,21 +161,16 @@ async fn nothing_is_submitted_if_the_owner_has_lost_the_submit_grant() {
     create(&world, schedule).await;
     let raised = incident(&world).await;
     assert_eq!(raised.code, "SCHEDULE_REFUSED");
-    assert!(
-        raised
-            .cause
-            .contains("`ann` no longer has the `intent.submit` grant"),
-        "{}",
-        raised.cause
-    );
+    let cause = "`ann` no longer has the `intent.submit` grant";
+    assert_contains(&raised.cause, cause);
     assert_eq!(runs(&world).await, BTreeMap::new());
 }
 
 #[tokio::test]
 async fn missed_runs_raise_an_incident_and_only_the_last_is_caught_up() {
     let (world, _services) = World::running(1).await;
-    let _door = Door::open(&world, "intake").await;
-    let _worker = Worker::serve(&world.journal, Duration::ZERO).await;
+    let _api = Api::open(&world, "intake").await;
+    let _worker = world.worker(0).await;
     let schedule = ScheduleCreated {
         catch_up_ms: CATCH_UP_MS_MIN,
         ..every_minute(&look(), 90)
@@ -196,5 +186,5 @@ async fn missed_runs_raise_an_incident_and_only_the_last_is_caught_up() {
         "{at}"
     );
     assert!(raised.cause.contains(&at.to_string()), "{}", raised.cause);
-    completed(&world, first.execution_id).await;
+    world.completed(first.execution_id).await;
 }

@@ -7,8 +7,9 @@ use contracts::{
     manifest::{SkillManifest, VerificationIssue},
 };
 use serde_json::json;
+use testkit::assert_contains;
 
-use super::world::{World, actor, key, shop, trusting};
+use super::world::{World, actor, key, shop, signed, trusting};
 
 /// Returns the `shop` skill with a change applied, signed again.
 fn changed(change: impl Fn(&mut SkillManifest)) -> SkillManifest {
@@ -19,28 +20,34 @@ fn changed(change: impl Fn(&mut SkillManifest)) -> SkillManifest {
         "others" => others_key(),
         _ => key(),
     };
-    ::skills::signature::sign(&manifest, &key, ::skills::signature::Validity::default()).unwrap()
+    signed(&manifest, &key)
 }
 
 fn others_key() -> ed25519_dalek::SigningKey {
     ::skills::key::keygen([8; 32])
 }
 
-async fn refused(world: &World, manifest: SkillManifest) -> Vec<VerificationIssue> {
-    let answer = world
-        .ask_to_install(manifest, EventName::SkillRejected)
+async fn issues_of(world: &World, manifest: SkillManifest) -> Vec<VerificationIssue> {
+    let result = world
+        .request_install(manifest, EventName::SkillRejected)
         .await;
-    let Event::SkillRejected(rejected) = answer.event else {
-        panic!("{answer:?}");
+    let Event::SkillRejected(rejected) = result.event else {
+        panic!("{result:?}");
     };
     assert!(!rejected.report.verified);
     rejected.report.issues.clone()
 }
 
-fn only(issues: &[VerificationIssue], code: &str, said: &str) {
+/// Asserts that the manifest is rejected for one issue, whose message contains `reason`.
+async fn rejects(world: &World, manifest: SkillManifest, reason: &str) {
+    only(&issues_of(world, manifest).await, reason);
+}
+
+#[track_caller]
+fn only(issues: &[VerificationIssue], reason: &str) {
     assert_eq!(issues.len(), 1, "{issues:?}");
-    assert_eq!(issues[0].code, code);
-    assert!(issues[0].message.contains(said), "{issues:?}");
+    assert_eq!(issues[0].code, "MANIFEST_INVALID");
+    assert!(issues[0].message.contains(reason), "{issues:?}");
 }
 
 /// A world with the skill `shop` and a second trusted publisher.
@@ -61,38 +68,28 @@ async fn two_publishers() -> (World, super::world::Services) {
 #[tokio::test]
 async fn another_publisher_cannot_take_over_a_skill_key() {
     let (world, _services) = two_publishers().await;
-    let issues = refused(
-        &world,
-        changed(|manifest| {
-            manifest.skill.version = "2.0.0".to_owned();
-            manifest.publisher.id = "others".to_owned();
-        }),
-    )
-    .await;
-    only(&issues, "MANIFEST_INVALID", "belongs to publisher `tests`");
+    let manifest = changed(|manifest| {
+        manifest.skill.version = "2.0.0".to_owned();
+        manifest.publisher.id = "others".to_owned();
+    });
+    rejects(&world, manifest, "belongs to publisher `tests`").await;
 }
 
 #[tokio::test]
 async fn another_publisher_cannot_take_over_an_entry_point() {
     let (world, _services) = two_publishers().await;
-    let issues = refused(
-        &world,
-        changed(|manifest| {
-            manifest.skill.key = "others.shop".to_owned();
-            manifest.publisher.id = "others".to_owned();
-        }),
-    )
-    .await;
-    only(&issues, "MANIFEST_INVALID", "already used by `test.shop`");
+    let manifest = changed(|manifest| {
+        manifest.skill.key = "others.shop".to_owned();
+        manifest.publisher.id = "others".to_owned();
+    });
+    rejects(&world, manifest, "already used by `test.shop`").await;
 }
 
 #[tokio::test]
 async fn one_publisher_can_share_an_entry_point_between_two_skills() {
     let (world, _services) = two_publishers().await;
     let second = changed(|manifest| manifest.skill.key = "test.shop-again".to_owned());
-    world
-        .ask_to_install(second, EventName::SkillInstalled)
-        .await;
+    world.install(second).await;
 }
 
 #[tokio::test]
@@ -104,15 +101,12 @@ async fn new_version_cannot_lower_an_actions_effect_or_risk() {
         actions["refund"]["effect"] = json!("read");
         actions["delete"]["risk"] = json!("low");
     });
-    let issues = refused(&world, lower).await;
+    let issues = issues_of(&world, lower).await;
     assert_eq!(issues.len(), 2, "{issues:?}");
     for (issue, action) in issues.iter().zip(["delete", "refund"]) {
         assert_eq!(issue.code, "MANIFEST_INVALID");
         assert!(issue.message.contains(&format!("`{action}`")), "{issue:?}");
-        assert!(
-            issue.message.contains("`skill install --lower <reason>`"),
-            "{issue:?}"
-        );
+        assert_contains(&issue.message, "`skill install --lower <reason>`");
     }
 }
 
@@ -125,15 +119,13 @@ async fn action_is_compared_with_its_declaration_in_older_versions() {
         let actions = &mut manifest.metadata.present_mut().unwrap()["actions"];
         actions.as_object_mut().unwrap().remove("refund");
     });
-    world
-        .ask_to_install(without, EventName::SkillInstalled)
-        .await;
+    world.install(without).await;
     let again = changed(|manifest| {
         manifest.skill.version = "1.2.0".to_owned();
         let actions = &mut manifest.metadata.present_mut().unwrap()["actions"];
         actions["refund"]["effect"] = json!("read");
     });
-    only(&refused(&world, again).await, "MANIFEST_INVALID", "`1.0.0`");
+    rejects(&world, again, "`1.0.0`").await;
 }
 
 fn with_refund(version: &str, effect: &str) -> SkillManifest {
@@ -149,20 +141,16 @@ async fn two_administrators_lower_an_effect_and_later_versions_keep_it() {
 
     let (world, _services) = two_publishers().await;
     let admin = |id| actor(id, &["skill.install"]);
-    let lower = async |by, effect, answer| {
+    let lower = async |by, effect, result| {
         let manifest = with_refund("1.1.0", effect);
         let reason = Some("it only drafts a refund");
-        world.ask_to_install_as(by, reason, manifest, answer).await
+        world.request_install_as(by, reason, manifest, result).await
     };
     let Event::SkillRejected(first) = lower(admin("root"), "write", SkillRejected).await.event
     else {
         panic!();
     };
-    only(
-        &first.report.issues,
-        "MANIFEST_INVALID",
-        "a second administrator",
-    );
+    only(&first.report.issues, "a second administrator");
     // The request cannot be confirmed by the same user, by that user acting as another, by an agent, or with a
     // different manifest.
     let borrowed = Actor {
@@ -179,21 +167,9 @@ async fn two_administrators_lower_an_effect_and_later_versions_keep_it() {
     lower(admin("second"), "read", SkillRejected).await;
     lower(admin("second"), "write", SkillInstalled).await;
 
-    world
-        .ask_to_install(with_refund("1.2.0", "write"), SkillInstalled)
-        .await;
-    only(
-        &refused(&world, with_refund("1.3.0", "read")).await,
-        "MANIFEST_INVALID",
-        "--lower",
-    );
+    world.install(with_refund("1.2.0", "write")).await;
+    rejects(&world, with_refund("1.3.0", "read"), "--lower").await;
     // Once the effect is raised again, the earlier confirmation no longer counts.
-    world
-        .ask_to_install(with_refund("1.4.0", "money"), SkillInstalled)
-        .await;
-    only(
-        &refused(&world, with_refund("1.5.0", "write")).await,
-        "MANIFEST_INVALID",
-        "`1.4.0`",
-    );
+    world.install(with_refund("1.4.0", "money")).await;
+    rejects(&world, with_refund("1.5.0", "write"), "`1.4.0`").await;
 }

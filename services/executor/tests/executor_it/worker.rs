@@ -8,32 +8,24 @@ use std::{
 
 use journal::{
     Journal,
-    request::{Reply, skill_subject},
+    request::{Reply, Requests, skill_subject},
 };
 use serde_json::{Value, json};
 
 use super::world::workspace;
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Worker {
     calls: Arc<Mutex<BTreeMap<String, Vec<Value>>>>,
-    under_way: Arc<Mutex<(usize, usize)>>,
+    in_flight: Arc<Mutex<(usize, usize)>>,
 }
 
 impl Worker {
-    /// Serves `shop`. Each call has the duration `takes`.
-    pub async fn serve(journal: &Arc<dyn Journal>, takes: Duration) -> Self {
-        Self::serve_busy(journal, takes, 0).await
-    }
-
-    /// Like [`Self::serve`], but replies `inProgress` to the first `busy` calls for each key.
-    pub async fn serve_busy(journal: &Arc<dyn Journal>, takes: Duration, busy: usize) -> Self {
-        let worker = Self {
-            calls: Arc::default(),
-            under_way: Arc::default(),
-        };
-        let subject = skill_subject(&workspace(), "shop");
-        let mut requests = journal.serve(&subject, "shop").await.unwrap();
+    /// Serves `shop`. Each call has the duration `takes`. Replies `inProgress` to the first `busy` calls for
+    /// each key.
+    pub async fn serve(journal: &Arc<dyn Journal>, takes: Duration, busy: usize) -> Self {
+        let worker = Self::default();
+        let mut requests = shop_calls(journal).await;
         let serving = worker.clone();
         tokio::spawn(async move {
             while let Some(request) = requests.next().await {
@@ -46,25 +38,21 @@ impl Worker {
                     calls.len()
                 };
                 {
-                    let mut under_way = serving.under_way.lock().unwrap();
-                    under_way.0 += 1;
-                    under_way.1 = under_way.1.max(under_way.0);
+                    let mut in_flight = serving.in_flight.lock().unwrap();
+                    in_flight.0 += 1;
+                    in_flight.1 = in_flight.1.max(in_flight.0);
                 }
                 let serving = serving.clone();
                 tokio::spawn(async move {
                     tokio::time::sleep(takes).await;
-                    serving.under_way.lock().unwrap().0 -= 1;
-                    let answer = if calls <= busy {
+                    serving.in_flight.lock().unwrap().0 -= 1;
+                    let result = if calls <= busy {
                         json!({ "inProgress": true })
                     } else {
                         json!({ "output": { "did": body["action"], "with": body["inputs"] } })
                     };
-                    let reply = Reply {
-                        headers: Vec::new(),
-                        payload: answer.to_string().into_bytes().into(),
-                    };
                     // The caller may have died in the meantime.
-                    let _ = request.respond(reply).await;
+                    let _ = request.respond(reply(&result)).await;
                 });
             }
         });
@@ -78,6 +66,19 @@ impl Worker {
 
     /// Returns the peak number of concurrent calls.
     pub fn widest(&self) -> usize {
-        self.under_way.lock().unwrap().1
+        self.in_flight.lock().unwrap().1
+    }
+}
+
+/// Subscribes to the calls to `shop`.
+pub async fn shop_calls(journal: &Arc<dyn Journal>) -> Box<dyn Requests> {
+    let subject = skill_subject(&workspace(), "shop");
+    journal.serve(&subject, "shop").await.unwrap()
+}
+
+pub fn reply(payload: &Value) -> Reply {
+    Reply {
+        headers: Vec::new(),
+        payload: payload.to_string().into(),
     }
 }

@@ -1,10 +1,6 @@
 //! A broker, the services that run executions, and access to the log in the role of intake.
 
-use std::{
-    process::Command,
-    sync::Arc,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::{process::Command, sync::Arc, time::Duration};
 
 use contracts::{
     bundle::{Bundle, TrustedKey, TrustedPublisher},
@@ -14,10 +10,9 @@ use contracts::{
     ids::{ExecutionId, WorkspaceId},
     manifest::SkillManifest,
     plan::{Mode, Start},
-    position::Positions,
+    position::{Position, Positions},
     record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
-    time::Timestamp,
 };
 use domain::{
     execution::{Execution, intake},
@@ -33,14 +28,17 @@ use journal::{
     tail::Scope,
 };
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use testkit::{
     nats::{Cluster, DATA_DIRECTORY, NatsServer, ServerOptions},
     process::{LOG_FILTER, Process, binary},
+    sandbox::Sandbox,
+    time::now,
 };
 
+use super::worker::Worker;
+
 /// The time limit for everything that a test waits for. It is generous because other tests share the cores.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The delay before a dead process's unacknowledged messages are redelivered.
 const ACK_WAIT_MS: &str = "2000";
@@ -49,7 +47,7 @@ pub struct World {
     pub servers: Vec<NatsServer>,
     pub journal: Arc<dyn Journal>,
     streams: StreamCount,
-    directory: TempDir,
+    pub sandbox: Sandbox,
 }
 
 fn urls(servers: &[NatsServer]) -> String {
@@ -61,11 +59,6 @@ pub fn workspace() -> WorkspaceId {
     "demo".parse().unwrap()
 }
 
-pub fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-    Timestamp::from_millis(i64::try_from(since.as_millis()).unwrap())
-}
-
 pub fn actor(id: &str, grants: &[&str]) -> Actor {
     Actor {
         via: None,
@@ -75,7 +68,7 @@ pub fn actor(id: &str, grants: &[&str]) -> Actor {
     }
 }
 
-pub fn approver() -> Actor {
+fn approver() -> Actor {
     actor("ann", &["execution.approve"])
 }
 
@@ -115,9 +108,19 @@ impl World {
     pub async fn running(streams: u8) -> (Self, Services) {
         let world = Self::new(streams).await;
         let services = world.services();
-        world.activate(&trusting()).await;
-        world.install_shop().await;
+        world.equip().await;
         (world, services)
+    }
+
+    /// Activates the default policy and installs the `shop` skill.
+    pub async fn equip(&self) {
+        self.activate(&trusting()).await;
+        self.install_shop().await;
+    }
+
+    /// Starts a worker for `shop` whose calls each take `ms` milliseconds.
+    pub async fn worker(&self, ms: u64) -> Worker {
+        Worker::serve(&self.journal, Duration::from_millis(ms), 0).await
     }
 
     pub fn services(&self) -> Services {
@@ -130,11 +133,8 @@ impl World {
 
     /// Starts a broker and installs a log with `streams` streams.
     pub async fn new(streams: u8) -> Self {
-        Self::on(
-            vec![NatsServer::start(ServerOptions::default()).await],
-            streams,
-        )
-        .await
+        let server = NatsServer::start(ServerOptions::default()).await;
+        Self::on(vec![server], streams).await
     }
 
     /// Starts a cluster of three brokers that replicate the log.
@@ -147,7 +147,7 @@ impl World {
             replicas: Some(u8::try_from(servers.len()).unwrap()),
             ..InstallOptions::new(StreamCount::try_new(streams).unwrap())
         };
-        Self::made(servers, wanted).await
+        Self::install_on(servers, wanted).await
     }
 
     /// Starts a broker with an account for the services, as in production. The default account does not publish
@@ -165,10 +165,10 @@ impl World {
     /// Starts a broker and installs a log with these options.
     pub async fn with(wanted: InstallOptions) -> Self {
         let server = NatsServer::start(ServerOptions::default()).await;
-        Self::made(vec![server], wanted).await
+        Self::install_on(vec![server], wanted).await
     }
 
-    async fn made(servers: Vec<NatsServer>, wanted: InstallOptions) -> Self {
+    async fn install_on(servers: Vec<NatsServer>, wanted: InstallOptions) -> Self {
         let streams = wanted.streams;
         let options = ConnectOptions::new(urls(&servers), "intake").streams(streams);
         install(&options, wanted).await.unwrap();
@@ -177,7 +177,7 @@ impl World {
             servers,
             journal: Arc::new(journal),
             streams,
-            directory: tempfile::tempdir().unwrap(),
+            sandbox: Sandbox::default(),
         }
     }
 
@@ -195,41 +195,12 @@ impl World {
             .env(names::ACK_WAIT_MS, ACK_WAIT_MS)
             .env(names::LOG, LOG_FILTER)
             .envs(settings.iter().copied());
-        self.process(name, command)
-    }
-
-    /// Starts a process, with its log output in a file of the world's directory.
-    pub fn process(&self, name: &str, command: Command) -> Process {
-        let log = self.directory.path().join(format!("{name}.log"));
-        Process::spawn(name, command, &log)
+        self.sandbox.spawn(name, command)
     }
 
     /// Returns the comma-separated broker URLs.
     pub fn url(&self) -> String {
         urls(&self.servers)
-    }
-
-    /// Writes a file for a process to read.
-    pub fn file(&self, name: &str, text: &str) -> std::path::PathBuf {
-        let path = self.directory.path().join(name);
-        std::fs::write(&path, text).unwrap();
-        path
-    }
-
-    /// Returns the settings for a failpoint that kills the first process to reach it.
-    pub fn failpoint(&self, name: &str) -> Vec<(String, String)> {
-        let mark = self.mark(name);
-        vec![
-            ("CONTROL_PLANE_FAILPOINT".to_owned(), name.to_owned()),
-            (
-                "CONTROL_PLANE_FAILPOINT_FILE".to_owned(),
-                mark.display().to_string(),
-            ),
-        ]
-    }
-
-    pub fn mark(&self, name: &str) -> std::path::PathBuf {
-        self.directory.path().join(format!("{name}.reached"))
     }
 
     /// Appends the events that `decide` returns for an execution, and decides again after each conflict.
@@ -238,13 +209,10 @@ impl World {
         id: ExecutionId,
         decide: impl Fn(&Execution) -> Result<Vec<Event>, E>,
     ) -> Result<(), E> {
-        let aggregate = AggregateId::execution(workspace(), id);
+        let aggregate = execution(id);
         loop {
-            let Ok(history) = self
-                .journal
-                .load(&aggregate, ReadConsistency::Confirmed)
-                .await
-            else {
+            let loading = self.journal.load(&aggregate, ReadConsistency::Confirmed);
+            let Ok(history) = loading.await else {
                 continue;
             };
             let state = Execution::fold(history.iter().map(|(_, recorded)| recorded));
@@ -262,16 +230,10 @@ impl World {
         mut head: Option<contracts::record::Head>,
         events: Vec<Event>,
     ) -> bool {
+        let (writer, cause) = (Service::Intake, Cause::default());
         for event in events {
-            let (envelope, recorded) = seal(
-                aggregate,
-                head.as_ref(),
-                event,
-                Service::Intake,
-                &Cause::default(),
-                now(),
-            )
-            .unwrap();
+            let sealed = seal(aggregate, head.as_ref(), event, writer, &cause, now());
+            let (envelope, recorded) = sealed.unwrap();
             match self.journal.append(&envelope).await {
                 Ok(_) => head = Some(recorded.head()),
                 // During a leader election, it is unknown whether the event was stored. Reread the log and decide
@@ -285,17 +247,24 @@ impl World {
         true
     }
 
-    pub async fn submit(&self, submission: &intake::Submission) -> ExecutionId {
+    /// Submits an intent with a draft of `steps`.
+    pub async fn submit(&self, steps: &Value) -> ExecutionId {
+        let submission = intent(steps);
         let id = ExecutionId::of(uuid::Uuid::now_v7());
-        self.decide(id, |state| intake::submit(state, id, submission, now()))
-            .await
-            .unwrap();
+        let submit = |state: &Execution| intake::submit(state, id, &submission, now());
+        self.decide(id, submit).await.unwrap();
         id
     }
 
-    /// Approves an open block as an approver who has seen the current plan.
-    pub async fn approve(&self, id: ExecutionId, step: &str) -> Result<(), intake::Rejection> {
-        self.decide(id, |state| {
+    /// Submits `steps`, waits until the execution has finished, and returns its history.
+    pub async fn run(&self, steps: &Value) -> Vec<RecordedEvent> {
+        self.finished(self.submit(steps).await).await
+    }
+
+    /// Waits for a block, and approves the step as an approver who has seen the current plan.
+    pub async fn approve(&self, id: ExecutionId, step: &str) {
+        self.until(id, EventName::StepBlocked).await;
+        let approve = |state: &Execution| {
             let known = intake::require_existing(state, id)?;
             let ballot = intake::Ballot {
                 step: step.parse().unwrap(),
@@ -305,32 +274,22 @@ impl World {
                 inputs_digest: None,
             };
             intake::approve(known, &ballot, None, now())
-        })
-        .await
+        };
+        self.decide(id, approve).await.unwrap();
     }
 
     pub async fn cancel(&self, id: ExecutionId) {
-        self.decide(id, |state| {
-            intake::cancel(
-                intake::require_existing(state, id)?,
-                &approver(),
-                Some("test"),
-                now(),
-            )
-        })
-        .await
-        .unwrap();
+        let cancel = |state: &Execution| {
+            let known = intake::require_existing(state, id)?;
+            intake::cancel(known, &approver(), Some("test"), now())
+        };
+        self.decide(id, cancel).await.unwrap();
     }
 
     /// Requests activation of `bundle` and waits until the verifier has activated it.
     pub async fn activate(&self, bundle: &Bundle) {
         let aggregate = AggregateId::policy(workspace());
-        let history = self
-            .journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
-        let state = Policy::fold(history.iter().map(|(_, recorded)| recorded));
+        let state = Policy::fold(&self.events(&aggregate).await);
         let by = actor("root", &["policy.activate"]);
         let (events, hash) = policy::request_activation(&state, bundle, &by, now()).unwrap();
         assert!(self.append(&aggregate, state.head, events).await);
@@ -344,25 +303,30 @@ impl World {
 
     /// Installs the skill `shop`. Its publisher is trusted by [`trusting`].
     pub async fn install_shop(&self) {
-        self.ask_to_install(shop(), EventName::SkillInstalled).await;
+        self.install(shop()).await;
     }
 
-    /// Requests an installation and waits for its result, an event named `answer`.
-    pub async fn ask_to_install(
+    pub async fn install(&self, manifest: SkillManifest) {
+        let installed = EventName::SkillInstalled;
+        self.request_install(manifest, installed).await;
+    }
+
+    /// Requests an installation and waits for its result, an event named `result`.
+    pub async fn request_install(
         &self,
         manifest: SkillManifest,
-        answer: EventName,
+        result: EventName,
     ) -> RecordedEvent {
         let root = actor("root", &["skill.install"]);
-        self.ask_to_install_as(root, None, manifest, answer).await
+        self.request_install_as(root, None, manifest, result).await
     }
 
-    pub async fn ask_to_install_as(
+    pub async fn request_install_as(
         &self,
         by: Actor,
         lowering_reason: Option<&str>,
         manifest: SkillManifest,
-        answer: EventName,
+        result: EventName,
     ) -> RecordedEvent {
         let key = manifest.skill.key.parse().unwrap();
         let aggregate = AggregateId::skill(workspace(), &key);
@@ -374,60 +338,46 @@ impl World {
             manifest,
             by,
         };
-        let history = self
-            .journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
-        let state = Skill::fold(history.iter().map(|(_, recorded)| recorded));
+        let state = Skill::fold(&self.events(&aggregate).await);
         let (events, _) = skill::request_install(&state, &install, now()).unwrap();
-        let asked = events.iter().find_map(|event| match event {
-            Event::SkillInstallRequested(asked) => Some(asked.installation_id),
+        let requested = events.iter().find_map(|event| match event {
+            Event::SkillInstallRequested(requested) => Some(requested.installation_id),
             _ => None,
         });
         assert!(self.append(&aggregate, state.head, events).await);
         // The history also contains the results of earlier installations.
-        let answered = |event: &Event| match event {
+        let installation = |event: &Event| match event {
             Event::SkillInstalled(installed) => Some(installed.installation_id),
             Event::SkillRejected(rejected) => Some(rejected.installation_id),
             _ => None,
         };
-        let is_answer = |event: &Event| event.name() == answer && answered(event) == asked;
-        self.until_any(&aggregate, is_answer).await
+        let is_result = |event: &Event| event.name() == result && installation(event) == requested;
+        self.until_any(&aggregate, is_result).await
     }
 
     /// Returns the whole history of an execution.
     pub async fn history(&self, id: ExecutionId) -> Vec<RecordedEvent> {
-        let aggregate = AggregateId::execution(workspace(), id);
-        let history = self
-            .journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        self.events(&execution(id)).await
+    }
+
+    async fn events(&self, aggregate: &AggregateId) -> Vec<RecordedEvent> {
+        let history = load(&self.journal, aggregate).await;
         history.into_iter().map(|(_, recorded)| recorded).collect()
     }
 
     /// Waits for an event of the execution.
     pub async fn until(&self, id: ExecutionId, name: EventName) -> RecordedEvent {
-        self.until_in(&AggregateId::execution(workspace(), id), name)
-            .await
-    }
-
-    async fn until_in(&self, aggregate: &AggregateId, name: EventName) -> RecordedEvent {
-        self.until_any(aggregate, |event| event.name() == name)
-            .await
+        let is_wanted = |event: &Event| event.name() == name;
+        self.until_any(&execution(id), is_wanted).await
     }
 
     /// Waits for an event of any aggregate.
     pub async fn until_anywhere(&self, mut is_wanted: impl FnMut(&Event) -> bool) {
         let beginning = Positions::start();
-        let mut tail = self
-            .journal
-            .tail(&beginning, Scope::Everything)
-            .await
-            .unwrap();
+        let tail = self.journal.tail(&beginning, Scope::Everything).await;
+        let mut tail = tail.unwrap();
         let wanted = async { while !is_wanted(&tail.next().await.recorded.unwrap().event) {} };
-        tokio::time::timeout(PATIENCE, wanted).await.unwrap();
+        tokio::time::timeout(TIMEOUT, wanted).await.unwrap();
     }
 
     pub async fn until_any(
@@ -446,20 +396,11 @@ impl World {
                 }
             }
         };
-        if let Ok(recorded) = tokio::time::timeout(PATIENCE, wanted).await {
+        if let Ok(recorded) = tokio::time::timeout(TIMEOUT, wanted).await {
             return recorded;
         }
-        let history = self
-            .journal
-            .load(aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
-        let history: Vec<RecordedEvent> =
-            history.into_iter().map(|(_, recorded)| recorded).collect();
-        panic!(
-            "timed out after {PATIENCE:?} waiting for an event of `{aggregate}`: {:#?}",
-            names(&history)
-        );
+        let history = names(&self.events(aggregate).await);
+        panic!("timed out after {TIMEOUT:?} waiting for an event of `{aggregate}`: {history:#?}");
     }
 
     /// Waits until `steps` steps are blocked, and returns the hash of their plan.
@@ -471,8 +412,7 @@ impl World {
             }
             left.get() == 0
         };
-        let aggregate = AggregateId::execution(workspace(), id);
-        match self.until_any(&aggregate, is_last).await.event {
+        match self.until_any(&execution(id), is_last).await.event {
             Event::StepBlocked(blocked) => blocked.plan_hash,
             event => panic!("expected a block, got {}", event.name()),
         }
@@ -480,83 +420,72 @@ impl World {
 
     /// Waits for an execution to finish, checks its history, and returns it.
     pub async fn finished(&self, id: ExecutionId) -> Vec<RecordedEvent> {
-        let scope = Scope::Aggregate(AggregateId::execution(workspace(), id));
-        let mut tail = self.journal.tail(&Positions::start(), scope).await.unwrap();
-        let ended = async {
-            loop {
-                let recorded = tail.next().await.recorded.unwrap();
-                let ends = match &recorded.event {
-                    Event::PlanRejected(rejected) => rejected.is_final,
-                    Event::ExecutionCompleted(_) | Event::ExecutionFailed(_) => true,
-                    _ => false,
-                };
-                if ends {
-                    return;
-                }
-            }
+        let is_last = |event: &Event| match event {
+            Event::PlanRejected(rejected) => rejected.is_final,
+            Event::ExecutionCompleted(_) | Event::ExecutionFailed(_) => true,
+            _ => false,
         };
-        let ended = tokio::time::timeout(PATIENCE, ended).await;
+        self.until_any(&execution(id), is_last).await;
         let history = self.history(id).await;
-        assert!(
-            ended.is_ok(),
-            "the execution did not finish within {PATIENCE:?}: {:#?}",
-            names(&history)
-        );
         check(&history);
+        history
+    }
+
+    /// Like [`Self::finished`], and asserts that the execution completed.
+    pub async fn completed(&self, id: ExecutionId) -> Vec<RecordedEvent> {
+        let history = self.finished(id).await;
+        assert_last(&history, "execution.completed");
         history
     }
 }
 
+pub fn execution(id: ExecutionId) -> AggregateId {
+    AggregateId::execution(workspace(), id)
+}
+
+pub async fn load(
+    journal: &Arc<dyn Journal>,
+    aggregate: &AggregateId,
+) -> Vec<(Position, RecordedEvent)> {
+    let loaded = journal.load(aggregate, ReadConsistency::Confirmed).await;
+    loaded.unwrap()
+}
+
+#[track_caller]
+pub fn assert_last(history: &[RecordedEvent], expected: &str) {
+    let names = names(history);
+    assert_eq!(names.last().unwrap(), expected, "{names:#?}");
+}
+
 pub fn names(history: &[RecordedEvent]) -> Vec<String> {
-    history
-        .iter()
-        .map(|recorded| match &recorded.event {
-            Event::StepStarted(event) => format!(
-                "{} {} #{}{}",
-                recorded.event.name(),
-                event.step_id,
-                event.attempt,
-                if event.takeover { " takeover" } else { "" }
-            ),
-            Event::StepCompleted(event) => {
-                format!(
-                    "{} {} #{}",
-                    recorded.event.name(),
-                    event.step_id,
-                    event.attempt
-                )
-            }
-            Event::StepFailed(event) => format!(
-                "{} {} #{} {}",
-                recorded.event.name(),
-                event.step_id,
-                event.attempt,
-                event.error_code
-            ),
-            Event::ExecutionFailed(event) => {
-                format!("{} {}", recorded.event.name(), event.error_code.as_str())
-            }
-            event => event.name().to_string(),
-        })
-        .collect()
+    history.iter().map(|it| describe(&it.event)).collect()
+}
+
+fn describe(event: &Event) -> String {
+    let name = event.name();
+    match event {
+        Event::StepStarted(it) => {
+            let takeover = if it.takeover { " takeover" } else { "" };
+            format!("{name} {} #{}{takeover}", it.step_id, it.attempt)
+        }
+        Event::StepCompleted(it) => format!("{name} {} #{}", it.step_id, it.attempt),
+        Event::StepFailed(it) => format!("{name} {} #{} {}", it.step_id, it.attempt, it.error_code),
+        Event::ExecutionFailed(it) => format!("{name} {}", it.error_code.as_str()),
+        _ => name.to_string(),
+    }
 }
 
 /// Checks the invariants of a finished history: it can be folded, and each step completes at most once.
-pub fn check(history: &[RecordedEvent]) {
+fn check(history: &[RecordedEvent]) {
     let state = Execution::fold(history);
-    assert!(
-        matches!(state, Execution::Valid(_)),
-        "{state:?}\n{:#?}",
-        names(history)
-    );
+    let names = names(history);
+    let is_valid = matches!(state, Execution::Valid(_));
+    assert!(is_valid, "{state:?}\n{names:#?}");
     let mut ends = std::collections::BTreeSet::new();
     for recorded in history {
         if let Event::StepCompleted(event) = &recorded.event {
-            assert!(
-                ends.insert(event.step_id.clone()),
-                "a step completed twice: {:#?}",
-                names(history)
-            );
+            let is_first = ends.insert(event.step_id.clone());
+            assert!(is_first, "a step completed twice: {names:#?}");
         }
     }
 }
@@ -609,5 +538,22 @@ pub fn shop() -> SkillManifest {
         }},
     }))
     .unwrap();
-    skills::signature::sign(&manifest, &key(), skills::signature::Validity::default()).unwrap()
+    signed(&manifest, &key())
+}
+
+pub fn signed(manifest: &SkillManifest, key: &ed25519_dalek::SigningKey) -> SkillManifest {
+    skills::signature::sign(manifest, key, skills::signature::Validity::default()).unwrap()
+}
+
+/// Returns a draft of one step with an `order` input.
+pub fn one_step(id: &str, uses: &str) -> Value {
+    json!([{ "id": id, "uses": uses, "with": { "order": "7" } }])
+}
+
+/// Returns a draft of two reads, the second of which depends on the first.
+pub fn two_steps() -> Value {
+    json!([
+        { "id": "first", "uses": "test.shop/look", "with": { "order": "7" } },
+        { "id": "then", "uses": "test.shop/look", "needs": ["first"], "with": { "order": "8" } },
+    ])
 }
