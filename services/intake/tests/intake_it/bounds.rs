@@ -4,15 +4,19 @@ use contracts::{event::Service, position::StreamId, problem::Code};
 use edge::http::{admission::Limits, server::ConnectionLimits};
 use journal::delivery::{ConsumerSpec, Purpose};
 use serde_json::json;
+use testkit::{
+    http::{self, Response, read_all},
+    principals::token,
+    time::within,
+};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
 };
 
-use crate::{
-    caller,
+use super::{
     cases::{echo, intent},
-    world::{WORKSPACE, World, token},
+    world::{WORKSPACE, World},
 };
 
 fn limits() -> Limits {
@@ -27,26 +31,43 @@ fn limits() -> Limits {
 
 /// Starts a request, waits until it is admitted, and leaves it unfinished.
 async fn unfinished(world: &World, who: &str) -> TcpStream {
+    unfinished_with(world, who, "content-length: 2").await
+}
+
+async fn unfinished_with(world: &World, who: &str, length_header: &str) -> TcpStream {
     let mut stream = TcpStream::connect(world.address).await.unwrap();
     let head = format!(
         "POST /v1/intent.submit HTTP/1.1\r\nhost: test\r\nauthorization: Bearer {}\r\n\
-         content-type: application/json\r\ncontent-length: 2\r\nexpect: 100-continue\r\n\r\n",
+         content-type: application/json\r\n{length_header}\r\nexpect: 100-continue\r\n\r\n",
         token(who)
     );
     stream.write_all(head.as_bytes()).await.unwrap();
     // The server sends `100 Continue` when it starts reading the body, which is after it has admitted the request.
-    let mut answer = [0; 25];
-    stream.read_exact(&mut answer).await.unwrap();
-    assert_eq!(&answer, b"HTTP/1.1 100 Continue\r\n\r\n");
+    let mut response = [0; 25];
+    stream.read_exact(&mut response).await.unwrap();
+    assert_eq!(&response, b"HTTP/1.1 100 Continue\r\n\r\n");
     stream
+}
+
+/// Submits until the response is not 429.
+async fn until_admitted(world: &World) {
+    let retrying = async { while world.submit(&intent(echo())).await.status == 429 {} };
+    within(10, "admission", retrying).await;
+}
+
+/// Asserts that a submission is rejected because of `limit`.
+async fn rate_limited(world: &World, who: &str, limit: &str) -> Response {
+    let response = world.submit_as(who, &intent(echo())).await;
+    response.is(Code::RateLimited).mentions(limit);
+    response
 }
 
 async fn finish(mut stream: TcpStream) {
     stream.write_all(b"{}").await.unwrap();
-    let mut answer = vec![0; 4096];
-    let length = stream.read(&mut answer).await.unwrap();
-    let answer = caller::parse(&answer[..length]);
-    answer.is(Code::InvalidInput);
+    let mut response = vec![0; 4096];
+    let length = stream.read(&mut response).await.unwrap();
+    let response = http::parse(&response[..length]);
+    response.is(Code::InvalidInput);
 }
 
 #[tokio::test]
@@ -54,27 +75,11 @@ async fn concurrent_requests_are_limited_per_principal_and_in_total() {
     let world = World::limited(limits()).await;
     let first = unfinished(&world, "sam").await;
     let second = unfinished(&world, "sam").await;
-    let answer = world.submit(&intent(echo())).await;
-    answer.is(Code::RateLimited);
-    assert!(
-        answer.body["detail"]
-            .as_str()
-            .unwrap()
-            .contains("2 concurrent requests"),
-        "{answer:#?}"
-    );
-    assert_eq!(answer.header("retry-after"), Some("1"));
+    let response = rate_limited(&world, "sam", "2 concurrent requests").await;
+    assert_eq!(response.header("retry-after"), Some("1"));
     // A second caller takes the last slot, so a third is rejected.
     let third = unfinished(&world, "proxy").await;
-    let answer = world.ask("guest", "intent.submit", &intent(echo())).await;
-    answer.is(Code::RateLimited);
-    assert!(
-        answer.body["detail"]
-            .as_str()
-            .unwrap()
-            .contains("3 concurrent requests"),
-        "{answer:#?}"
-    );
+    rate_limited(&world, "guest", "3 concurrent requests").await;
     for stream in [first, second, third] {
         finish(stream).await;
     }
@@ -89,10 +94,7 @@ async fn disconnecting_releases_the_concurrency_slot() {
         let first = unfinished(&world, "sam").await;
         drop(first);
         // Nothing else uses the slot, so it is free as soon as the server detects the disconnect.
-        let patience = tokio::time::Instant::now() + Duration::from_secs(10);
-        while world.submit(&intent(echo())).await.status == 429 {
-            assert!(tokio::time::Instant::now() < patience);
-        }
+        until_admitted(&world).await;
     }
 }
 
@@ -107,27 +109,16 @@ async fn requests_are_rate_limited_per_principal() {
     for _ in 0..3 {
         world.submit(&intent(echo())).await.ok();
     }
-    let answer = world.submit(&intent(echo())).await;
-    answer.is(Code::RateLimited);
-    assert!(
-        answer.body["detail"]
-            .as_str()
-            .unwrap()
-            .contains("1 requests per second"),
-        "{answer:#?}"
-    );
-    assert_eq!(answer.header("retry-after"), Some("1"));
+    let response = rate_limited(&world, "sam", "1 requests per second").await;
+    assert_eq!(response.header("retry-after"), Some("1"));
     // Other callers are not affected.
-    world
-        .ask("proxy", "intent.submit", &intent(echo()))
-        .await
-        .ok();
+    world.submit_as("proxy", &intent(echo())).await.ok();
 }
 
 /// A rejected submission stores nothing, and submissions are accepted again as soon as the backlog shrinks.
 #[tokio::test]
 async fn submissions_are_rejected_when_the_backlog_is_full() {
-    let world = World::where_few_may_wait(3).await;
+    let world = World::with_backlog_limit(3).await;
     let planner = ConsumerSpec::of(Service::Planner, Purpose::Drive);
     let mut planner = world.journal.consume(planner).await.unwrap();
     let submit = async || world.submit(&intent(echo())).await;
@@ -137,23 +128,14 @@ async fn submissions_are_rejected_when_the_backlog_is_full() {
     }
     let stream = StreamId::Log(0);
     let before = world.journal.last_sequence(stream).await.unwrap();
-    let answer = world.submit(&intent(echo())).await;
-    answer.is(Code::RateLimited);
-    let detail = answer.body["detail"].as_str().unwrap();
-    assert!(
-        detail.contains("3 executions are waiting to start"),
-        "{detail}"
-    );
-    assert_eq!(answer.header("retry-after"), Some("1"));
+    let response = rate_limited(&world, "sam", "3 executions are waiting to start").await;
+    assert_eq!(response.header("retry-after"), Some("1"));
     assert_eq!(world.journal.last_sequence(stream).await.unwrap(), before);
     // The backlog limit does not apply to requests about an existing execution.
     let cancel = json!({ "executionId": first, "cancelledBy": "sam" });
-    world.ask("sam", "execution.cancel", &cancel).await.ok();
+    world.cancel("sam", &cancel).await.ok();
     planner.next().await.handle.ack().await.unwrap();
-    let patience = tokio::time::Instant::now() + Duration::from_secs(10);
-    while world.submit(&intent(echo())).await.status == 429 {
-        assert!(tokio::time::Instant::now() < patience);
-    }
+    until_admitted(&world).await;
 }
 
 #[tokio::test]
@@ -177,23 +159,8 @@ async fn total_size_of_concurrent_bodies_is_limited() {
     let world = World::limited(limits).await;
     // A body of unknown length reserves capacity from the start.
     let first = unfinished(&world, "sam").await;
-    let mut second = TcpStream::connect(world.address).await.unwrap();
-    let head = format!(
-        "POST /v1/intent.submit HTTP/1.1\r\nhost: test\r\nauthorization: Bearer {}\r\n\
-         content-type: application/json\r\ntransfer-encoding: chunked\r\n\
-         expect: 100-continue\r\n\r\n",
-        token("sam")
-    );
-    second.write_all(head.as_bytes()).await.unwrap();
-    let mut asked = [0; 25];
-    second.read_exact(&mut asked).await.unwrap();
-    let answer = world.submit(&intent(echo())).await;
-    answer.is(Code::RateLimited);
-    let detail = answer.body["detail"].as_str().unwrap();
-    assert!(
-        detail.contains("1025 KiB of concurrent request bodies"),
-        "{detail}"
-    );
+    let second = unfinished_with(&world, "sam", "transfer-encoding: chunked").await;
+    rate_limited(&world, "sam", "1025 KiB of concurrent request bodies").await;
     finish(first).await;
     world.submit(&intent(echo())).await.ok();
     drop(second);
@@ -208,13 +175,12 @@ async fn size_of_concurrent_bodies_is_limited_per_principal() {
     };
     let world = World::limited(limits).await;
     let first = unfinished(&world, "sam").await;
-    let answer = world.submit(&intent(echo())).await;
-    answer.is(Code::RateLimited);
-    let detail = answer.body["detail"].as_str().unwrap();
-    assert!(
-        detail.contains("1 KiB of concurrent request bodies per principal"),
-        "{detail}"
-    );
+    rate_limited(
+        &world,
+        "sam",
+        "1 KiB of concurrent request bodies per principal",
+    )
+    .await;
     finish(first).await;
     world.submit(&intent(echo())).await.ok();
 }
@@ -232,9 +198,7 @@ async fn chunked_body_size_is_limited() {
     let small = intent(echo()).to_string();
     let chunk = |text: &str| format!("{:x}\r\n{text}\r\n", text.len());
     let body = chunk(&small) + "0\r\n\r\n";
-    caller::raw(world.address, &head, body.as_bytes())
-        .await
-        .ok();
+    http::raw(world.address, &head, body.as_bytes()).await.ok();
     let mut stream = TcpStream::connect(world.address).await.unwrap();
     stream.write_all(head.as_bytes()).await.unwrap();
     let piece = chunk(&" ".repeat(64 * 1024));
@@ -243,17 +207,12 @@ async fn chunked_body_size_is_limited() {
     }
     stream.write_all(b"1\r\n").await.unwrap();
     stream.write_all(b" \r\n").await.unwrap();
-    let mut read = Vec::new();
-    let _ = stream.read_to_end(&mut read).await;
-    caller::parse(&read).is(Code::BodyTooLarge);
+    http::parse(&read_all(&mut stream).await).is(Code::BodyTooLarge);
 }
 
 /// Reads everything until the connection is closed.
 async fn until_closed(mut stream: TcpStream) -> String {
-    let mut read = Vec::new();
-    let closed = stream.read_to_end(&mut read);
-    let closed = tokio::time::timeout(Duration::from_secs(10), closed).await;
-    assert!(closed.is_ok(), "the connection is still open");
+    let read = within(10, "a disconnect", read_all(&mut stream)).await;
     String::from_utf8(read).unwrap()
 }
 
@@ -287,7 +246,7 @@ async fn request_header_size_is_limited() {
         "POST /v1/intent.submit HTTP/1.1\r\nhost: test\r\nx-large: {}\r\n\r\n",
         "x".repeat(1_000_000)
     );
-    assert_eq!(caller::raw(world.address, &head, b"").await.status, 431);
+    assert_eq!(http::raw(world.address, &head, b"").await.status, 431);
 }
 
 /// Unread responses are not buffered indefinitely.
@@ -303,8 +262,7 @@ async fn client_that_stops_reading_is_disconnected() {
     let many = "GET /v1/x HTTP/1.1\r\nhost: test\r\n\r\n".repeat(1000);
     // Writes succeed until the responses have filled every buffer in between.
     let writing = async { while greedy.write_all(many.as_bytes()).await.is_ok() {} };
-    let closed = tokio::time::timeout(Duration::from_secs(30), writing).await;
-    assert!(closed.is_ok(), "the connection is still open");
+    within(30, "a disconnect", writing).await;
     // The closed connection has released its slot.
     world.submit(&intent(echo())).await.ok();
 }

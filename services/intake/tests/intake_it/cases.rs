@@ -4,16 +4,18 @@ use contracts::{
     bundle::{Bundle, TrustedKey, TrustedPublisher},
     manifest::SkillManifest,
 };
+use domain::execution::Execution;
 use serde_json::{Value, json};
 use skills::{
     key::{keygen, public_key_text},
     signature::{Validity, sign},
 };
+use testkit::http::Response;
 
-use crate::{
-    caller::Answer,
-    world::{WORKSPACE, World},
-};
+use super::world::{WORKSPACE, World};
+
+/// An ID that belongs to nothing.
+pub const UNKNOWN_ID: &str = "0198f3b1-0000-7000-8000-000000000000";
 
 const SIGNER: [u8; 32] = [7; 32];
 
@@ -103,19 +105,57 @@ pub fn bundle() -> Bundle {
     bundle
 }
 
+/// Returns the IDs with which to compile a submitted intent.
+pub fn intent_ids(submitted: &Response) -> Value {
+    json!({ "executionId": submitted.text("executionId"), "intentId": submitted.text("intentId") })
+}
+
+/// Returns `object` with these fields added or replaced.
+pub fn merged(mut object: Value, fields: Value) -> Value {
+    let Value::Object(fields) = fields else {
+        panic!("not an object: {fields}")
+    };
+    object.as_object_mut().unwrap().extend(fields);
+    object
+}
+
 impl World {
+    /// Starts all services on an in-memory log, with a policy and a skill.
+    pub async fn ready() -> Self {
+        Self::new().await.equipped().await
+    }
+
     /// Activates a policy and installs a skill.
     pub async fn equipped(self) -> Self {
-        self.ask("sam", "policy.activate", &json!({ "bundle": bundle() }))
-            .await
-            .ok();
-        let asked = installation(&manifest("1.0.0"));
-        self.ask("sam", "skill.install", &asked).await.ok();
+        self.activate(&json!({ "bundle": bundle() })).await.ok();
+        let input = installation(&manifest("1.0.0"));
+        self.install(&input).await.ok();
         self
     }
 
-    pub async fn submit(&self, input: &Value) -> Answer {
-        self.ask("sam", "intent.submit", input).await
+    /// Waits until the plan of a submitted intent has a verdict, and returns the IDs of the execution and the plan.
+    pub async fn evaluated(&self, submitted: &Response) -> Value {
+        let plan = self.compile("sam", &intent_ids(submitted)).await;
+        let plan = plan.text("planId");
+        let execution = submitted.text("executionId");
+        let has_verdict = |state: &Execution| {
+            let known = state.valid_state();
+            known.is_some_and(|known| known.evaluated_plan().is_some())
+        };
+        self.until(&execution, has_verdict).await;
+        json!({ "executionId": execution, "planId": plan })
+    }
+
+    /// Like [`Self::evaluated`], for a new intent with manual start.
+    pub async fn manual(&self, draft: Value, mode: &str) -> Value {
+        let input = merged(intent(draft), json!({ "start": "manual", "mode": mode }));
+        self.evaluated(&self.submit(&input).await).await
+    }
+
+    /// Asserts that the execution of a response has only its first event.
+    pub async fn assert_only_received(&self, response: &Response) {
+        let names = self.names(&response.text("executionId")).await;
+        assert_eq!(names, ["intent.received"]);
     }
 
     /// Starts an execution whose first step requires approval. Returns its ID and the block.
@@ -128,11 +168,8 @@ impl World {
                 steps.is_some_and(|steps| steps[&step].open_block().is_some())
             })
             .await;
-        let opened = &state.valid_state().unwrap().steps().unwrap()[&step]
-            .block
-            .as_ref()
-            .unwrap()
-            .opened;
+        let steps = state.valid_state().unwrap().steps().unwrap();
+        let opened = &steps[&step].block.as_ref().unwrap().opened;
         let block = json!({
             "blockId": opened.block_id,
             "planHash": opened.plan_hash,

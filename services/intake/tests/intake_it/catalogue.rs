@@ -10,7 +10,7 @@ use domain::skill::{InstallRequest, Skill, request_install};
 use host::clock::{Ambient as _, System};
 use serde_json::{Value, json};
 
-use crate::{
+use super::{
     cases::{bundle, installation, manifest, signed},
     world::{WORKSPACE, World},
 };
@@ -21,10 +21,7 @@ fn disable(version: Option<&str>) -> Value {
 
 async fn with_policy() -> World {
     let world = World::new().await;
-    world
-        .ask("sam", "policy.activate", &json!({ "bundle": bundle() }))
-        .await
-        .ok();
+    world.activate(&json!({ "bundle": bundle() })).await.ok();
     world
 }
 
@@ -32,8 +29,8 @@ async fn with_policy() -> World {
 async fn a_trusted_skill_is_installed() {
     let world = with_policy().await;
     let input = installation(&manifest("1.0.0"));
-    let answer = world.ask("sam", "skill.install", &input).await;
-    let body = answer.ok();
+    let response = world.install(&input).await;
+    let body = response.ok();
     assert_eq!(body["verified"], true);
     assert_eq!(body["status"], "installed");
     assert_eq!(body["skillKey"], "acme.orders");
@@ -46,9 +43,9 @@ async fn a_trusted_skill_is_installed() {
     ] {
         assert_eq!(body[check], true, "{check}");
     }
-    let again = world.ask("sam", "skill.install", &input).await;
+    let again = world.install(&input).await;
     assert_eq!(
-        again.body, answer.body,
+        again.body, response.body,
         "reinstalling the same content is idempotent"
     );
 }
@@ -59,25 +56,21 @@ async fn rejected_skill_reports_all_of_its_issues() {
     let mut tampered = installation(&manifest("1.0.0"));
     tampered["manifest"]["publisher"]["provenance"] = json!("ci:elsewhere");
     tampered["artifactDigest"] = json!("sha256:cd");
-    let answer = world.ask("sam", "skill.install", &tampered).await;
-    let findings = answer.findings();
-    assert!(findings.len() > 1, "{answer:#?}");
+    let response = world.install(&tampered).await;
+    let findings = response.findings();
+    assert!(findings.len() > 1, "{response:#?}");
     let first = findings[0].split(' ').next().unwrap();
     assert_eq!(
-        answer.body["code"], first,
+        response.body["code"], first,
         "the error code is that of the first issue"
     );
-    assert!(answer.body["position"].is_string());
+    assert!(response.body["position"].is_string());
     let mut unsigned = installation(&manifest("1.0.0"));
-    unsigned["manifest"]
-        .as_object_mut()
-        .unwrap()
-        .remove("signature");
-    let answer = world.ask("sam", "skill.install", &unsigned).await;
-    assert!(
-        answer.findings().contains(&"SIGNATURE_MISSING ".to_owned()),
-        "{answer:#?}"
-    );
+    let fields = unsigned["manifest"].as_object_mut().unwrap();
+    fields.remove("signature");
+    let response = world.install(&unsigned).await;
+    let missing = "SIGNATURE_MISSING ".to_owned();
+    assert!(response.findings().contains(&missing), "{response:#?}");
 }
 
 #[tokio::test]
@@ -93,15 +86,15 @@ async fn invalid_manifest_is_rejected_with_the_path_of_each_error() {
     refund["amount"]["currency"] = json!("/ccy");
     manifest["skill"]["entryPoint"] = json!("orders");
     let input = installation(&serde_json::from_value(manifest).unwrap());
-    let answer = world.ask("sam", "skill.install", &input).await;
-    assert_eq!(
-        answer.is(Code::ManifestInvalid).findings(),
-        [
+    let response = world.install(&input).await;
+    response.has_findings(
+        Code::ManifestInvalid,
+        &[
             "INVALID_VALUE /manifest/metadata/actions/refund/amount/currency",
             "RETRY_INVALID /manifest/metadata/actions/refund/retry",
             "UNKNOWN_MEMBER /manifest/metadata/playbook",
             "MANIFEST_INVALID /manifest/skill/entryPoint",
-        ]
+        ],
     );
 }
 
@@ -109,13 +102,13 @@ async fn invalid_manifest_is_rejected_with_the_path_of_each_error() {
 #[tokio::test]
 async fn skill_installed_by_an_earlier_release_can_be_reinstalled() {
     let world = with_policy().await;
-    let lavish = |version: &str| {
-        let mut lavish = manifest(version);
-        let actions = &mut lavish.metadata.present_mut().unwrap()["actions"];
+    let excessive = |version: &str| {
+        let mut excessive = manifest(version);
+        let actions = &mut excessive.metadata.present_mut().unwrap()["actions"];
         actions["refund"]["retry"] = json!({ "maxAttempts": 1000 });
-        signed(&lavish)
+        signed(&excessive)
     };
-    let first = lavish("1.0.0");
+    let first = excessive("1.0.0");
     let install = InstallRequest {
         lowering_reason: None,
         key: first.skill.key.parse().unwrap(),
@@ -136,17 +129,15 @@ async fn skill_installed_by_an_earlier_release_can_be_reinstalled() {
         world.append(&aggregate, None, Service::Intake, event).await;
     }
     for _ in 0..2 {
-        let answer = world
-            .ask("sam", "skill.install", &installation(&first))
-            .await;
-        assert_eq!(answer.ok()["status"], "installed");
-        world.ask("sam", "skill.disable", &disable(None)).await.ok();
+        let response = world.install(&installation(&first)).await;
+        assert_eq!(response.ok()["status"], "installed");
+        world.disable(&disable(None)).await.ok();
     }
-    let next = installation(&lavish("1.0.1"));
-    let answer = world.ask("sam", "skill.install", &next).await;
-    assert_eq!(
-        answer.is(Code::ManifestInvalid).findings(),
-        ["RETRY_INVALID /manifest/metadata/actions/refund/retry"]
+    let next = installation(&excessive("1.0.1"));
+    let response = world.install(&next).await;
+    response.has_findings(
+        Code::ManifestInvalid,
+        &["RETRY_INVALID /manifest/metadata/actions/refund/retry"],
     );
 }
 
@@ -154,7 +145,7 @@ async fn skill_installed_by_an_earlier_release_can_be_reinstalled() {
 /// Two other codes cannot occur, because they concern declarations that this build always makes about itself.
 #[tokio::test]
 async fn each_contract_error_code_is_returned_with_its_status() {
-    const REFUSED: [(&str, Code); 14] = [
+    const REJECTED: [(&str, Code); 14] = [
         ("signature: zeros (rsa2048)", Code::SignatureInvalid),
         ("unsigned", Code::SignatureMissing),
         ("entry point \"weather\"", Code::ManifestInvalid),
@@ -188,49 +179,43 @@ async fn each_contract_error_code_is_returned_with_its_status() {
     let world = World::new().await;
     let mut bundle = bundle();
     bundle.trust = serde_json::from_value(table["trust"].clone()).unwrap();
-    world
-        .ask("sam", "policy.activate", &json!({ "bundle": bundle }))
-        .await
-        .ok();
-    for (name, code) in REFUSED {
-        let answer = world.ask("sam", "skill.install", &input(name)).await;
-        let findings = answer.is(code).findings();
-        let places = [
+    world.activate(&json!({ "bundle": bundle })).await.ok();
+    for (name, code) in REJECTED {
+        let response = world.install(&input(name)).await;
+        let findings = response.is(code).findings();
+        let paths = [
             (Code::ManifestInvalid, "/manifest/skill/entryPoint"),
             (Code::SchemaVersionInvalid, "/manifest/schemaVersion"),
         ];
-        let place = places.into_iter().find(|(of, _)| *of == code);
-        let place = place.map_or("", |(_, place)| place);
-        assert_eq!(findings, [format!("{code} {place}")], "{name}");
+        let path = paths.into_iter().find(|(of, _)| *of == code);
+        let path = path.map_or("", |(_, path)| path);
+        assert_eq!(findings, [format!("{code} {path}")], "{name}");
     }
     // The rejected manifests do not prevent installing the valid one.
     let genuine = input("RSA-PSS with rsa8192");
-    let answer = world.ask("sam", "skill.install", &genuine).await;
-    assert_eq!(answer.ok()["verified"], true);
+    let response = world.install(&genuine).await;
+    assert_eq!(response.ok()["verified"], true);
 }
 
 #[tokio::test]
 async fn without_a_policy_no_publisher_is_trusted() {
     let world = World::new().await;
     let input = installation(&manifest("1.0.0"));
-    let answer = world.ask("sam", "skill.install", &input).await;
-    answer.is(Code::PublisherUntrusted);
+    let response = world.install(&input).await;
+    response.is(Code::PublisherUntrusted);
 }
 
 #[tokio::test]
 async fn content_of_an_installed_version_is_immutable() {
     let world = with_policy().await;
     let first = manifest("1.0.0");
-    world
-        .ask("sam", "skill.install", &installation(&first))
-        .await
-        .ok();
+    world.install(&installation(&first)).await.ok();
     let mut other = installation(&first);
     other["manifest"]["skill"]["entryPoint"] = json!("nats:other");
-    let answer = world.ask("sam", "skill.install", &other).await;
-    answer.is(Code::SkillVersionConflict);
+    let response = world.install(&other).await;
+    response.is(Code::SkillVersionConflict);
     let newer = installation(&manifest("1.0.1"));
-    world.ask("sam", "skill.install", &newer).await.ok();
+    world.install(&newer).await.ok();
 }
 
 #[tokio::test]
@@ -238,70 +223,53 @@ async fn a_skill_is_disabled_by_version_or_as_a_whole() {
     let world = with_policy().await;
     for version in ["1.0.0", "1.1.0"] {
         let input = installation(&manifest(version));
-        world.ask("sam", "skill.install", &input).await.ok();
+        world.install(&input).await.ok();
     }
-    let one = world
-        .ask("sam", "skill.disable", &disable(Some("1.0.0")))
-        .await;
+    let one = world.disable(&disable(Some("1.0.0"))).await;
     assert_eq!(one.ok()["version"], "1.0.0");
     assert_eq!(one.body["status"], "disabled");
-    let again = world
-        .ask("sam", "skill.disable", &disable(Some("1.0.0")))
-        .await;
+    let again = world.disable(&disable(Some("1.0.0"))).await;
     assert_eq!(again.body, one.body);
-    let all = world.ask("sam", "skill.disable", &disable(None)).await;
+    let all = world.disable(&disable(None)).await;
     assert_eq!(all.ok().get("version"), None);
     assert!(all.text("disabledAt") > one.text("disabledAt"));
     // Reinstalling a version enables it, and it can then be disabled again.
     let input = installation(&manifest("1.0.0"));
-    world.ask("sam", "skill.install", &input).await.ok();
-    let anew = world
-        .ask("sam", "skill.disable", &disable(Some("1.0.0")))
-        .await;
-    assert!(anew.text("disabledAt") > one.text("disabledAt"));
+    world.install(&input).await.ok();
+    let later = world.disable(&disable(Some("1.0.0"))).await;
+    assert!(later.text("disabledAt") > one.text("disabledAt"));
 }
 
 #[tokio::test]
 async fn disabling_a_skill_that_is_not_installed_is_rejected() {
     let world = with_policy().await;
+    world.disable(&disable(None)).await.is(Code::SkillNotFound);
+    world.install(&installation(&manifest("1.0.0"))).await.ok();
     world
-        .ask("sam", "skill.disable", &disable(None))
-        .await
-        .is(Code::SkillNotFound);
-    world
-        .ask("sam", "skill.install", &installation(&manifest("1.0.0")))
-        .await
-        .ok();
-    world
-        .ask("sam", "skill.disable", &disable(Some("2.0.0")))
+        .disable(&disable(Some("2.0.0")))
         .await
         .is(Code::SkillNotFound);
     let mut other = disable(None);
     other["disabledBy"] = json!("ada");
-    world
-        .ask("sam", "skill.disable", &other)
-        .await
-        .is(Code::ActorMismatch);
+    world.disable(&other).await.is(Code::ActorMismatch);
 }
 
 #[tokio::test]
 async fn activating_the_same_bundle_is_idempotent() {
     let world = World::new().await;
     let input = json!({ "bundle": bundle(), "activatedBy": "sam" });
-    let answer = world.ask("sam", "policy.activate", &input).await;
-    assert_eq!(answer.ok()["status"], "activated");
-    assert_eq!(answer.body["findings"], json!([]));
-    assert_eq!(answer.text("hash"), bundle().hash().unwrap().to_string());
-    let again = world.ask("sam", "policy.activate", &input).await;
-    assert_eq!(again.body, answer.body);
+    let response = world.activate(&input).await;
+    assert_eq!(response.ok()["status"], "activated");
+    assert_eq!(response.body["findings"], json!([]));
+    assert_eq!(response.text("hash"), bundle().hash().unwrap().to_string());
+    let again = world.activate(&input).await;
+    assert_eq!(again.body, response.body);
     // Switching to another bundle and back counts as a new activation.
-    let empty = world
-        .ask("sam", "policy.activate", &json!({ "bundle": {} }))
-        .await;
-    assert_ne!(empty.text("hash"), answer.text("hash"));
-    let back = world.ask("sam", "policy.activate", &input).await;
-    assert_eq!(back.text("hash"), answer.text("hash"));
-    assert_ne!(back.body["position"], answer.body["position"]);
+    let empty = world.activate(&json!({ "bundle": {} })).await;
+    assert_ne!(empty.text("hash"), response.text("hash"));
+    let back = world.activate(&input).await;
+    assert_eq!(back.text("hash"), response.text("hash"));
+    assert_ne!(back.body["position"], response.body["position"]);
 }
 
 #[tokio::test]
@@ -311,21 +279,16 @@ async fn invalid_bundle_is_rejected_with_its_findings() {
         "a.cedar": "permit (principal, action, resource",
         "b.cedar": "@id(\"b\") permit (principal, action == Action::\"fly\", resource);",
     } } });
-    let answer = world.ask("sam", "policy.activate", &bad).await;
-    assert!(
-        answer.is(Code::PolicyRefused).findings().len() >= 2,
-        "{answer:#?}"
-    );
+    let response = world.activate(&bad).await;
+    let findings = response.is(Code::PolicyRefused).findings();
+    assert!(findings.len() >= 2, "{response:#?}");
     let mut other = json!({ "bundle": bundle() });
     other["activatedBy"] = json!("ada");
-    world
-        .ask("sam", "policy.activate", &other)
-        .await
-        .is(Code::ActorMismatch);
+    world.activate(&other).await.is(Code::ActorMismatch);
     let inexact = json!({ "bundle": { "thresholds": { "large": 9_007_199_254_740_993_i64 } } });
-    let answer = world.ask("sam", "policy.activate", &inexact).await;
-    assert_eq!(
-        answer.is(Code::InvalidInput).findings(),
-        ["INVALID_VALUE /bundle/thresholds/large"]
+    let response = world.activate(&inexact).await;
+    response.has_findings(
+        Code::InvalidInput,
+        &["INVALID_VALUE /bundle/thresholds/large"],
     );
 }

@@ -1,12 +1,13 @@
 //! Intents submitted as `CloudEvents` over HTTP.
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{event::Event, problem::Code};
 use serde_json::{Value, json};
+use testkit::http::{self, Response};
 
-use crate::{
-    caller::{self, Answer},
-    cases::{echo, intent, refund},
-    world::{World, token},
+use super::{
+    cases::{echo, intent, merged, refund},
+    world::World,
 };
 
 const STRUCTURED: &str = "application/cloudevents+json";
@@ -29,14 +30,12 @@ async fn post(
     kind: &str,
     headers: &[(&str, &str)],
     body: &[u8],
-) -> Answer {
-    let bearer = format!("Bearer {}", token(who));
-    let mut all = vec![("authorization", bearer.as_str()), ("content-type", kind)];
-    all.extend_from_slice(headers);
-    caller::post(world.address, "/v1/events", &all, body).await
+) -> Response {
+    let headers = [&[("content-type", kind)], headers].concat();
+    world.send(who, "/v1/events", &headers, body).await
 }
 
-async fn send(world: &World, kind: &str, sent: &Value) -> Answer {
+async fn send(world: &World, kind: &str, sent: &Value) -> Response {
     post(world, "sam", kind, &[], &serde_json::to_vec(sent).unwrap()).await
 }
 
@@ -52,7 +51,7 @@ async fn event_creates_one_execution_across_content_modes_and_retries() {
     let world = World::new().await;
     let sent = intent(echo());
     let first = send(&world, STRUCTURED, &event("1", &sent)).await;
-    assert_eq!(first.status, 201, "{first:#?}");
+    first.has_status(201);
     let execution = first.text("executionId");
     let place = format!("/v1/executions/{execution}");
     assert_eq!(first.header("location"), Some(place.as_str()));
@@ -61,18 +60,16 @@ async fn event_creates_one_execution_across_content_modes_and_retries() {
     let binary = post(&world, "sam", "application/json", &ATTRIBUTES, &body).await;
     let mut encoded = event("1", &Value::Null);
     encoded.as_object_mut().unwrap().remove("data");
-    encoded["data_base64"] = base64(&body).into();
+    encoded["data_base64"] = STANDARD.encode(&body).into();
     for again in [
         binary,
         send(&world, STRUCTURED, &event("1", &sent)).await,
         send(&world, STRUCTURED, &encoded).await,
     ] {
-        assert_eq!(again.status, 200, "{again:#?}");
+        again.has_status(200);
         assert_eq!(again.text("executionId"), execution);
     }
-    let names = world.names(&execution).await;
-    let received = names.iter().filter(|name| *name == "intent.received");
-    assert_eq!(received.count(), 1);
+    assert_eq!(world.count(&execution, "intent.received").await, 1);
 
     send(&world, STRUCTURED, &event("1", &intent(refund())))
         .await
@@ -116,8 +113,8 @@ async fn event_traceparent_takes_precedence_over_the_request_header() {
     let mut sent = event("1", &intent(echo()));
     sent["traceparent"] = own.into();
     let body = serde_json::to_vec(&sent).unwrap();
-    let answer = post(&world, "sam", STRUCTURED, &[("traceparent", other)], &body).await;
-    let history = world.history(&answer.text("executionId")).await;
+    let response = post(&world, "sam", STRUCTURED, &[("traceparent", other)], &body).await;
+    let history = world.history(&response.text("executionId")).await;
     let stored = history[0].attributes.traceparent.as_deref().unwrap();
     assert_eq!(stored.split('-').nth(1), own.split('-').nth(1));
 }
@@ -127,13 +124,10 @@ async fn batch_accepts_valid_events_and_reports_the_rejected_ones() {
     let world = World::new().await;
     let ids = ["1", "2", "3"];
     let sent: Vec<Value> = ids.map(|id| event(id, &intent(echo()))).into();
-    let answer = send(&world, BATCH, &json!(sent)).await;
-    assert_eq!(answer.status, 200, "{answer:#?}");
-    let items = answer.body["items"].as_array().unwrap();
-    let taken: Vec<_> = items
-        .iter()
-        .map(|item| item["id"].as_str().unwrap())
-        .collect();
+    let response = send(&world, BATCH, &json!(sent)).await;
+    response.has_status(200);
+    let items = response.body["items"].as_array().unwrap();
+    let taken: Vec<_> = items.iter().map(|item| item["id"].clone()).collect();
     assert_eq!(taken, ids);
     let alone = send(&world, STRUCTURED, &sent[1]).await;
     assert_eq!(alone.body["executionId"], items[1]["executionId"]);
@@ -145,21 +139,20 @@ async fn batch_accepts_valid_events_and_reports_the_rejected_ones() {
     faulty.push(event("2", &intent(refund())));
     faulty.push(event("4", &intent(echo())));
     faulty.push(json!("nonsense"));
-    let answer = send(&world, BATCH, &json!(faulty)).await;
-    answer.is(Code::BatchIncomplete);
-    assert_eq!(
-        answer.findings(),
-        [
+    let response = send(&world, BATCH, &json!(faulty)).await;
+    response.has_findings(
+        Code::BatchIncomplete,
+        &[
             "INVALID_VALUE /0/type",
             "WRONG_TYPE /2/data/text",
             "UNKNOWN_MEMBER /2/data/txet",
             "IDEMPOTENCY_CONFLICT /3",
             "INVALID_JSON /5",
-        ]
+        ],
     );
     // The valid events in the batch were still accepted.
     let fourth = send(&world, STRUCTURED, &event("4", &intent(echo()))).await;
-    assert_eq!(fourth.status, 200, "{fourth:#?}");
+    fourth.has_status(200);
 
     let empty = send(&world, BATCH, &json!([])).await;
     assert_eq!(empty.ok()["items"], json!([]));
@@ -176,90 +169,51 @@ async fn batch_accepts_valid_events_and_reports_the_rejected_ones() {
 async fn every_error_in_an_event_is_reported() {
     let world = World::new().await;
     let whole = event("1", &intent(echo()));
-    let changed = |change: &dyn Fn(&mut Value)| {
-        let mut event = whole.clone();
-        change(&mut event);
-        event
-    };
     let long = "x".repeat(2000);
-    for (sent, findings) in [
-        (
-            json!({}),
-            &[
-                "MISSING_MEMBER /data",
-                "MISSING_MEMBER /specversion",
-                "MISSING_MEMBER /type",
-                "MISSING_MEMBER /id",
-                "MISSING_MEMBER /source",
-            ][..],
-        ),
-        (
-            changed(&|it| it["specversion"] = "0.3".into()),
-            &["INVALID_VALUE /specversion"],
-        ),
-        (
-            changed(&|it| it["specversion"] = 1.into()),
-            &["WRONG_TYPE /specversion"],
-        ),
-        (changed(&|it| it["id"] = "".into()), &["INVALID_VALUE /id"]),
-        (changed(&|it| it["id"] = " ".into()), &["INVALID_VALUE /id"]),
-        (
-            changed(&|it| it["id"] = "a\u{0}b".into()),
-            &["INVALID_VALUE /id"],
-        ),
-        (
-            changed(&|it| it["id"] = long.clone().into()),
-            &["INVALID_VALUE /id"],
-        ),
-        (
-            changed(&|it| it["id"] = Value::Null),
-            &["MISSING_MEMBER /id"],
-        ),
-        (
-            changed(&|it| it["source"] = "a b".into()),
-            &["INVALID_VALUE /source"],
-        ),
-        (
-            changed(&|it| it["source"] = long.clone().into()),
-            &["INVALID_VALUE /source"],
-        ),
-        (
-            changed(&|it| it["type"] = "com.example.order".into()),
-            &["INVALID_VALUE /type"],
-        ),
-        (
-            changed(&|it| it["data"] = "text".into()),
-            &["WRONG_TYPE /data"],
-        ),
-        (
-            changed(&|it| it["data_base64"] = "e30=".into()),
-            &["DUPLICATE_MEMBER /data_base64"],
-        ),
-        (
-            changed(&|it| {
-                it.as_object_mut().unwrap().remove("data");
-                it["data_base64"] = "?".into();
-            }),
-            &["INVALID_VALUE /data_base64"],
-        ),
-        (
-            changed(&|it| it["datacontenttype"] = "text/xml".into()),
-            &["INVALID_VALUE /datacontenttype"],
-        ),
-        (
-            changed(&|it| it["data"] = json!({})),
-            &[
-                "MISSING_MEMBER /data/text",
-                "MISSING_MEMBER /data/workspaceId",
-            ],
-        ),
+    let check = async |sent: Value, findings: &[&str]| {
+        let response = send(&world, STRUCTURED, &sent).await;
+        assert_eq!(
+            response.is(Code::InvalidInput).findings(),
+            findings,
+            "{sent}"
+        );
+    };
+    let with = |field: &str, value: Value| merged(whole.clone(), json!({ field: value }));
+    let missing = [
+        "MISSING_MEMBER /data",
+        "MISSING_MEMBER /specversion",
+        "MISSING_MEMBER /type",
+        "MISSING_MEMBER /id",
+        "MISSING_MEMBER /source",
+    ];
+    check(json!({}), &missing).await;
+    for (field, value, code) in [
+        ("specversion", json!("0.3"), "INVALID_VALUE"),
+        ("specversion", json!(1), "WRONG_TYPE"),
+        ("id", json!(""), "INVALID_VALUE"),
+        ("id", json!(" "), "INVALID_VALUE"),
+        ("id", json!("a\u{0}b"), "INVALID_VALUE"),
+        ("id", json!(long), "INVALID_VALUE"),
+        ("id", Value::Null, "MISSING_MEMBER"),
+        ("source", json!("a b"), "INVALID_VALUE"),
+        ("source", json!(long), "INVALID_VALUE"),
+        ("type", json!("com.example.order"), "INVALID_VALUE"),
+        ("data", json!("text"), "WRONG_TYPE"),
+        ("data_base64", json!("e30="), "DUPLICATE_MEMBER"),
+        ("datacontenttype", json!("text/xml"), "INVALID_VALUE"),
     ] {
-        let answer = send(&world, STRUCTURED, &sent).await;
-        answer.is(Code::InvalidInput);
-        assert_eq!(answer.findings(), findings, "{sent}");
+        check(with(field, value), &[&format!("{code} /{field}")]).await;
     }
+    let mut encoded = with("data_base64", json!("?"));
+    encoded.as_object_mut().unwrap().remove("data");
+    check(encoded, &["INVALID_VALUE /data_base64"]).await;
+    let missing = [
+        "MISSING_MEMBER /data/text",
+        "MISSING_MEMBER /data/workspaceId",
+    ];
+    check(with("data", json!({})), &missing).await;
     // Unknown attributes are ignored.
-    let extended = changed(&|it| it["priority"] = 7.into());
+    let extended = with("priority", json!(7));
     send(&world, STRUCTURED, &extended).await.ok();
 }
 
@@ -285,15 +239,13 @@ async fn invalid_binary_mode_headers_are_reported() {
 async fn events_are_authorized_like_other_submissions() {
     let world = World::new().await;
     let body = serde_json::to_vec(&event("1", &intent(echo()))).unwrap();
-    post(&world, "guest", STRUCTURED, &[], &body)
-        .await
-        .is(Code::Forbidden);
-    post(&world, "old", STRUCTURED, &[], &body)
-        .await
-        .is(Code::Unauthenticated);
-    post(&world, "eve", STRUCTURED, &[], &body)
-        .await
-        .is(Code::WorkspaceMismatch);
+    for (who, code) in [
+        ("guest", Code::Forbidden),
+        ("old", Code::Unauthenticated),
+        ("eve", Code::WorkspaceMismatch),
+    ] {
+        post(&world, who, STRUCTURED, &[], &body).await.is(code);
+    }
     let mut named = event("1", &intent(echo()));
     named["data"]["actorId"] = "ada".into();
     send(&world, STRUCTURED, &named)
@@ -301,8 +253,8 @@ async fn events_are_authorized_like_other_submissions() {
         .is(Code::ActorMismatch);
     named["id"] = "2".into();
     let body = serde_json::to_vec(&named).unwrap();
-    let answer = post(&world, "proxy", STRUCTURED, &[], &body).await;
-    let history = world.history(&answer.text("executionId")).await;
+    let response = post(&world, "proxy", STRUCTURED, &[], &body).await;
+    let history = world.history(&response.text("executionId")).await;
     let Event::IntentReceived(received) = &history[0].event else {
         panic!("{history:#?}");
     };
@@ -315,11 +267,7 @@ async fn request_that_is_not_an_event_is_rejected() {
     for (kind, body, code) in [
         (STRUCTURED, &b""[..], Code::InvalidJson),
         (STRUCTURED, b"[]", Code::InvalidJson),
-        (
-            STRUCTURED,
-            b"{\"id\":\"a\",\"id\":\"b\"}",
-            Code::InvalidJson,
-        ),
+        (STRUCTURED, br#"{"id":"a","id":"b"}"#, Code::InvalidJson),
         (BATCH, b"{}", Code::InvalidJson),
         ("text/plain", b"{}", Code::UnsupportedMediaType),
         (
@@ -330,24 +278,7 @@ async fn request_that_is_not_an_event_is_rejected() {
     ] {
         post(&world, "sam", kind, &[], body).await.is(code);
     }
-    caller::get(world.address, "/v1/events")
+    http::get(world.address, "/v1/events")
         .await
         .is(Code::MethodNotAllowed);
-}
-
-/// Encodes `bytes` as base64 without pulling in a dependency.
-fn base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut out = String::new();
-    for part in bytes.chunks(3) {
-        let mut three = [0; 3];
-        three[..part.len()].copy_from_slice(part);
-        let bits = u32::from_be_bytes([0, three[0], three[1], three[2]]);
-        for place in 0..4 {
-            let index = (bits >> (18 - 6 * place)) & 63;
-            let letter = char::from(ALPHABET[index as usize]);
-            out.push(if place <= part.len() { letter } else { '=' });
-        }
-    }
-    out
 }

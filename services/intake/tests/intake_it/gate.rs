@@ -1,18 +1,20 @@
 //! Runs intake as a process with identity providers, and builds tokens for them.
 
-use std::{path::PathBuf, process::Command, time::Duration};
+use std::path::PathBuf;
 
 use contracts::problem::Code;
 use edge::config::names;
-use host::clock::{Ambient as _, System};
 use serde_json::{Value, json};
-use tempfile::TempDir;
-use testkit::{issuer::SigningKey, process::Process};
+use testkit::{
+    http::{self, Response},
+    issuer::SigningKey,
+    process::Process,
+    sandbox::Sandbox,
+    time::{now, poll, within},
+};
 
-use crate::{
-    caller::{self, Answer},
+use super::{
     cases::{echo, intent},
-    process::{address, command},
     world::{WORKSPACE, World, credential, everybody},
 };
 
@@ -43,7 +45,7 @@ pub fn provider(name: &str, issuer: &str, keys: &Value) -> Value {
 
 /// Returns the Unix time `seconds` from now.
 pub fn at(seconds: i64) -> i64 {
-    System.now().as_millis() / 1000 + seconds
+    now().as_millis() / 1000 + seconds
 }
 
 /// Returns the claims of a valid token for a user who can submit intents.
@@ -56,84 +58,69 @@ pub fn claims() -> Value {
     })
 }
 
-pub fn with(member: &str, value: Value) -> Value {
+pub fn with(field: &str, value: Value) -> Value {
     let mut claims = claims();
-    claims[member] = value;
+    claims[field] = value;
     claims
 }
 
-pub fn without(member: &str) -> Value {
+pub fn without(field: &str) -> Value {
     let mut claims = claims();
-    claims.as_object_mut().unwrap().remove(member);
+    claims.as_object_mut().unwrap().remove(field);
     claims
 }
 
 /// An intake process configured with identity providers.
 pub struct Gate {
-    pub world: World,
+    // Dropped before the directory that it uses.
     pub process: Process,
-    directory: TempDir,
+    pub world: World,
 }
 
 impl Gate {
     pub async fn open(providers: &Value) -> Self {
         let mut world = World::on_broker().await;
-        let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("providers.json");
-        std::fs::write(&file, json!({ "providers": providers }).to_string()).unwrap();
         let mut people = everybody();
-        people
-            .principals
-            .push(credential("kc:local", "user", WORKSPACE, &[]));
-        let principals = directory.path().join("principals.json");
-        std::fs::write(&principals, serde_json::to_vec(&people).unwrap()).unwrap();
-        let mut command: Command = command(&world, directory.path());
-        command
-            .env(names::PRINCIPALS_FILE, principals)
-            .env(names::IDENTITY_PROVIDERS_FILE, file);
-        let process = Process::spawn("intake", command, &directory.path().join("log"));
-        world.address = address(&process).await;
-        Self {
-            world,
-            process,
-            directory,
-        }
+        let local = credential("kc:local", "user", WORKSPACE, &[]);
+        people.principals.push(local);
+        let principals = world.sandbox.write("people.json", &json!(people));
+        let file = write_providers(&world, providers);
+        let process = world.spawn_with(&[
+            (names::PRINCIPALS_FILE, &principals),
+            (names::IDENTITY_PROVIDERS_FILE, &file),
+        ]);
+        world.address = process.address().await;
+        Self { process, world }
+    }
+
+    /// Starts intake with one provider that has these `keys` settings.
+    pub async fn with_provider(keys: &Value) -> Self {
+        Self::open(&json!([provider("kc", ISSUER, keys)])).await
     }
 
     /// Starts intake with one provider whose keys are in a file.
     pub async fn with_keys(keys: &Value) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("keys.json");
-        std::fs::write(&file, keys.to_string()).unwrap();
-        Self::open(&json!([provider("kc", ISSUER, &json!({ "file": file }))])).await
+        let sandbox = Sandbox::default();
+        let file = sandbox.write("keys.json", keys);
+        Self::with_provider(&json!({ "file": file })).await
     }
 
-    pub fn file(&self, name: &str) -> PathBuf {
-        self.directory.path().join(name)
+    pub async fn submit(&self, token: &str) -> Response {
+        self.call("/v1/intent.submit", token, &intent(echo())).await
     }
 
-    pub async fn submit(&self, token: &str) -> Answer {
-        self.ask("/v1/intent.submit", token, &intent(echo())).await
-    }
-
-    pub async fn ask(&self, path: &str, token: &str, input: &Value) -> Answer {
-        let bearer = format!("Bearer {token}");
-        let headers = [
-            ("content-type", "application/json"),
-            ("authorization", bearer.as_str()),
-        ];
-        let body = input.to_string();
-        caller::post(self.world.address, path, &headers, body.as_bytes()).await
+    pub async fn call(&self, path: &str, token: &str, input: &Value) -> Response {
+        http::post_json(self.world.address, path, token, &[], input).await
     }
 
     /// Asserts that the token is rejected, with `reason` in both the response body and the `WWW-Authenticate`
     /// header.
-    pub async fn refuses(&self, case: &str, token: &str, reason: &str) {
-        let answer = self.submit(token).await;
-        answer.is(Code::Unauthenticated);
-        let detail = answer.body["detail"].as_str().unwrap();
+    pub async fn rejects(&self, case: &str, token: &str, reason: &str) {
+        let response = self.submit(token).await;
+        response.is(Code::Unauthenticated);
+        let detail = response.body["detail"].as_str().unwrap();
         assert!(detail.contains(reason), "{case}: {detail}");
-        let challenge = answer.header("www-authenticate").unwrap();
+        let challenge = response.header("www-authenticate").unwrap();
         assert!(
             challenge.starts_with("Bearer error=\"invalid_token\", error_description=\"")
                 && challenge.contains(reason),
@@ -143,40 +130,33 @@ impl Gate {
 
     /// Asserts that the token is reported as unverifiable rather than accepted or invalid.
     pub async fn cannot_verify(&self, case: &str, token: &str) {
-        let answer = self.submit(token).await;
-        answer.is(Code::TokenUnverifiable);
-        let again = answer.header("retry-after").unwrap();
+        let response = self.submit(token).await;
+        response.is(Code::TokenUnverifiable);
+        let again = response.header("retry-after").unwrap();
         assert!(again.parse::<u32>().unwrap() > 0, "{case}: {again}");
-        assert_eq!(answer.header("www-authenticate"), None, "{case}");
+        assert_eq!(response.header("www-authenticate"), None, "{case}");
     }
 
     /// Retries until the response has this status. Intake checks its files for changes only once per second.
     pub async fn until(&self, token: &str, status: u16) {
-        let asking = async {
-            while self.submit(token).await.status != status {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        let asked = tokio::time::timeout(Duration::from_secs(30), asking).await;
-        assert!(asked.is_ok(), "timed out waiting for status {status}");
+        let has_status = async || self.submit(token).await.status == status;
+        poll(&format!("status {status}"), has_status).await;
     }
 
     /// Repeats `attempt` until the process log contains `reason`. Only a sample of rejections is logged.
-    pub async fn until_said(&self, reason: &str, attempt: impl AsyncFn()) {
-        let said = |line: &String| line.contains("token rejected: ") && line.contains(reason);
+    pub async fn until_logged(&self, reason: &str, attempt: impl AsyncFn()) {
+        let is_logged = |line: &String| line.contains("token rejected: ") && line.contains(reason);
         let trying = async {
-            while !self.process.output().iter().any(said) {
+            while !self.process.output().iter().any(is_logged) {
                 attempt().await;
             }
         };
-        let tried = tokio::time::timeout(Duration::from_secs(30), trying).await;
-        assert!(tried.is_ok(), "the log does not contain `{reason}`");
+        within(30, &format!("`{reason}` in the log"), trying).await;
     }
 
     pub async fn actor(&self, token: &str) -> Value {
         let execution = self.submit(token).await.text("executionId");
-        let history = self.world.history(&execution).await;
-        history[0].event.to_json().unwrap()["actor"].clone()
+        self.world.first_event(&execution).await["actor"].clone()
     }
 }
 
@@ -188,9 +168,8 @@ pub fn keys() -> [SigningKey; 3] {
     ]
 }
 
-/// Replaces a file atomically, so that no reader sees partial content.
-pub fn replace(path: &std::path::Path, document: &Value) {
-    let part = path.with_extension("part");
-    std::fs::write(&part, document.to_string()).unwrap();
-    std::fs::rename(part, path).unwrap();
+/// Creates or replaces the identity providers file.
+pub fn write_providers(world: &World, providers: &Value) -> PathBuf {
+    let document = json!({ "providers": providers });
+    world.sandbox.write("providers.json", &document)
 }

@@ -1,29 +1,21 @@
 use contracts::problem::Code;
 use serde_json::{Value, json};
+use testkit::http::{self, JSON, Response};
 
-use crate::{
-    caller::{self, Answer},
-    cases::{bundle, echo, installation, intent, manifest},
-    world::{WORKSPACE, World, token},
+use super::{
+    cases::{UNKNOWN_ID, bundle, echo, installation, intent, manifest},
+    world::{WORKSPACE, World},
 };
 
-async fn send(world: &World, path: &str, media_type: &str, body: &[u8]) -> Answer {
-    let bearer = format!("Bearer {}", token("sam"));
-    let headers = [
-        ("authorization", bearer.as_str()),
-        ("content-type", media_type),
-    ];
-    caller::post(world.address, path, &headers, body).await
+const SUBMIT: &str = "/v1/intent.submit";
+
+async fn send(world: &World, path: &str, media_type: &str, body: &[u8]) -> Response {
+    let headers = [("content-type", media_type)];
+    world.send("sam", path, &headers, body).await
 }
 
-async fn submit(world: &World, body: &str) -> Answer {
-    send(
-        world,
-        "/v1/intent.submit",
-        "application/json",
-        body.as_bytes(),
-    )
-    .await
+async fn submit(world: &World, body: &str) -> Response {
+    send(world, SUBMIT, JSON, body.as_bytes()).await
 }
 
 #[tokio::test]
@@ -51,15 +43,15 @@ async fn body_must_be_a_single_json_object() {
     let marked = format!("\u{feff}{}", intent(echo()));
     submit(&world, &marked).await.ok();
     let not_utf8 = b"{\"workspaceId\":\"acme\",\"text\":\"\xff\xfe\"}";
-    let answer = send(&world, "/v1/intent.submit", "application/json", not_utf8).await;
-    answer.is(Code::InvalidJson);
+    let response = send(&world, SUBMIT, JSON, not_utf8).await;
+    response.is(Code::InvalidJson);
 }
 
 /// JSON parsers disagree on which duplicate field wins, so intake accepts neither.
 #[tokio::test]
 async fn duplicate_field_is_rejected_with_its_path() {
     let world = World::alone().await;
-    for (body, place) in [
+    for (body, path) in [
         (r#"{"text":"a","workspaceId":"acme","text":"b"}"#, "/text"),
         (r#"{"text":"a","metadata":{"x":1,"x":1}}"#, "/metadata/x"),
         (
@@ -68,9 +60,9 @@ async fn duplicate_field_is_rejected_with_its_path() {
         ),
         (r#"{"te\u0078t":"a","text":"b"}"#, "/text"),
     ] {
-        let answer = submit(&world, body).await;
-        let expected = format!("DUPLICATE_MEMBER {place}");
-        assert_eq!(answer.is(Code::InvalidJson).findings(), [expected]);
+        let response = submit(&world, body).await;
+        let expected = format!("DUPLICATE_MEMBER {path}");
+        response.has_findings(Code::InvalidJson, &[&expected]);
     }
 }
 
@@ -86,20 +78,16 @@ async fn numbers_are_stored_exactly_or_rejected() {
         )
     };
     let as_text = r#"{"workspaceId":"acme","text":1.000000000000000001}"#;
-    let answer = submit(&world, as_text).await;
-    assert_eq!(
-        answer.is(Code::InvalidInput).findings(),
-        ["NUMBER_NOT_EXACT /text"]
-    );
+    let response = submit(&world, as_text).await;
+    response.has_findings(Code::InvalidInput, &["NUMBER_NOT_EXACT /text"]);
     for (sent, stored) in [
         ("20000.0", "20000"),
         ("2e4", "20000"),
         ("-0.0", "0"),
         ("0.1", "0.1"),
     ] {
-        let answer = submit(&world, &draft(sent)).await;
-        let history = world.history(&answer.text("executionId")).await;
-        let event = history[0].event.to_json().unwrap();
+        let response = submit(&world, &draft(sent)).await;
+        let event = world.first_event(&response.text("executionId")).await;
         let found = &event["draft"]["steps"][0]["with"]["n"][0];
         assert_eq!(found.to_string(), stored, "{sent}");
     }
@@ -127,10 +115,10 @@ async fn the_number_of_values_is_bounded() {
     for (values, code) in [(19_995, None), (19_996, Some(Code::BodyTooLarge))] {
         let items = vec!["[]"; values].join(",");
         let body = format!(r#"{{"workspaceId":"acme","text":"hi","metadata":{{"x":[{items}]}}}}"#);
-        let answer = submit(&world, &body).await;
+        let response = submit(&world, &body).await;
         match code {
-            Some(code) => drop(answer.is(code)),
-            None => drop(answer.ok()),
+            Some(code) => drop(response.is(code)),
+            None => drop(response.ok()),
         }
     }
 }
@@ -139,16 +127,14 @@ async fn the_number_of_values_is_bounded() {
 async fn only_json_media_types_are_accepted() {
     let world = World::alone().await;
     let body = intent(echo()).to_string();
-    for good in [
+    for valid in [
         "application/json",
         "Application/JSON; charset=UTF-8",
         "application/json;charset=\"utf-8\"",
     ] {
-        send(&world, "/v1/intent.submit", good, body.as_bytes())
-            .await
-            .ok();
+        send(&world, SUBMIT, valid, body.as_bytes()).await.ok();
     }
-    for bad in [
+    for invalid in [
         "",
         "text/plain",
         "application/x-www-form-urlencoded",
@@ -157,32 +143,14 @@ async fn only_json_media_types_are_accepted() {
         "application/cloudevents+json",
         "multipart/form-data",
     ] {
-        let answer = send(&world, "/v1/intent.submit", bad, body.as_bytes()).await;
-        answer.is(Code::UnsupportedMediaType);
+        let response = send(&world, SUBMIT, invalid, body.as_bytes()).await;
+        response.is(Code::UnsupportedMediaType);
     }
-    let bearer = format!("Bearer {}", token("sam"));
-    let without = [("authorization", bearer.as_str())];
-    let answer = caller::post(
-        world.address,
-        "/v1/intent.submit",
-        &without,
-        body.as_bytes(),
-    )
-    .await;
-    answer.is(Code::UnsupportedMediaType);
-    let headers = [
-        ("authorization", bearer.as_str()),
-        ("content-type", "application/json"),
-        ("content-encoding", "gzip"),
-    ];
-    let answer = caller::post(
-        world.address,
-        "/v1/intent.submit",
-        &headers,
-        body.as_bytes(),
-    )
-    .await;
-    answer.is(Code::UnsupportedMediaType);
+    let compressed = [("content-type", JSON), ("content-encoding", "gzip")];
+    for headers in [&[][..], &compressed] {
+        let response = world.send("sam", SUBMIT, headers, body.as_bytes()).await;
+        response.is(Code::UnsupportedMediaType);
+    }
 }
 
 #[tokio::test]
@@ -203,19 +171,17 @@ async fn unknown_paths_and_methods_are_rejected() {
         "/v1/..%2f..%2fetc%2fpasswd",
         "/v1/%ff",
     ] {
-        send(&world, path, "application/json", b"{}")
-            .await
-            .is(Code::NotFound);
+        send(&world, path, JSON, b"{}").await.is(Code::NotFound);
     }
     for method in ["GET", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"] {
         let head = format!(
             "{method} /v1/intent.submit HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n"
         );
-        let answer = caller::raw(world.address, &head, b"").await;
-        assert_eq!(answer.status, 405, "{method}");
-        assert_eq!(answer.header("allow"), Some("POST"));
+        let response = http::raw(world.address, &head, b"").await;
+        assert_eq!(response.status, 405, "{method}");
+        assert_eq!(response.header("allow"), Some("POST"));
         if method != "HEAD" {
-            answer.is(Code::MethodNotAllowed);
+            response.is(Code::MethodNotAllowed);
         }
     }
 }
@@ -231,10 +197,10 @@ async fn all_validation_errors_are_reported_together() {
         "mode": "reckless",
         "priority": 1,
     });
-    let answer = world.submit(&input).await;
-    assert_eq!(
-        answer.is(Code::InvalidInput).findings(),
-        [
+    let response = world.submit(&input).await;
+    response.has_findings(
+        Code::InvalidInput,
+        &[
             "INVALID_VALUE /actorId",
             "INVALID_VALUE /deadlineAt",
             "WRONG_TYPE /metadata",
@@ -242,146 +208,69 @@ async fn all_validation_errors_are_reported_together() {
             "UNKNOWN_MEMBER /priority",
             "WRONG_TYPE /text",
             "MISSING_MEMBER /workspaceId",
-        ]
+        ],
     );
 }
 
-/// Each case has one error and lists its expected path.
+/// Each case has one error. It is reported at the changed path, or at the suffix below it.
 #[tokio::test]
-#[expect(clippy::too_many_lines, reason = "a table of cases")]
+
 async fn input_of_every_command_is_validated() {
     let world = World::alone().await;
-    let id = "0198f3b1-0000-7000-8000-000000000000";
-    let compile = json!({ "executionId": id, "intentId": id });
+    let id = UNKNOWN_ID;
+    let compile = ("plan.compile", json!({ "executionId": id, "intentId": id }));
     let plan = json!({ "executionId": id, "planId": id });
+    let (verify, start) = (("plan.verify", plan.clone()), ("execution.start", plan));
     let cancel = json!({ "executionId": id, "cancelledBy": "sam" });
-    let install = installation(&manifest("1.0.0"));
+    let cancel = ("execution.cancel", cancel);
+    let install = ("skill.install", installation(&manifest("1.0.0")));
     let disable = json!({ "skillKey": "a", "disabledBy": "sam" });
-    let activate = json!({ "bundle": bundle() });
-    let table: [(&str, &Value, &str, Value, &str); 16] = [
+    let disable = ("skill.disable", disable);
+    let activate = ("policy.activate", json!({ "bundle": bundle() }));
+    let (invalid, unknown, wrong_type) = ("INVALID_VALUE", "UNKNOWN_MEMBER", "WRONG_TYPE");
+    let signature = "/manifest/signature/signature";
+    let not_after = "/bundle/trust/publishers/0/keys/0/notAfter";
+    for ((operation, valid), path, value, code, suffix) in [
         (
-            "plan.compile",
             &compile,
             "/executionId",
-            json!("0198F3B1-0000-7000-8000-000000000000"),
-            "INVALID_VALUE /executionId",
+            json!(id.to_uppercase()),
+            invalid,
+            "",
         ),
+        (&compile, "/intentId", json!(null), wrong_type, ""),
+        (&verify, "/planId", json!("x"), invalid, ""),
+        (&start, "/mode", json!("fast"), invalid, ""),
+        (&cancel, "/cancelledBy", json!(""), invalid, ""),
+        (&cancel, "/force", json!(true), unknown, ""),
+        (&install, "/version", json!("one"), invalid, ""),
+        (&install, "/version", json!("1.0.0x"), invalid, ""),
+        (&install, "/manifest/extra", json!(1), unknown, ""),
+        (&install, "/manifest/skill/extra", json!(1), unknown, ""),
         (
-            "plan.compile",
-            &compile,
-            "/intentId",
-            json!(null),
-            "WRONG_TYPE /intentId",
-        ),
-        (
-            "plan.verify",
-            &plan,
-            "/planId",
-            json!("x"),
-            "INVALID_VALUE /planId",
-        ),
-        (
-            "execution.start",
-            &plan,
-            "/mode",
-            json!("fast"),
-            "INVALID_VALUE /mode",
-        ),
-        (
-            "execution.cancel",
-            &cancel,
-            "/cancelledBy",
-            json!(""),
-            "INVALID_VALUE /cancelledBy",
-        ),
-        (
-            "execution.cancel",
-            &cancel,
-            "/force",
-            json!(true),
-            "UNKNOWN_MEMBER /force",
-        ),
-        (
-            "skill.install",
-            &install,
-            "/version",
-            json!("one"),
-            "INVALID_VALUE /version",
-        ),
-        (
-            "skill.install",
-            &install,
-            "/version",
-            json!("1.0.0x"),
-            "INVALID_VALUE /version",
-        ),
-        (
-            "skill.install",
-            &install,
-            "/manifest/extra",
-            json!(1),
-            "UNKNOWN_MEMBER /manifest/extra",
-        ),
-        (
-            "skill.install",
-            &install,
-            "/manifest/skill/extra",
-            json!(1),
-            "UNKNOWN_MEMBER /manifest/skill/extra",
-        ),
-        (
-            "skill.install",
             &install,
             "/manifest/publisher",
             json!({ "id": "x" }),
-            "MISSING_MEMBER /manifest/publisher/provenance",
+            "MISSING_MEMBER",
+            "/provenance",
         ),
+        (&install, signature, json!(7), wrong_type, ""),
+        (&disable, "/skillKey", json!("a b"), invalid, ""),
         (
-            "skill.install",
-            &install,
-            "/manifest/signature/signature",
-            json!(7),
-            "WRONG_TYPE /manifest/signature/signature",
-        ),
-        (
-            "skill.disable",
-            &disable,
-            "/skillKey",
-            json!("a b"),
-            "INVALID_VALUE /skillKey",
-        ),
-        (
-            "policy.activate",
             &activate,
             "/bundle/thresholds",
             json!({ "x": "y" }),
-            "WRONG_TYPE /bundle/thresholds/x",
+            wrong_type,
+            "/x",
         ),
-        (
-            "policy.activate",
-            &activate,
-            "/bundle/policy",
-            json!({}),
-            "UNKNOWN_MEMBER /bundle/policy",
-        ),
-        (
-            "policy.activate",
-            &activate,
-            "/bundle/trust/publishers/0/keys/0/notAfter",
-            json!("never"),
-            "INVALID_VALUE /bundle/trust/publishers/0/keys/0/notAfter",
-        ),
-    ];
-    for (operation, good, place, value, expected) in table {
-        let mut input = good.clone();
-        let (parent, name) = place.rsplit_once('/').unwrap();
+        (&activate, "/bundle/policy", json!({}), unknown, ""),
+        (&activate, not_after, json!("never"), invalid, ""),
+    ] {
+        let mut input = valid.clone();
+        let (parent, name) = path.rsplit_once('/').unwrap();
         input.pointer_mut(parent).unwrap()[name] = value;
-        let answer = world.ask("sam", operation, &input).await;
-        assert_eq!(
-            answer.is(Code::InvalidInput).findings(),
-            [expected],
-            "{answer:#?}"
-        );
+        let response = world.call("sam", operation, &input).await;
+        response.has_findings(Code::InvalidInput, &[&format!("{code} {path}{suffix}")]);
     }
 }
 
@@ -391,9 +280,9 @@ async fn findings_do_not_echo_long_or_invisible_input() {
     let world = World::alone().await;
     let mut input = intent(echo());
     input["actorId"] = json!(format!("{}\u{202e}\u{0}", "x ".repeat(5000)));
-    let answer = world.submit(&input).await;
-    answer.is(Code::InvalidInput);
-    assert!(answer.body.to_string().len() < 1000, "{answer:#?}");
+    let response = world.submit(&input).await;
+    response.is(Code::InvalidInput);
+    assert!(response.body.to_string().len() < 1000, "{response:#?}");
 }
 
 /// The response to a body with many errors stays short enough to read.
@@ -411,11 +300,11 @@ async fn findings_are_bounded() {
         json!({ long.as_str(): 1 }).to_string(),
         twice,
     ] {
-        let answer = submit(&world, &body).await;
-        assert_eq!(answer.status, 400);
-        let findings = answer.findings();
+        let response = submit(&world, &body).await;
+        assert_eq!(response.status, 400);
+        let findings = response.findings();
         assert!((1..=100).contains(&findings.len()), "{}", findings.len());
-        let length = answer.body.to_string().len();
+        let length = response.body.to_string().len();
         assert!(length < 40_000, "{length}");
     }
 }
@@ -423,19 +312,19 @@ async fn findings_are_bounded() {
 #[tokio::test]
 async fn problem_includes_the_trace_id_and_the_execution() {
     let world = World::alone().await;
-    let id = "0198f3b1-0000-7000-8000-000000000000";
+    let id = UNKNOWN_ID;
     let trace = [(
         "traceparent",
         "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
     )];
     let input = json!({ "executionId": id, "cancelledBy": "sam" });
-    let answer = world
-        .ask_with("sam", "execution.cancel", &input, &trace)
+    let response = world
+        .call_with("sam", "execution.cancel", &input, &trace)
         .await;
-    answer.is(Code::ExecutionNotFound);
-    assert_eq!(answer.body["traceId"], "4bf92f3577b34da6a3ce929d0e0e4736");
-    assert_eq!(answer.body["instance"], format!("/v1/executions/{id}"));
-    assert_eq!(answer.header("cache-control"), Some("no-store"));
+    response.is(Code::ExecutionNotFound);
+    assert_eq!(response.body["traceId"], "4bf92f3577b34da6a3ce929d0e0e4736");
+    assert_eq!(response.body["instance"], format!("/v1/executions/{id}"));
+    assert_eq!(response.header("cache-control"), Some("no-store"));
 }
 
 /// A skill name is encoded once before it is used in a subject.
@@ -444,18 +333,12 @@ async fn names_cannot_address_another_subject() {
     let world = World::alone().await;
     for key in ["acme.*", ">", "acme.orders.>", "a.b.c", "ümlaut", "%2e"] {
         let input = json!({ "skillKey": key, "disabledBy": "sam" });
-        world
-            .ask("sam", "skill.disable", &input)
-            .await
-            .is(Code::SkillNotFound);
+        world.disable(&input).await.is(Code::SkillNotFound);
     }
     for workspace in ["acme.execution", "*", ">", "ACME", ""] {
         let input = json!({ "workspaceId": workspace, "text": WORKSPACE });
-        let answer = world.submit(&input).await;
-        assert_eq!(
-            answer.is(Code::InvalidInput).findings(),
-            ["INVALID_VALUE /workspaceId"]
-        );
+        let response = world.submit(&input).await;
+        response.has_findings(Code::InvalidInput, &["INVALID_VALUE /workspaceId"]);
     }
 }
 
@@ -463,13 +346,8 @@ async fn names_cannot_address_another_subject() {
 #[tokio::test]
 async fn array_is_rejected_where_an_object_is_expected() {
     let world = World::alone().await;
-    let mut asked = installation(&manifest("1.0.0"));
-    asked["manifest"]["compatibility"] = json!([null, null]);
-    let answer = world.ask("sam", "skill.install", &asked).await;
-    answer.is(Code::InvalidInput);
-    assert_eq!(
-        answer.findings(),
-        ["WRONG_TYPE /manifest/compatibility"],
-        "{answer:#?}"
-    );
+    let mut input = installation(&manifest("1.0.0"));
+    input["manifest"]["compatibility"] = json!([null, null]);
+    let response = world.install(&input).await;
+    response.has_findings(Code::InvalidInput, &["WRONG_TYPE /manifest/compatibility"]);
 }

@@ -1,23 +1,24 @@
 //! Intents queued in the broker's inbox, with intake running as a process.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
-use contracts::{problem::Code, subject::AggregateId};
+use contracts::{ids::ExecutionId, problem::Code, subject::AggregateId};
 use domain::execution::{
     Execution,
     intake::{SubmissionEndpoint, keyed_id},
 };
+use edge::config::names;
 use journal::{
     history::ReadConsistency, inbox::InboxRejection, jetstream::RejectionReader,
     permissions::CALLER_INBOX_PREFIX,
 };
-use serde_json::{Value, json};
-use testkit::{process::Process, user_client::UserClient};
+use serde_json::json;
+use testkit::{time::soon, user_client::UserClient};
 
-use crate::{
-    cases::{echo, intent},
+use super::{
+    cases::{echo, intent, merged},
     events::event,
-    process::{hostile_headers, send_raw, spawn, spawn_with},
+    process::{hostile_headers, hpub, send_raw},
     world::{ELSEWHERE, WORKSPACE, World, everybody, install_with, options_of},
 };
 
@@ -25,144 +26,109 @@ fn subject(who: &str) -> String {
     format!("cp.inbox.{WORKSPACE}.{who}")
 }
 
-fn published(who: &str, payload: &[u8]) -> Vec<u8> {
-    let mut message = format!("PUB {} {}\r\n", subject(who), payload.len()).into_bytes();
-    message.extend(payload);
-    message.extend(b"\r\n");
-    message
+/// Publishes to the inbox as `who`, without headers.
+async fn publish(world: &World, who: &str, payload: &str) {
+    let message = format!("PUB {} {}\r\n{payload}\r\n", subject(who), payload.len());
+    send_raw(world, who, message.as_bytes()).await;
 }
 
-fn with_headers(who: &str, headers: &[u8], payload: &[u8]) -> Vec<u8> {
-    let mut block = b"NATS/1.0\r\n".to_vec();
-    block.extend(headers);
-    block.extend(b"\r\n");
-    let (head, all) = (block.len(), block.len() + payload.len());
-    let mut message = format!("HPUB {} {head} {all}\r\n", subject(who)).into_bytes();
-    message.extend(block);
-    message.extend(payload);
-    message.extend(b"\r\n");
-    message
+/// Publishes to the inbox as `sam`, with these raw header lines.
+async fn publish_with(world: &World, headers: &[u8], payload: &str) {
+    send_raw(world, "sam", &hpub(&subject("sam"), headers, payload)).await;
 }
 
-fn execution(id: &str) -> String {
-    let workspace = WORKSPACE.parse().unwrap();
-    keyed_id(
-        &workspace,
-        SubmissionEndpoint::CloudEvents,
-        "/orders/desk",
-        id,
-    )
-    .to_string()
+fn echo_event(id: &str) -> String {
+    event(id, &intent(echo())).to_string()
+}
+
+fn execution(workspace: &str, id: &str) -> ExecutionId {
+    let endpoint = SubmissionEndpoint::CloudEvents;
+    keyed_id(&workspace.parse().unwrap(), endpoint, "/orders/desk", id)
 }
 
 async fn received(world: &World, id: &str) {
     let is_there = |state: &Execution| !matches!(state, Execution::NeverReceived);
-    world.until(&execution(id), is_there).await;
-    let names = world.names(&execution(id)).await;
-    let received = names.iter().filter(|name| *name == "intent.received");
-    assert_eq!(received.count(), 1, "{names:?}");
+    let execution = execution(WORKSPACE, id).to_string();
+    world.until(&execution, is_there).await;
+    assert_eq!(world.count(&execution, "intent.received").await, 1);
 }
 
-fn ready(world: &World, directory: &Path) -> Process {
-    spawn(world, Some(&world.principals_file), directory)
-}
-
-async fn refused(world: &World) -> Vec<InboxRejection> {
+async fn rejections(world: &World) -> Vec<InboxRejection> {
     let options = options_of(world.broker.as_ref().unwrap(), "operator");
-    let refusals = RejectionReader::open(&options).await.unwrap();
+    let reader = RejectionReader::open(&options).await.unwrap();
     let workspace = WORKSPACE.parse().unwrap();
-    let found = refusals.list(&workspace, 0, 100).await.unwrap();
-    found.into_iter().map(|(_, refusal)| refusal).collect()
+    let found = reader.list(&workspace, 0, 100).await.unwrap();
+    found.into_iter().map(|(_, rejection)| rejection).collect()
 }
 
 /// Waits until `count` rejections are stored. Each is logged before it is stored.
-async fn until_refused(world: &World, count: usize) -> Vec<InboxRejection> {
+async fn until_rejected(world: &World, count: usize) -> Vec<InboxRejection> {
     let waiting = async {
         loop {
-            let found = refused(world).await;
+            let found = rejections(world).await;
             if found.len() >= count {
                 return found;
             }
         }
     };
-    let waited = tokio::time::timeout(Duration::from_mins(1), waiting).await;
-    waited.unwrap()
+    soon(waiting).await
 }
 
 #[tokio::test]
 async fn messages_published_while_intake_is_down_are_consumed_on_startup() {
     let world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let text = |id: &str| event(id, &intent(echo())).to_string();
-    send_raw(&world, "sam", &published("sam", text("1").as_bytes())).await;
+    publish(&world, "sam", &echo_event("1")).await;
     let structured = b"content-type: application/cloudevents+json; charset=UTF-8\r\n";
-    let two = with_headers("sam", structured, text("2").as_bytes());
-    send_raw(&world, "sam", &two).await;
+    publish_with(&world, structured, &echo_event("2")).await;
     let binary = b"Ce-Id: 3\r\nce-source: /orders/desk\r\nce-specversion: 1.0\r\n\
         ce-type: controlPlane.intent.submit\r\ncontent-type: application/json\r\n";
-    let three = with_headers("sam", binary, intent(echo()).to_string().as_bytes());
-    send_raw(&world, "sam", &three).await;
+    let three = intent(echo()).to_string();
+    publish_with(&world, binary, &three).await;
     // Resend the message, like a producer that received no acknowledgment.
-    send_raw(&world, "sam", &three).await;
-    let _process = ready(&world, directory.path());
+    publish_with(&world, binary, &three).await;
+    let _process = world.spawn(&[]);
     for id in ["1", "2", "3"] {
         received(&world, id).await;
     }
-    assert_eq!(refused(&world).await, []);
+    assert_eq!(rejections(&world).await, []);
 }
 
 #[tokio::test]
 async fn rejected_messages_are_stored_with_the_reason() {
     let world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let _process = ready(&world, directory.path());
+    let _process = world.spawn(&[]);
     let whole = event("1", &intent(echo()));
-    let changed = |member: &str, value: Value| {
-        let mut event = whole.clone();
-        event[member] = value;
-        event.to_string()
-    };
-    let elsewhere = json!({ "workspaceId": "globex", "text": "?" });
+    let changed = |fields| merged(whole.clone(), fields).to_string();
+    let mistyped = changed(json!({ "type": "com.example" }));
+    let elsewhere = json!({ "data": { "workspaceId": "globex", "text": "?" } });
     let cases = [
         ("sam", "nonsense".to_owned(), Code::InvalidJson),
         ("sam", String::new(), Code::InvalidJson),
-        (
-            "sam",
-            changed("type", "com.example".into()),
-            Code::InvalidInput,
-        ),
-        ("sam", changed("data", elsewhere), Code::WorkspaceMismatch),
+        ("sam", mistyped.clone(), Code::InvalidInput),
+        ("sam", changed(elsewhere), Code::WorkspaceMismatch),
         ("guest", whole.to_string(), Code::Forbidden),
         ("old", whole.to_string(), Code::Unauthenticated),
     ];
     for (who, payload, _) in &cases {
-        send_raw(&world, who, &published(who, payload.as_bytes())).await;
+        publish(&world, who, payload).await;
     }
     let batch = b"content-type: application/cloudevents-batch+json\r\n";
-    send_raw(&world, "sam", &with_headers("sam", batch, b"[]")).await;
-    let kept = until_refused(&world, cases.len() + 1).await;
+    publish_with(&world, batch, "[]").await;
+    let kept = until_rejected(&world, cases.len() + 1).await;
     let by_sequence: BTreeMap<u64, Code> = kept
         .iter()
-        .map(|refusal| (refusal.sequence, refusal.problem.code))
+        .map(|rejection| (rejection.sequence, rejection.problem.code))
         .collect();
     let found: Vec<Code> = by_sequence.into_values().collect();
     let mut wanted = cases.map(|(_, _, code)| code).to_vec();
     wanted.push(Code::UnsupportedMediaType);
     assert_eq!(found, wanted);
-    let third = kept.iter().find(|refusal| refusal.sequence == 3).unwrap();
+    let third = kept.iter().find(|it| it.sequence == 3).unwrap();
     assert_eq!(third.subject, subject("sam"));
     assert_eq!(third.problem.findings[0].path, "/type");
-    assert_eq!(
-        third.payload_bytes,
-        changed("type", "com.example".into()).len()
-    );
+    assert_eq!(third.payload_bytes, mistyped.len());
     // Intake continues with the next message.
-    send_raw(
-        &world,
-        "sam",
-        &published("sam", whole.to_string().as_bytes()),
-    )
-    .await;
+    publish(&world, "sam", &whole.to_string()).await;
     received(&world, "1").await;
 }
 
@@ -170,21 +136,13 @@ async fn rejected_messages_are_stored_with_the_reason() {
 #[tokio::test]
 async fn malformed_headers_do_not_block_the_inbox() {
     let world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let process = ready(&world, directory.path());
+    let process = world.spawn(&[]);
     let taken = format!("consuming intents from the inbox workspace={WORKSPACE}");
     process.line(&taken).await;
     let hostile = hostile_headers();
     for (number, headers) in hostile.iter().enumerate() {
-        let text = event(&format!("bad-{number}"), &intent(echo())).to_string();
-        send_raw(
-            &world,
-            "sam",
-            &with_headers("sam", headers, text.as_bytes()),
-        )
-        .await;
-        let text = event(&format!("good-{number}"), &intent(echo())).to_string();
-        send_raw(&world, "sam", &published("sam", text.as_bytes())).await;
+        publish_with(&world, headers, &echo_event(&format!("bad-{number}"))).await;
+        publish(&world, "sam", &echo_event(&format!("good-{number}"))).await;
     }
     for number in 0..hostile.len() {
         received(&world, &format!("good-{number}")).await;
@@ -193,10 +151,10 @@ async fn malformed_headers_do_not_block_the_inbox() {
     // The last message is valid and merely has many headers. Intake ignores them and accepts the event.
     let readable = hostile.len() - 1;
     received(&world, &format!("bad-{readable}")).await;
-    let kept = until_refused(&world, readable).await;
+    let kept = until_rejected(&world, readable).await;
     assert_eq!(kept.len(), readable);
-    for refusal in &kept {
-        assert_eq!(refusal.problem.code, Code::InvalidInput, "{refusal:#?}");
+    for rejection in &kept {
+        assert_eq!(rejection.problem.code, Code::InvalidInput, "{rejection:#?}");
     }
 }
 
@@ -205,18 +163,16 @@ async fn malformed_headers_do_not_block_the_inbox() {
 async fn inbox_of_a_workspace_added_later_is_consumed() {
     let world = World::on_broker().await;
     let broker = world.broker.as_ref().unwrap();
-    let directory = tempfile::tempdir().unwrap();
     let whole = everybody();
     let mut known = whole.clone();
     known
         .principals
-        .retain(|held| held.workspace.as_str() == WORKSPACE);
-    let file = directory.path().join("principals.json");
-    std::fs::write(&file, serde_json::to_vec(&known).unwrap()).unwrap();
-    let process = spawn(&world, Some(&file), directory.path());
+        .retain(|principal| principal.workspace.as_str() == WORKSPACE);
+    let file = world.sandbox.write("known.json", &json!(known));
+    let process = world.spawn_with(&[(names::PRINCIPALS_FILE, &file)]);
     let taken = |workspace: &str| format!("consuming intents from the inbox workspace={workspace}");
     process.line(&taken(WORKSPACE)).await;
-    std::fs::write(&file, serde_json::to_vec(&whole).unwrap()).unwrap();
+    world.sandbox.write("known.json", &json!(whole));
     process
         .line("create it with `controlplane install --principals`")
         .await;
@@ -236,21 +192,9 @@ async fn inbox_of_a_workspace_added_later_is_consumed() {
     let kept = caller.client.request(subject, text.into()).await.unwrap();
     let kept = String::from_utf8(kept.payload.to_vec()).unwrap();
     assert!(kept.contains("CONTROL_PLANE_INBOX_elsewhere"), "{kept}");
-    let workspace = ELSEWHERE.parse().unwrap();
-    let id = keyed_id(
-        &workspace,
-        SubmissionEndpoint::CloudEvents,
-        "/orders/desk",
-        "1",
-    );
-    let aggregate = AggregateId::execution(workspace, id);
-    while world
-        .journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap()
-        .is_empty()
-    {
+    let aggregate = AggregateId::execution(ELSEWHERE.parse().unwrap(), execution(ELSEWHERE, "1"));
+    let load = || world.journal.load(&aggregate, ReadConsistency::Confirmed);
+    while load().await.unwrap().is_empty() {
         tokio::task::yield_now().await;
     }
 }
@@ -258,27 +202,13 @@ async fn inbox_of_a_workspace_added_later_is_consumed() {
 #[tokio::test]
 async fn crash_between_append_and_ack_processes_the_message_once() {
     let world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let mark = directory.path().join("reached");
-    let kill = [
-        ("CONTROL_PLANE_FAILPOINT", "intake.appended"),
-        ("CONTROL_PLANE_FAILPOINT_FILE", mark.to_str().unwrap()),
-    ];
-    let process = spawn_with(
-        &world,
-        Some(&world.principals_file),
-        directory.path(),
-        &kill,
-    );
-    let text = event("1", &intent(echo())).to_string();
-    send_raw(&world, "sam", &published("sam", text.as_bytes())).await;
+    let process = world.spawn(&world.sandbox.failpoint("intake.appended").kill());
+    publish(&world, "sam", &echo_event("1")).await;
     process.wait(Duration::from_mins(1)).await;
     received(&world, "1").await;
-    let second = tempfile::tempdir().unwrap();
-    let _process = ready(&world, second.path());
-    let text = event("2", &intent(echo())).to_string();
-    send_raw(&world, "sam", &published("sam", text.as_bytes())).await;
+    let _process = world.spawn(&[]);
+    publish(&world, "sam", &echo_event("2")).await;
     received(&world, "2").await;
     received(&world, "1").await;
-    assert_eq!(refused(&world).await, []);
+    assert_eq!(rejections(&world).await, []);
 }

@@ -3,7 +3,7 @@ use host::clock::{Ambient as _, System};
 use journal::Streams as _;
 use serde_json::{Value, json};
 
-use crate::{
+use super::{
     cases::{echo, intent},
     world::{WORKSPACE, World, a_moment, memory},
 };
@@ -22,14 +22,14 @@ async fn an_intent_becomes_an_execution() {
         "mode": "assist",
         "deadlineAt": "2999-01-01T00:00:00+01:00",
     });
-    let answer = world.submit(&input).await;
-    assert_eq!(answer.status, 201);
-    assert_eq!(answer.header("content-type"), Some("application/json"));
-    let execution = answer.text("executionId");
+    let response = world.submit(&input).await;
+    assert_eq!(response.status, 201);
+    assert_eq!(response.header("content-type"), Some("application/json"));
+    let execution = response.text("executionId");
     let location = format!("/v1/executions/{execution}");
-    assert_eq!(answer.header("location"), Some(location.as_str()));
-    assert_eq!(answer.body["status"], "received");
-    assert!(answer.text("position").starts_with("v1.00-"));
+    assert_eq!(response.header("location"), Some(location.as_str()));
+    assert_eq!(response.body["status"], "received");
+    assert!(response.text("position").starts_with("v1.00-"));
 
     let history = world.history(&execution).await;
     let [recorded] = history.as_slice() else {
@@ -38,15 +38,18 @@ async fn an_intent_becomes_an_execution() {
     let Event::IntentReceived(received) = &recorded.event else {
         panic!("{recorded:#?}");
     };
-    assert_eq!(answer.text("intentId"), received.intent_id.to_string());
-    assert_eq!(answer.text("receivedAt"), received.received_at.to_string());
+    assert_eq!(response.text("intentId"), received.intent_id.to_string());
+    assert_eq!(
+        response.text("receivedAt"),
+        received.received_at.to_string()
+    );
     assert_eq!(
         received.deadline_at.unwrap().to_string(),
         "2998-12-31T23:00:00.000Z"
     );
     let stored = recorded.event.to_json().unwrap();
-    for member in ["text", "channelKey", "metadata", "draft", "start", "mode"] {
-        assert_eq!(stored[member], input[member], "{member}");
+    for field in ["text", "channelKey", "metadata", "draft", "start", "mode"] {
+        assert_eq!(stored[field], input[field], "{field}");
     }
     assert_eq!(stored["actor"]["id"], "sam");
     assert_eq!(stored["actor"]["type"], "user");
@@ -61,7 +64,7 @@ async fn start_defaults_to_auto_and_mode_to_autonomous() {
     let world = World::alone().await;
     let input = json!({ "workspaceId": WORKSPACE, "text": "hello" });
     let execution = world.submit(&input).await.text("executionId");
-    let stored = world.history(&execution).await[0].event.to_json().unwrap();
+    let stored = world.first_event(&execution).await;
     assert_eq!(
         (&stored["start"], &stored["mode"]),
         (&json!("auto"), &json!("autonomous"))
@@ -74,37 +77,24 @@ async fn start_defaults_to_auto_and_mode_to_autonomous() {
 async fn operation_can_be_called_by_its_full_key() {
     let world = World::alone().await;
     let short = world.submit(&intent(echo())).await;
-    let full = world.ask("sam", "intent.submit", &intent(echo())).await;
+    let full = world.submit(&intent(echo())).await;
     assert_eq!(short.status, full.status);
-    let bearer = format!("Bearer {}", crate::world::token("sam"));
-    let headers = [
-        ("authorization", bearer.as_str()),
-        ("content-type", "application/json"),
-    ];
-    let body = intent(echo()).to_string();
     let path = "/v1/controlPlane.intent.submit";
-    let answer = crate::caller::post(world.address, path, &headers, body.as_bytes()).await;
-    assert_eq!(answer.status, 201);
+    let response = world.post("sam", path, &intent(echo())).await;
+    assert_eq!(response.status, 201);
 }
 
 #[tokio::test]
 async fn repeated_request_with_the_same_key_returns_the_same_execution() {
     let world = World::alone().await;
-    let key = [("idempotency-key", "order 4711/refund")];
-    let first = world
-        .ask_with("sam", "intent.submit", &intent(echo()), &key)
-        .await;
+    let key = "order 4711/refund";
+    let first = world.submit_once(key, &intent(echo())).await;
     a_moment().await;
-    let again = world
-        .ask_with("sam", "intent.submit", &intent(echo()), &key)
-        .await;
+    let again = world.submit_once(key, &intent(echo())).await;
     assert_eq!((first.status, again.status), (201, 200));
     assert_eq!(first.body, again.body);
     assert_eq!(first.header("location"), again.header("location"));
-    assert_eq!(
-        world.names(&first.text("executionId")).await,
-        ["intent.received"]
-    );
+    world.assert_only_received(&first).await;
 }
 
 /// Two requests can arrive so close together that their events are byte-identical.
@@ -114,15 +104,13 @@ async fn only_one_of_two_intakes_racing_on_a_key_creates_the_execution() {
     let (one, other) = (World::alone_on(&log).await, World::alone_on(&log).await);
     for number in 0..100 {
         let key = format!("at once {number}");
-        let key = [("idempotency-key", key.as_str())];
+        let key = key.as_str();
         let input = intent(echo());
-        let (first, second) = tokio::join!(
-            one.ask_with("sam", "intent.submit", &input, &key),
-            other.ask_with("sam", "intent.submit", &input, &key),
-        );
-        let mut answers = [first.status, second.status];
-        answers.sort_unstable();
-        assert_eq!(answers, [200, 201], "{number}");
+        let (first, second) =
+            tokio::join!(one.submit_once(key, &input), other.submit_once(key, &input));
+        let mut responses = [first.status, second.status];
+        responses.sort_unstable();
+        assert_eq!(responses, [200, 201], "{number}");
         assert_eq!(first.body, second.body);
     }
 }
@@ -132,22 +120,22 @@ async fn only_one_of_two_intakes_racing_on_a_key_creates_the_execution() {
 async fn key_of_an_archived_execution_does_not_start_a_new_one() {
     let log = memory();
     let world = World::alone_on(&log).await;
-    let key = [("idempotency-key", "of long ago")];
+    let key = "of long ago";
     let input = intent(echo());
-    let ask = || world.ask_with("sam", "intent.submit", &input, &key);
-    let first = ask().await;
+    let call = || world.submit_once(key, &input);
+    let first = call().await;
     // One event stays live.
     world.submit(&input).await;
     let stream = StreamId::Log(0);
     let end = log.last_sequence(stream).await.unwrap();
     assert_eq!(log.archive(stream, end), end - 1);
     a_moment().await;
-    let again = ask().await;
+    let again = call().await;
     assert_eq!((first.status, again.status), (201, 200));
     assert_eq!(first.body, again.body);
     assert_eq!(log.last_sequence(stream).await.unwrap(), end);
     let other = json!({ "workspaceId": WORKSPACE, "text": "another" });
-    let conflict = world.ask_with("sam", "intent.submit", &other, &key).await;
+    let conflict = world.submit_once(key, &other).await;
     conflict.is(Code::IdempotencyConflict);
 }
 
@@ -155,29 +143,25 @@ async fn key_of_an_archived_execution_does_not_start_a_new_one() {
 #[tokio::test]
 async fn equivalent_body_counts_as_the_same_request() {
     let world = World::alone().await;
-    let key = [("idempotency-key", "spelt")];
+    let key = "spelt";
     let plain = json!({ "workspaceId": WORKSPACE, "text": "hello" });
     let explicit = json!({
         "text": "hello", "workspaceId": WORKSPACE, "actorId": "sam", "start": "auto",
         "mode": "autonomous", "draft": null,
     });
-    let first = world.ask_with("sam", "intent.submit", &plain, &key).await;
+    let first = world.submit_once(key, &plain).await;
     a_moment().await;
-    let again = world
-        .ask_with("sam", "intent.submit", &explicit, &key)
-        .await;
-    assert_eq!(again.status, 200, "{again:#?}");
+    let again = world.submit_once(key, &explicit).await;
+    again.has_status(200);
     assert_eq!(first.body, again.body);
 }
 
 #[tokio::test]
 async fn different_body_with_the_same_key_is_a_conflict() {
     let world = World::alone().await;
-    let key = [("idempotency-key", "k")];
-    let first = world
-        .ask_with("sam", "intent.submit", &intent(echo()), &key)
-        .await;
-    for (member, value) in [
+    let key = "k";
+    let first = world.submit_once(key, &intent(echo())).await;
+    for (field, value) in [
         ("text", json!("another text")),
         ("channelKey", json!("mail")),
         ("metadata", json!({ "a": 1 })),
@@ -187,36 +171,28 @@ async fn different_body_with_the_same_key_is_a_conflict() {
         ("deadlineAt", json!("2999-01-01T00:00:00Z")),
     ] {
         let mut other = intent(echo());
-        other[member] = value;
-        let answer = world.ask_with("sam", "intent.submit", &other, &key).await;
-        answer.is(Code::IdempotencyConflict);
+        other[field] = value;
+        let response = world.submit_once(key, &other).await;
+        response.is(Code::IdempotencyConflict);
     }
-    assert_eq!(
-        world.names(&first.text("executionId")).await,
-        ["intent.received"]
-    );
+    world.assert_only_received(&first).await;
 }
 
 #[tokio::test]
 async fn idempotency_keys_are_scoped_to_the_sender() {
     let world = World::alone().await;
-    let key = [("idempotency-key", "k")];
-    let sam = world
-        .ask_with("sam", "intent.submit", &intent(echo()), &key)
-        .await;
+    let sam = world.submit_once("k", &intent(echo())).await;
+    let header = [("idempotency-key", "k")];
     let mut input = intent(echo());
-    let proxy = world.ask_with("proxy", "intent.submit", &input, &key).await;
-    input["workspaceId"] = json!("elsewhere");
-    let eve = world.ask_with("eve", "intent.submit", &input, &key).await;
-    let other = world
-        .ask_with(
-            "sam",
-            "intent.submit",
-            &intent(echo()),
-            &[("idempotency-key", "l")],
-        )
+    let proxy = world
+        .call_with("proxy", "intent.submit", &input, &header)
         .await;
-    let ids = [&sam, &proxy, &eve, &other].map(|answer| answer.text("executionId"));
+    input["workspaceId"] = json!("elsewhere");
+    let eve = world
+        .call_with("eve", "intent.submit", &input, &header)
+        .await;
+    let other = world.submit_once("l", &intent(echo())).await;
+    let ids = [&sam, &proxy, &eve, &other].map(|response| response.text("executionId"));
     for (index, id) in ids.iter().enumerate() {
         assert!(!ids[..index].contains(id), "{ids:?}");
     }
@@ -234,16 +210,12 @@ async fn each_request_without_a_key_creates_an_execution() {
 async fn concurrent_requests_with_the_same_key_create_one_execution() {
     let world = World::alone().await;
     let input = intent(echo());
-    let key = [("idempotency-key", "raced")];
-    let asked = (0..32).map(|_| world.ask_with("sam", "intent.submit", &input, &key));
-    let answers = futures::future::join_all(asked).await;
-    let first = answers[0].text("executionId");
-    assert!(
-        answers
-            .iter()
-            .all(|answer| answer.text("executionId") == first)
-    );
-    assert!(answers.iter().any(|answer| answer.status == 201));
+    let key = "raced";
+    let requests = (0..32).map(|_| world.submit_once(key, &input));
+    let responses = futures::future::join_all(requests).await;
+    let first = responses[0].text("executionId");
+    assert!(responses.iter().all(|it| it.text("executionId") == first));
+    assert!(responses.iter().any(|response| response.status == 201));
     assert_eq!(world.names(&first).await, ["intent.received"]);
 }
 
@@ -251,18 +223,14 @@ async fn concurrent_requests_with_the_same_key_create_one_execution() {
 async fn a_key_is_one_to_255_printable_characters() {
     let world = World::alone().await;
     let longest = "k".repeat(255);
-    for good in [
+    for valid in [
         "k",
         "a b",
         "\"quoted\"",
         "8e03978e-40d5-43dd-bc93-6894a57f9324",
         &longest,
     ] {
-        let key = [("idempotency-key", good)];
-        world
-            .ask_with("sam", "intent.submit", &intent(echo()), &key)
-            .await
-            .ok();
+        world.submit_once(valid, &intent(echo())).await.ok();
     }
     let too_long = "k".repeat(256);
     for bad in [
@@ -273,10 +241,10 @@ async fn a_key_is_one_to_255_printable_characters() {
         vec!["a", "b"],
     ] {
         let keys: Vec<_> = bad.iter().map(|key| ("idempotency-key", *key)).collect();
-        let answer = world
-            .ask_with("sam", "intent.submit", &intent(echo()), &keys)
+        let response = world
+            .call_with("sam", "intent.submit", &intent(echo()), &keys)
             .await;
-        answer.is(Code::InvalidIdempotencyKey);
+        response.is(Code::InvalidIdempotencyKey);
     }
 }
 
@@ -286,13 +254,10 @@ async fn deadline_must_be_in_the_future() {
     let mut input = intent(echo());
     input["deadlineAt"] = json!("2020-01-01T00:00:00Z");
     for headers in [vec![], vec![("idempotency-key", "late")]] {
-        let answer = world
-            .ask_with("sam", "intent.submit", &input, &headers)
+        let response = world
+            .call_with("sam", "intent.submit", &input, &headers)
             .await;
-        assert_eq!(
-            answer.is(Code::InvalidInput).findings(),
-            ["INVALID_VALUE /deadlineAt"]
-        );
+        response.has_findings(Code::InvalidInput, &["INVALID_VALUE /deadlineAt"]);
     }
 }
 
@@ -303,11 +268,11 @@ async fn retry_after_the_deadline_returns_the_original_response() {
     let mut input = intent(echo());
     let soon = System.now().plus_ms(400);
     input["deadlineAt"] = json!(soon);
-    let key = [("idempotency-key", "k")];
-    let first = world.ask_with("sam", "intent.submit", &input, &key).await;
+    let key = "k";
+    let first = world.submit_once(key, &input).await;
     tokio::time::sleep(std::time::Duration::from_millis(500)).await;
-    let again = world.ask_with("sam", "intent.submit", &input, &key).await;
-    assert_eq!(again.status, 200, "{again:#?}");
+    let again = world.submit_once(key, &input).await;
+    again.has_status(200);
     assert_eq!(first.body, again.body);
 }
 
@@ -318,11 +283,8 @@ async fn intent_text_length_is_limited() {
     input["text"] = json!("ä".repeat(32 * 1024));
     world.submit(&input).await.ok();
     input["text"] = json!("ä".repeat(32 * 1024) + "!");
-    let answer = world.submit(&input).await;
-    assert_eq!(
-        answer.is(Code::InvalidInput).findings(),
-        ["INVALID_VALUE /text"]
-    );
+    let response = world.submit(&input).await;
+    response.has_findings(Code::InvalidInput, &["INVALID_VALUE /text"]);
 }
 
 #[tokio::test]
@@ -331,7 +293,7 @@ async fn large_metadata_is_accepted() {
     let mut input = intent(echo());
     input["metadata"] = json!({ "notes": "x".repeat(900 * 1024) });
     let execution = world.submit(&input).await.text("executionId");
-    let stored = world.history(&execution).await[0].event.to_json().unwrap();
+    let stored = world.first_event(&execution).await;
     assert_eq!(stored["metadata"], input["metadata"]);
 }
 
@@ -348,11 +310,13 @@ const PARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
 async fn trace_of(input: &Value, headers: &[(&str, &str)]) -> String {
     let world = World::alone().await;
-    let answer = world.ask_with("sam", "intent.submit", input, headers).await;
-    let history = world.history(&answer.text("executionId")).await;
+    let response = world
+        .call_with("sam", "intent.submit", input, headers)
+        .await;
+    let history = world.history(&response.text("executionId")).await;
     let trace = history[0].attributes.traceparent.clone().unwrap();
     // Replace the derived parts with markers to distinguish them from the parts supplied in the request.
-    let digest = Digest::of(answer.text("executionId").as_bytes()).to_string();
+    let digest = Digest::of(response.text("executionId").as_bytes()).to_string();
     trace
         .replace(&digest[..32], "(derived)")
         .replace(&history[0].id().uuid().simple().to_string()[..16], "(own)")

@@ -1,20 +1,17 @@
 //! Tokens in the formats that well-known providers issue, with the keys and metadata that they publish. The
 //! settings come from `shared/docs/operations/identity-providers.md`.
 
-use std::sync::Arc;
-
 use axum::{
     Json, Router,
-    extract::State,
     http::{StatusCode, Uri},
     response::IntoResponse as _,
 };
 use contracts::problem::Code;
 use serde_json::{Value, json};
-use testkit::issuer::SigningKey;
-use tokio::net::TcpListener;
+use testkit::{http::listen, issuer::SigningKey};
 
-use crate::{
+use super::{
+    cases::merged,
     gate::{Gate, at},
     world::WORKSPACE,
 };
@@ -33,30 +30,19 @@ impl Issuer {
 
     /// Signs a token with these claims plus the claims common to all providers.
     fn token(&self, header: Value, claims: Value) -> String {
-        let mut signed = json!({
+        let common = json!({
             "iss": self.url(), "aud": self.settings["audiences"][0],
             "iat": at(-1), "exp": at(3600),
         });
-        merge(&mut signed, claims);
-        let mut named = json!({ "alg": "RS256", "kid": self.key.id });
-        merge(&mut named, header);
+        let signed = merged(common, claims);
+        let named = merged(json!({ "alg": "RS256", "kid": self.key.id }), header);
         self.key.sign_token(&named.to_string(), &signed.to_string())
-    }
-}
-
-fn merge(into: &mut Value, members: Value) {
-    let Value::Object(members) = members else {
-        panic!("not an object: {members}")
-    };
-    for (name, value) in members {
-        into[name] = value;
     }
 }
 
 /// Returns a provider's key set, with the fields that the real provider publishes.
 fn published(name: &str, key: &SigningKey) -> Value {
     let certificate = json!(["MIIDBTCCAe2gAwIBAgIQ"]);
-    let mut own = key.public();
     let more = match name {
         "entra" => json!({
             "x5t": key.id, "x5c": certificate, "cloud_instance_name": "microsoftonline.com",
@@ -66,20 +52,17 @@ fn published(name: &str, key: &SigningKey) -> Value {
         "auth0" => json!({ "x5t": "MjA", "x5c": certificate, "alg": "RS256" }),
         _ => json!({ "alg": "RS256" }),
     };
-    merge(&mut own, more);
-    let mut keys = vec![own];
+    let mut keys = vec![merged(key.public(), more)];
     // Keycloak also publishes an encryption key.
     if name == "acme" {
-        let mut other = key.public();
         let more = json!({ "kid": "other", "use": "enc", "alg": "RSA-OAEP", "x5c": certificate });
-        merge(&mut other, more);
-        keys.insert(0, other);
+        keys.insert(0, merged(key.public(), more));
     }
     json!({ "keys": keys })
 }
 
 /// Reads the documented settings. Each example is either one provider or a whole file.
-fn told() -> Vec<Value> {
+fn documented() -> Vec<Value> {
     let page = include_str!("../../../../shared/docs/operations/identity-providers.md");
     let examples = page.split("```json\n").skip(1);
     let examples = examples.map(|rest| rest.split("```").next().unwrap());
@@ -94,9 +77,8 @@ fn told() -> Vec<Value> {
 
 /// Starts a local mock of each documented provider, in the documented order.
 async fn issuers() -> Vec<Issuer> {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    let issuers = told().into_iter().map(|mut settings| {
+    let (listener, address) = listen().await;
+    let issuers = documented().into_iter().map(|mut settings| {
         let name = settings["name"].as_str().unwrap().to_owned();
         let issuer = settings["issuer"].as_str().unwrap();
         let host = issuer.strip_prefix("https://").unwrap();
@@ -113,32 +95,29 @@ async fn issuers() -> Vec<Issuer> {
         let name = issuer.settings["name"].as_str().unwrap();
         (issuer.url().to_owned(), published(name, &issuer.key))
     });
-    let known: Arc<Vec<(String, Value)>> = Arc::new(known.collect());
-    let answer = async move |State(known): State<Arc<Vec<(String, Value)>>>, uri: Uri| {
-        let asked = format!("http://{address}{uri}");
-        for (issuer, keys) in known.iter() {
+    let known: Vec<(String, Value)> = known.collect();
+    let handler = async move |uri: Uri| {
+        let url = format!("http://{address}{uri}");
+        for (issuer, keys) in &known {
             let base = issuer.trim_end_matches('/');
-            if asked == format!("{base}/.well-known/openid-configuration") {
+            if url == format!("{base}/.well-known/openid-configuration") {
                 let jwks_uri = format!("{base}/keys");
-                let said = json!({ "issuer": issuer, "jwks_uri": jwks_uri, "scopes_supported": ["openid"] });
-                return Json(said).into_response();
+                let metadata = json!({ "issuer": issuer, "jwks_uri": jwks_uri, "scopes_supported": ["openid"] });
+                return Json(metadata).into_response();
             }
-            if asked == format!("{base}/keys") {
+            if url == format!("{base}/keys") {
                 return Json(keys.clone()).into_response();
             }
         }
         StatusCode::NOT_FOUND.into_response()
     };
-    let routes = Router::new().fallback(answer).with_state(known);
+    let routes = Router::new().fallback(handler);
     tokio::spawn(async move { axum::serve(listener, routes).await });
     issuers
 }
 
 fn settings(issuers: &[Issuer]) -> Value {
-    issuers
-        .iter()
-        .map(|issuer| issuer.settings.clone())
-        .collect()
+    issuers.iter().map(|it| it.settings.clone()).collect()
 }
 
 /// The case name, a token, and the expected ID and type of the principal.
@@ -256,14 +235,10 @@ async fn tokens_from_well_known_providers_are_accepted() {
     let mut cases = of_keycloak_and_entra(keycloak, entra);
     cases.extend(of_auth0_okta_and_google(auth0, okta, google));
     for (case, token, (id, kind)) in cases {
-        let answer = gate.submit(&token).await;
-        assert_eq!(answer.status, 201, "{case}: {answer:#?}");
+        let response = gate.submit(&token).await;
+        assert_eq!(response.status, 201, "{case}: {response:#?}");
         let actor = gate.actor(&token).await;
-        assert_eq!(
-            (&actor["id"], &actor["type"]),
-            (&json!(id), &json!(kind)),
-            "{case}"
-        );
+        assert_eq!([&actor["id"], &actor["type"]], [id, kind], "{case}");
     }
 }
 
@@ -315,7 +290,7 @@ async fn mismatched_token_is_rejected_and_the_log_names_the_setting() {
             "other.apps.googleusercontent.com",
         ),
     ] {
-        gate.refuses(case, &token, reason).await;
+        gate.rejects(case, &token, reason).await;
         let line = gate
             .process
             .line(&format!("setting=\"{setting}\" found=\"{found}"))
@@ -327,7 +302,7 @@ async fn mismatched_token_is_rejected_and_the_log_names_the_setting() {
         "ya29.a0AfB_byCdEfGhIjKlMnOpQrStUvWxYz0123456789",
         "eyJhbGciOiJkaXIiLCJlbmMiOiJBMjU2R0NNIn0..aXYtaXMtaGVyZQ.Y2lwaGVydGV4dA.dGFn",
     ] {
-        gate.refuses("opaque", opaque, "request a signed JWT access token")
+        gate.rejects("opaque", opaque, "request a signed JWT access token")
             .await;
     }
 }
@@ -340,11 +315,11 @@ async fn issuer_missing_its_trailing_slash_is_reported() {
     let issuer = auth0.url().to_owned();
     auth0.settings["issuer"] = json!(issuer.trim_end_matches('/'));
     let gate = Gate::open(&settings(&issuers)).await;
-    let told = format!(
+    let expected = format!(
         "the provider reports its issuer as `{issuer}`: set `issuer` to exactly this value"
     );
-    gate.process.line(&told).await;
-    gate.refuses("the provider's own issuer", &token, "issuer")
+    gate.process.line(&expected).await;
+    gate.rejects("the provider's own issuer", &token, "issuer")
         .await;
     let as_set = issuers[2].token(json!({}), json!({}));
     gate.submit(&as_set).await.is(Code::TokenUnverifiable);

@@ -1,51 +1,25 @@
 use contracts::problem::Code;
-use domain::execution::ExecutionState;
 use serde_json::{Value, json};
 
-use crate::{
-    caller::Answer,
-    cases::{echo, intent, refund},
+use super::{
+    cases::{UNKNOWN_ID, echo, intent, intent_ids, refund},
     world::{WORKSPACE, World},
 };
-
-fn compile(submitted: &Answer) -> Value {
-    json!({ "executionId": submitted.text("executionId"), "intentId": submitted.text("intentId") })
-}
 
 /// Returns an intent that needs a draft from an external planner.
 fn undrafted() -> Value {
     json!({ "workspaceId": WORKSPACE, "text": "something that no playbook knows" })
 }
 
-/// Submits an intent with manual start, and returns its IDs once the plan has a verdict.
-async fn judged(world: &World, draft: Value) -> Value {
-    let mut input = intent(draft);
-    input["start"] = json!("manual");
-    let submitted = world.submit(&input).await;
-    let plan = world
-        .ask("sam", "plan.compile", &compile(&submitted))
-        .await
-        .text("planId");
-    let execution = submitted.text("executionId");
-    world
-        .until(&execution, |state| {
-            state
-                .valid_state()
-                .is_some_and(|known| known.evaluated_plan().is_some())
-        })
-        .await;
-    json!({ "executionId": execution, "planId": plan })
-}
-
 #[tokio::test]
 async fn compile_waits_for_the_plan() {
     let world = World::new().await;
     let submitted = world.submit(&intent(echo())).await;
-    let plan = world.ask("sam", "plan.compile", &compile(&submitted)).await;
+    let plan = world.compile("sam", &intent_ids(&submitted)).await;
     assert_eq!(plan.ok()["stepCount"], 1);
     assert_eq!(plan.text("deterministicHash").len(), 64);
     // Later requests get the recorded plan.
-    let again = world.ask("sam", "plan.compile", &compile(&submitted)).await;
+    let again = world.compile("sam", &intent_ids(&submitted)).await;
     assert_eq!(again.text("planId"), plan.text("planId"));
     assert_eq!(again.text("compiledAt"), plan.text("compiledAt"));
 }
@@ -59,12 +33,10 @@ async fn plan_that_does_not_compile_is_rejected_with_all_findings() {
         { "id": "b", "uses": "core.echo/echo", "needs": ["c"] },
     ] });
     let submitted = world.submit(&intent(draft)).await;
-    let answer = world.ask("sam", "plan.compile", &compile(&submitted)).await;
-    assert!(
-        answer.is(Code::PlanRejected).findings().len() >= 3,
-        "{answer:#?}"
-    );
-    assert!(answer.body["position"].is_string());
+    let response = world.compile("sam", &intent_ids(&submitted)).await;
+    let findings = response.is(Code::PlanRejected).findings();
+    assert!(findings.len() >= 3, "{response:#?}");
+    assert!(response.body["position"].is_string());
 }
 
 #[tokio::test]
@@ -72,19 +44,15 @@ async fn compile_requires_the_executions_own_intent() {
     let world = World::new().await;
     let one = world.submit(&intent(echo())).await;
     let other = world.submit(&intent(echo())).await;
-    let unknown = "0198f3b1-0000-7000-8000-000000000000";
     for (execution, intent) in [
         (one.text("executionId"), other.text("intentId")),
-        (unknown.to_owned(), one.text("intentId")),
+        (UNKNOWN_ID.to_owned(), one.text("intentId")),
     ] {
         let input = json!({ "executionId": execution, "intentId": intent });
-        world
-            .ask("sam", "plan.compile", &input)
-            .await
-            .is(Code::IntentNotFound);
+        world.compile("sam", &input).await.is(Code::IntentNotFound);
     }
     world
-        .ask("eve", "plan.compile", &compile(&one))
+        .compile("eve", &intent_ids(&one))
         .await
         .is(Code::IntentNotFound);
 }
@@ -94,12 +62,12 @@ async fn compile_requires_the_executions_own_intent() {
 async fn external_planner_drafts_the_plan() {
     let world = World::new().await;
     let submitted = world.submit(&undrafted()).await;
-    let mut input = compile(&submitted);
+    let mut input = intent_ids(&submitted);
     input["draft"] = echo();
     input["plannerModel"] = json!("model-1");
-    let plan = world.ask("llm", "plan.compile", &input).await;
+    let plan = world.compile("llm", &input).await;
     assert_eq!(plan.ok()["stepCount"], 1);
-    let again = world.ask("llm", "plan.compile", &input).await;
+    let again = world.compile("llm", &input).await;
     assert_eq!(again.text("planId"), plan.text("planId"));
     let names = world.names(&submitted.text("executionId")).await;
     let drafted = names.iter().filter(|name| *name == "plan.drafted").count();
@@ -119,31 +87,31 @@ async fn external_planner_drafts_the_plan() {
 async fn a_draft_that_does_not_compile_may_be_followed_by_another() {
     let world = World::new().await;
     let submitted = world.submit(&undrafted()).await;
-    let mut input = compile(&submitted);
+    let mut input = intent_ids(&submitted);
     input["draft"] = json!({ "steps": [{ "id": "a", "uses": "no.such/action" }] });
-    let refused = world.ask("llm", "plan.compile", &input).await;
+    let refused = world.compile("llm", &input).await;
     assert_eq!(refused.is(Code::PlanRejected).findings().len(), 1);
     input["draft"] = echo();
-    world.ask("llm", "plan.compile", &input).await.ok();
+    world.compile("llm", &input).await.ok();
 }
 
 #[tokio::test]
 async fn compile_requires_a_draft_while_one_is_awaited() {
     let world = World::new().await;
     let submitted = world.submit(&undrafted()).await;
-    let answer = world.ask("sam", "plan.compile", &compile(&submitted)).await;
-    answer.is(Code::DraftRequired);
+    let response = world.compile("sam", &intent_ids(&submitted)).await;
+    response.is(Code::DraftRequired);
 }
 
 #[tokio::test]
 async fn draft_is_rejected_when_none_is_awaited() {
     let world = World::new().await;
     let submitted = world.submit(&intent(echo())).await;
-    let mut input = compile(&submitted);
-    world.ask("sam", "plan.compile", &input).await.ok();
+    let mut input = intent_ids(&submitted);
+    world.compile("sam", &input).await.ok();
     input["draft"] = refund();
     world
-        .ask("llm", "plan.compile", &input)
+        .compile("llm", &input)
         .await
         .is(Code::NotAwaitingDraft);
 }
@@ -154,20 +122,20 @@ async fn cancelled_execution_cannot_be_compiled() {
     let submitted = world.submit(&undrafted()).await;
     let execution = submitted.text("executionId");
     let cancel = json!({ "executionId": execution, "cancelledBy": "sam" });
-    world.ask("sam", "execution.cancel", &cancel).await.ok();
-    let answer = world.ask("sam", "plan.compile", &compile(&submitted)).await;
-    answer.is(Code::ExecutionEnded);
+    world.cancel("sam", &cancel).await.ok();
+    let response = world.compile("sam", &intent_ids(&submitted)).await;
+    response.is(Code::ExecutionEnded);
 }
 
 #[tokio::test]
 async fn verify_requests_a_new_verdict() {
-    let world = World::new().await.equipped().await;
-    let input = judged(&world, refund()).await;
-    let answer = world.ask("sam", "plan.verify", &input).await;
-    assert_eq!(answer.ok()["verdict"], "assist", "{answer:#?}");
-    assert_eq!(answer.body["requiresApproval"], true);
-    assert_eq!(answer.body["riskTier"], "medium");
-    assert_eq!(answer.text("planHash").len(), 64);
+    let world = World::ready().await;
+    let input = world.manual(refund(), "autonomous").await;
+    let response = world.verify(&input).await;
+    assert_eq!(response.ok()["verdict"], "assist", "{response:#?}");
+    assert_eq!(response.body["requiresApproval"], true);
+    assert_eq!(response.body["riskTier"], "medium");
+    assert_eq!(response.text("planHash").len(), 64);
     let execution = input["executionId"].as_str().unwrap();
     let names = world.names(execution).await;
     assert_eq!(
@@ -178,22 +146,19 @@ async fn verify_requests_a_new_verdict() {
             "plan.verified"
         ]
     );
-    let expected = answer.text("policyVersion");
+    let expected = response.text("policyVersion");
     let mut bound = input.clone();
     bound["policyVersion"] = json!(expected);
-    world.ask("sam", "plan.verify", &bound).await.ok();
+    world.verify(&bound).await.ok();
 }
 
 #[tokio::test]
 async fn verify_rejects_a_policy_version_that_is_not_active() {
-    let world = World::new().await.equipped().await;
-    let mut input = judged(&world, refund()).await;
+    let world = World::ready().await;
+    let mut input = world.manual(refund(), "autonomous").await;
     for other in ["0".repeat(64), "none".to_owned()] {
         input["policyVersion"] = json!(other);
-        world
-            .ask("sam", "plan.verify", &input)
-            .await
-            .is(Code::PolicyNotActive);
+        world.verify(&input).await.is(Code::PolicyNotActive);
     }
     let names = world.names(input["executionId"].as_str().unwrap()).await;
     assert_eq!(
@@ -209,24 +174,14 @@ async fn blocked_plan_is_rejected_and_cannot_be_verified_or_started() {
     let world = World::new().await;
     let submitted = world.submit(&intent(echo())).await;
     let plan = world
-        .ask("sam", "plan.compile", &compile(&submitted))
+        .compile("sam", &intent_ids(&submitted))
         .await
         .text("planId");
     let execution = submitted.text("executionId");
-    world
-        .until(&execution, |state| {
-            state.valid_state().is_some_and(ExecutionState::is_finished)
-        })
-        .await;
+    world.until_finished(&execution).await;
     let input = json!({ "executionId": execution, "planId": plan });
-    world
-        .ask("sam", "plan.verify", &input)
-        .await
-        .is(Code::ExecutionEnded);
-    world
-        .ask("sam", "execution.start", &input)
-        .await
-        .is(Code::ExecutionEnded);
+    world.verify(&input).await.is(Code::ExecutionEnded);
+    world.start(&input).await.is(Code::ExecutionEnded);
     assert_eq!(
         world.names(&execution).await.last().unwrap(),
         "plan.rejected"
@@ -235,22 +190,21 @@ async fn blocked_plan_is_rejected_and_cannot_be_verified_or_started() {
 
 #[tokio::test]
 async fn verify_and_start_require_the_executions_own_plan() {
-    let world = World::new().await.equipped().await;
-    let input = judged(&world, refund()).await;
-    let other_plan = "0198f3b1-0000-7000-8000-000000000000";
+    let world = World::ready().await;
+    let input = world.manual(refund(), "autonomous").await;
     for operation in ["plan.verify", "execution.start"] {
-        let wrong = json!({ "executionId": input["executionId"], "planId": other_plan });
+        let wrong = json!({ "executionId": input["executionId"], "planId": UNKNOWN_ID });
         world
-            .ask("sam", operation, &wrong)
+            .call("sam", operation, &wrong)
             .await
             .is(Code::PlanNotFound);
-        let unknown = json!({ "executionId": other_plan, "planId": input["planId"] });
+        let unknown = json!({ "executionId": UNKNOWN_ID, "planId": input["planId"] });
         world
-            .ask("sam", operation, &unknown)
+            .call("sam", operation, &unknown)
             .await
             .is(Code::ExecutionNotFound);
         world
-            .ask("eve", operation, &input)
+            .call("eve", operation, &input)
             .await
             .is(Code::ExecutionNotFound);
     }
@@ -258,11 +212,8 @@ async fn verify_and_start_require_the_executions_own_plan() {
 
 #[tokio::test]
 async fn started_execution_cannot_be_verified_again() {
-    let world = World::new().await.equipped().await;
-    let input = judged(&world, refund()).await;
-    world.ask("sam", "execution.start", &input).await.ok();
-    world
-        .ask("sam", "plan.verify", &input)
-        .await
-        .is(Code::AlreadyStarted);
+    let world = World::ready().await;
+    let input = world.manual(refund(), "autonomous").await;
+    world.start(&input).await.ok();
+    world.verify(&input).await.is(Code::AlreadyStarted);
 }

@@ -15,8 +15,12 @@ use journal::{
 };
 use serde_json::json;
 use testkit::{
+    assert_contains, http,
     nats::{NatsServer, ServerOptions},
+    principals::token,
     process::Process,
+    sandbox::Sandbox,
+    time::{soon, within},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -24,71 +28,64 @@ use tokio::{
     sync::Notify,
 };
 
-use crate::{
-    caller,
+use super::{
     cases::{echo, intent, refund},
-    world::{NEIGHBOUR, WORKSPACE, World, token},
+    world::{NEIGHBOUR, WORKSPACE, World},
 };
 
-pub fn spawn(world: &World, principals: Option<&Path>, directory: &Path) -> Process {
-    spawn_with(world, principals, directory, &[])
-}
-
-pub fn spawn_with(
-    world: &World,
-    principals: Option<&Path>,
-    directory: &Path,
-    settings: &[(&str, &str)],
-) -> Process {
-    let mut command = command(world, directory);
-    command.envs(settings.iter().copied());
-    if let Some(path) = principals {
-        command.env(names::PRINCIPALS_FILE, path);
-    }
-    Process::spawn("intake", command, &directory.join("log"))
-}
-
-/// Builds the command that starts intake, without a principals file.
-pub fn command(world: &World, directory: &Path) -> Command {
-    let password = directory.join("password");
-    std::fs::write(&password, "intake-password\n").unwrap();
+/// Starts intake on a free port.
+pub fn spawn(sandbox: &Sandbox, settings: &[(&str, &Path)]) -> Process {
     let mut command = Command::new(env!("CARGO_BIN_EXE_intake"));
-    command
-        .env(names::NATS_URL, world.broker.as_ref().unwrap().url())
-        .env(names::NATS_USER, "intake")
-        .env(names::NATS_PASSWORD_FILE, password)
-        .env(names::NATS_API, "on")
-        .env(names::LISTEN, "127.0.0.1:0");
-    command
+    command.env(names::LISTEN, "127.0.0.1:0");
+    command.envs(settings.iter().copied());
+    sandbox.spawn("intake", command)
 }
 
-pub async fn address(process: &Process) -> std::net::SocketAddr {
-    let line = process.line("running").await;
-    let (_, rest) = line.split_once("address=").unwrap();
-    rest.split(' ').next().unwrap().parse().unwrap()
+impl World {
+    /// Starts a world on a real broker, whose requests go to an intake process with these settings.
+    async fn with_binary(settings: &[(&str, &str)]) -> (Self, Process) {
+        let mut world = Self::on_broker().await;
+        let process = world.spawn(settings);
+        world.address = process.address().await;
+        (world, process)
+    }
+
+    /// Starts intake on the world's broker, with the world's principals.
+    pub fn spawn(&self, settings: &[(&str, &str)]) -> Process {
+        let mut all = vec![(names::PRINCIPALS_FILE, self.principals_file.as_path())];
+        all.extend(settings.iter().map(|&(name, it)| (name, Path::new(it))));
+        self.spawn_with(&all)
+    }
+
+    /// Starts intake on the world's broker, without a default principals file.
+    pub fn spawn_with(&self, settings: &[(&str, &Path)]) -> Process {
+        let url = self.broker.as_ref().unwrap().url();
+        let password = self.sandbox.write("password", "intake-password\n");
+        let broker = [
+            (names::NATS_URL, Path::new(&url)),
+            (names::NATS_USER, Path::new("intake")),
+            (names::NATS_PASSWORD_FILE, &password),
+            (names::NATS_API, Path::new("on")),
+        ];
+        spawn(&self.sandbox, &[&broker[..], settings].concat())
+    }
 }
 
 #[tokio::test]
 async fn binary_serves_until_sigterm() {
-    let mut world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let process = spawn(&world, Some(&world.principals_file), directory.path());
-    world.address = address(&process).await;
+    let (world, process) = World::with_binary(&[]).await;
     let world = world.equipped().await;
     let (execution, _) = world.blocked(refund(), "refund").await;
     let vote = json!({ "executionId": execution, "stepId": "refund", "approvedBy": "ada" });
-    world.ask("ada", "execution.approve", &vote).await.ok();
+    world.approve("ada", &vote).await.ok();
     for path in ["/healthz", "/readyz"] {
-        let answer = caller::get(world.address, path).await;
-        assert_eq!(answer.status, 200, "{answer:#?}");
+        let response = http::get(world.address, path).await;
+        response.has_status(200);
     }
-    let said = process.output().join("\n");
+    let output = process.output().join("\n");
+    assert_contains(&output, "ignoring grant `execution.approve`");
     assert!(
-        said.contains("ignoring grant `execution.approve`"),
-        "{said}"
-    );
-    assert!(
-        !said.contains(&token("sam")),
+        !output.contains(&token("sam")),
         "the log must not contain a token"
     );
     process.term();
@@ -98,24 +95,19 @@ async fn binary_serves_until_sigterm() {
 /// A load balancer may still send requests after SIGTERM. The listener stays open and serves them.
 #[tokio::test]
 async fn keeps_serving_during_the_drain_period_after_sigterm() {
-    let mut world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let principals = Some(world.principals_file.as_path());
-    let settings = [(names::STOP_AFTER, "5m")];
-    let process = spawn_with(&world, principals, directory.path(), &settings);
-    world.address = address(&process).await;
+    let (world, process) = World::with_binary(&[(names::STOP_AFTER, "5m")]).await;
     process.term();
     process.line("received SIGTERM").await;
-    let ready = caller::get(world.address, "/readyz").await;
-    assert_eq!(ready.status, 503, "{ready:#?}");
+    let ready = http::get(world.address, "/readyz").await;
+    ready.has_status(503);
     assert_eq!(
         ready.body["reasons"]["process"],
         "the process is shutting down"
     );
     let input = json!({ "workspaceId": WORKSPACE, "text": "in the last moment" });
-    let answer = world.ask("sam", "intent.submit", &input).await;
-    answer.ok();
-    assert_eq!(answer.header("connection"), Some("close"));
+    let response = world.submit(&input).await;
+    response.ok();
+    assert_eq!(response.header("connection"), Some("close"));
     process.term();
     assert!(process.wait(Duration::from_secs(10)).await.success());
 }
@@ -128,26 +120,21 @@ fn command_line_arguments_do_not_start_the_service() {
         let text = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
         (output.status.code(), text)
     };
-    let (code, [said, _]) = called("--help");
+    let (code, [output, _]) = called("--help");
     assert_eq!(code, Some(0));
-    assert!(
-        said.contains("Usage: intake") && said.contains(names::NATS_URL),
-        "{said}"
-    );
-    let (code, [_, complained]) = called("--prot=8080");
+    assert_contains(&output, "Usage: intake");
+    assert_contains(&output, names::NATS_URL);
+    let (code, [_, error]) = called("--prot=8080");
     assert_eq!(code, Some(2));
-    assert!(
-        complained.contains("--prot=8080") && complained.contains("--help"),
-        "{complained}"
-    );
+    assert_contains(&error, "--prot=8080");
+    assert_contains(&error, "--help");
 }
 
 #[tokio::test]
 async fn without_principals_every_request_is_rejected_and_a_warning_is_logged() {
     let mut world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let process = spawn(&world, None, directory.path());
-    world.address = address(&process).await;
+    let process = world.spawn_with(&[]);
+    world.address = process.address().await;
     world
         .submit(&intent(echo()))
         .await
@@ -160,20 +147,19 @@ async fn without_principals_every_request_is_rejected_and_a_warning_is_logged() 
 #[tokio::test]
 async fn invalid_principals_file_prevents_startup() {
     let world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let faulty = directory.path().join("principals.json");
-    std::fs::write(&faulty, "{\"principals\": [{}]}").unwrap();
-    let process = spawn(&world, Some(&faulty), directory.path());
+    let document = json!({ "principals": [{}] });
+    let invalid = world.sandbox.write("invalid-principals.json", &document);
+    let process = world.spawn_with(&[(names::PRINCIPALS_FILE, &invalid)]);
     assert!(!process.wait(Duration::from_secs(30)).await.success());
-    let said = process.line("missing field").await;
-    assert!(said.contains("principals.json"), "{said}");
+    let output = process.line("missing field").await;
+    assert!(output.contains("principals.json"), "{output}");
 }
 
 /// A client that submits with idempotency keys and retries whenever the log is unavailable.
 struct Submitter<'a> {
     world: &'a World,
     number: usize,
-    refused: &'a Notify,
+    rejected: &'a Notify,
     restarted: &'a AtomicBool,
 }
 
@@ -186,19 +172,15 @@ impl Submitter<'_> {
             let input = json!({ "workspaceId": WORKSPACE, "text": key });
             let execution = loop {
                 let begun_after = self.restarted.load(Ordering::SeqCst);
-                let keyed = [("idempotency-key", key.as_str())];
-                let answer = self
-                    .world
-                    .ask_with("sam", "intent.submit", &input, &keyed)
-                    .await;
-                if answer.status == 503 {
-                    answer.is(Code::LogUnavailable);
-                    assert_eq!(answer.header("retry-after"), Some("1"));
-                    self.refused.notify_one();
+                let response = self.world.submit_once(&key, &input).await;
+                if response.status == 503 {
+                    response.is(Code::LogUnavailable);
+                    assert_eq!(response.header("retry-after"), Some("1"));
+                    self.rejected.notify_one();
                     continue;
                 }
                 after += usize::from(begun_after);
-                break answer.text("executionId");
+                break response.text("executionId");
             };
             taken.push((key, execution));
         }
@@ -210,17 +192,14 @@ impl Submitter<'_> {
 /// or stored twice.
 #[tokio::test]
 async fn nothing_is_lost_when_the_broker_is_killed_under_load() {
-    let mut world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let process = spawn(&world, Some(&world.principals_file), directory.path());
-    world.address = address(&process).await;
+    let (mut world, process) = World::with_binary(&[]).await;
     let mut broker = world.broker.take().unwrap();
-    let (refused, restarted) = (Notify::new(), AtomicBool::new(false));
+    let (rejected, restarted) = (Notify::new(), AtomicBool::new(false));
     let submitters = (0..16).map(|number| {
         let submitter = Submitter {
             world: &world,
             number,
-            refused: &refused,
+            rejected: &rejected,
             restarted: &restarted,
         };
         async move { submitter.run().await }
@@ -228,10 +207,10 @@ async fn nothing_is_lost_when_the_broker_is_killed_under_load() {
     let outage = async {
         process.line("connected to the broker").await;
         broker.kill9().await;
-        refused.notified().await;
-        let answer = caller::get(world.address, "/readyz").await;
-        assert_eq!(answer.status, 503, "{answer:#?}");
-        assert!(answer.body["reasons"]["log"].is_string(), "{answer:#?}");
+        rejected.notified().await;
+        let response = http::get(world.address, "/readyz").await;
+        response.has_status(503);
+        assert!(response.body["reasons"]["log"].is_string(), "{response:#?}");
         broker.restart().await;
         restarted.store(true, Ordering::SeqCst);
     };
@@ -250,33 +229,35 @@ async fn nothing_is_lost_when_the_broker_is_killed_under_load() {
         assert_eq!(received, [key.as_str()]);
     }
     // Intake accepts commands again before the schedule consumers have recovered.
-    let ready = async { while caller::get(world.address, "/readyz").await.status != 200 {} };
-    tokio::time::timeout(testkit::process::WAIT_TIMEOUT, ready)
-        .await
-        .unwrap();
+    let ready = async { while http::get(world.address, "/readyz").await.status != 200 {} };
+    soon(ready).await;
 }
 
 /// Sends raw protocol bytes to the broker as this principal, and ignores the replies.
 pub async fn send_raw(world: &World, who: &str, commands: &[u8]) {
     let url = world.broker.as_ref().unwrap().url();
-    let mut stream = TcpStream::connect(url.strip_prefix("nats://").unwrap())
-        .await
-        .unwrap();
+    let address = url.strip_prefix("nats://").unwrap();
+    let mut stream = TcpStream::connect(address).await.unwrap();
     let connect = json!({
         "user": format!("{WORKSPACE}.{who}"), "pass": format!("{WORKSPACE}.{who}-password"),
         "verbose": false, "pedantic": false, "headers": true, "protocol": 1,
     });
-    stream
-        .write_all(format!("CONNECT {connect}\r\n").as_bytes())
-        .await
-        .unwrap();
-    stream.write_all(commands).await.unwrap();
-    stream.write_all(b"PING\r\n").await.unwrap();
+    let connect = format!("CONNECT {connect}\r\n");
+    let all = [connect.as_bytes(), commands, b"PING\r\n"].concat();
+    stream.write_all(&all).await.unwrap();
     // The `PONG` confirms that the broker has processed everything sent before it.
     let mut read = Vec::new();
     while !String::from_utf8_lossy(&read).contains("PONG") {
         assert_ne!(stream.read_buf(&mut read).await.unwrap(), 0, "{read:?}");
     }
+}
+
+/// Encodes a NATS message with these raw header lines.
+pub fn hpub(subject: &str, headers: &[u8], payload: &str) -> Vec<u8> {
+    let block = [b"NATS/1.0\r\n", headers, b"\r\n"].concat();
+    let (head, all) = (block.len(), block.len() + payload.len());
+    let command = format!("HPUB {subject} {head} {all}\r\n");
+    [command.as_bytes(), &block, payload.as_bytes(), b"\r\n"].concat()
 }
 
 pub async fn caller_of(world: &World, who: &str) -> Caller {
@@ -291,65 +272,46 @@ pub async fn caller_of(world: &World, who: &str) -> Caller {
 /// Retries a request over NATS until it gets a response, because intake may be reconnecting.
 pub async fn submitted_over_nats(caller: &Caller, key: &str) -> u16 {
     let input = serde_json::to_vec(&intent(echo())).unwrap();
-    let answered = async {
+    let calling = async {
         loop {
             let headers = vec![("Idempotency-Key".to_owned(), key.to_owned())];
-            let patience = Duration::from_secs(2);
-            let asked = caller.call("intent.submit", headers, input.clone().into(), patience);
-            if let Ok(answer) = asked.await {
-                return answer.header("Cp-Status").unwrap().parse().unwrap();
+            let timeout = Duration::from_secs(2);
+            let result = caller.call("intent.submit", headers, input.clone().into(), timeout);
+            if let Ok(response) = result.await {
+                return response.header("Cp-Status").unwrap().parse().unwrap();
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), answered)
-        .await
-        .unwrap()
+    within(30, "a response over NATS", calling).await
 }
 
 /// Returns headers that the broker accepts but a client may fail to parse.
 pub fn hostile_headers() -> [Vec<u8>; 6] {
-    let many = (0..2000).fold(String::new(), |mut many, number| {
-        many.push('h');
-        many.push_str(&number.to_string());
-        many.push_str(": x\r\n");
-        many
-    });
+    let many = (0..2000).flat_map(|number| format!("h{number}: x\r\n").into_bytes());
     [
         b"x: a\rb\r\n".to_vec(),
         b"no colon\r\n".to_vec(),
         b": empty\r\n".to_vec(),
         b"x: \xff\xfe\r\n".to_vec(),
         b"\x00: \x00\r\n".to_vec(),
-        many.into_bytes(),
+        many.collect(),
     ]
 }
 
 /// Such headers can make a client library drop its connection, or worse. The event log uses a separate connection.
 #[tokio::test]
 async fn malformed_nats_headers_do_not_stop_intake() {
-    let mut world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let process = spawn(&world, Some(&world.principals_file), directory.path());
-    world.address = address(&process).await;
+    let (world, process) = World::with_binary(&[]).await;
     process.line("serving operations over NATS").await;
     let caller = caller_of(&world, "sam").await;
     assert_eq!(submitted_over_nats(&caller, "before").await, 201);
     for (number, lines) in hostile_headers().into_iter().enumerate() {
-        let mut block = b"NATS/1.0\r\n".to_vec();
-        block.extend(lines);
-        block.extend(b"\r\n");
         let subject = format!("cp.api.{WORKSPACE}.sam.intent.submit");
-        let mut message =
-            format!("HPUB {subject} {} {}\r\n", block.len(), block.len() + 2).into_bytes();
-        message.extend(&block);
-        message.extend(b"{}\r\n");
-        send_raw(&world, "sam", &message).await;
+        send_raw(&world, "sam", &hpub(&subject, &lines, "{}")).await;
         world.submit(&intent(echo())).await.ok();
         let key = format!("after-{number}");
-        assert!(matches!(
-            submitted_over_nats(&caller, &key).await,
-            200 | 201
-        ));
+        let status = submitted_over_nats(&caller, &key).await;
+        assert!(matches!(status, 200 | 201));
     }
     assert!(process.is_running());
 }
@@ -358,10 +320,7 @@ async fn malformed_nats_headers_do_not_stop_intake() {
 /// stored.
 #[tokio::test]
 async fn nats_callers_must_use_a_separate_account() {
-    let mut world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let process = spawn(&world, Some(&world.principals_file), directory.path());
-    world.address = address(&process).await;
+    let (world, process) = World::with_binary(&[]).await;
     process.line("serving operations over NATS").await;
     let input = intent(echo()).to_string();
     let subject = format!("cp.api.{WORKSPACE}.sam.intent.submit");
@@ -383,20 +342,19 @@ async fn nats_api_is_disabled_on_a_broker_without_authentication() {
     let options = ConnectOptions::new(broker.url(), "installer");
     let streams = InstallOptions::new(StreamCount::ONE);
     install(&options, streams).await.unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_intake"));
-    command
-        .env(names::NATS_URL, broker.url())
-        .env(names::NATS_USER, "intake")
-        .env(names::NATS_API, "on")
-        .env(names::LISTEN, "127.0.0.1:0");
-    let process = Process::spawn("intake", command, &directory.path().join("log"));
+    let (sandbox, url) = (Sandbox::default(), broker.url());
+    let settings = [
+        (names::NATS_URL, Path::new(&url)),
+        (names::NATS_USER, Path::new("intake")),
+        (names::NATS_API, Path::new("on")),
+    ];
+    let process = spawn(&sandbox, &settings);
     process
         .line("the broker does not require authentication")
         .await;
     let client = broker.client().await;
-    let asked = client
+    let result = client
         .request(format!("cp.api.{WORKSPACE}.sam.intent.submit"), "{}".into())
         .await;
-    assert!(asked.is_err(), "{asked:?}");
+    assert!(result.is_err(), "{result:?}");
 }

@@ -6,9 +6,8 @@ use auth::identity::document::Document;
 use edge::config::names;
 use expect_test::{expect, expect_file};
 use serde_json::{Value, json};
-use testkit::process::Process;
 
-use crate::{gate::provider, process, world::World};
+use super::{gate::provider, world::World};
 
 #[test]
 fn file_schema_matches_the_committed_one() {
@@ -19,19 +18,19 @@ fn file_schema_matches_the_committed_one() {
 
 #[test]
 fn documented_example_is_valid() {
-    let told = include_str!("../../../../shared/docs/operations/identity-providers.md");
-    let (_, rest) = told.split_once("```json\n").unwrap();
+    let page = include_str!("../../../../shared/docs/operations/identity-providers.md");
+    let (_, rest) = page.split_once("```json\n").unwrap();
     let (example, _) = rest.split_once("```").unwrap();
     let document = Document::parse(example.as_bytes()).unwrap();
     assert_eq!(document.providers.len(), 1);
 }
 
-fn faults(document: &Value) -> Vec<String> {
-    let faults = Document::parse(document.to_string().as_bytes()).err();
-    faults
+fn errors(document: &Value) -> Vec<String> {
+    let errors = Document::parse(document.to_string().as_bytes()).err();
+    errors
         .unwrap_or_default()
         .iter()
-        .map(|fault| format!("{} {}: {}", fault.code, fault.path, fault.message))
+        .map(|error| format!("{} {}: {}", error.code, error.path, error.message))
         .collect()
 }
 
@@ -42,7 +41,7 @@ fn every_error_in_the_file_is_reported_with_its_path() {
         "https://id.example.com",
         &json!({ "file": "keys.json" }),
     );
-    assert_eq!(faults(&json!({ "providers": [good] })), [""; 0]);
+    assert_eq!(errors(&json!({ "providers": [good] })), [""; 0]);
 
     let mut odd = good.clone();
     odd["algorithms"] = json!(["HS256"]);
@@ -60,7 +59,7 @@ fn every_error_in_the_file_is_reported_with_its_path() {
             "INVALID_VALUE /providers/0/principal: value does not match \"^(/([^~/]|~[01])*)+$\"",
             "UNKNOWN_MEMBER /providers/0/secret: unknown field",
         ]
-    "#]].assert_debug_eq(&faults(&json!({ "providers": [odd] })));
+    "#]].assert_debug_eq(&errors(&json!({ "providers": [odd] })));
 
     let mut again = good.clone();
     again["keys"] = json!({ "url": "http://id.example.com/keys" });
@@ -82,14 +81,14 @@ fn every_error_in_the_file_is_reported_with_its_path() {
             "INVALID_VALUE /providers/2/keys: set either `file` or `url`, not both",
             "INVALID_VALUE /providers/2/workspace: set either `constant`, or both `claim` and `among`",
         ]
-    "#]].assert_debug_eq(&faults(&json!({ "providers": [good, again, both] })));
+    "#]].assert_debug_eq(&errors(&json!({ "providers": [good, again, both] })));
 
     expect![[r#"
         [
             "WRONG_TYPE /providers: value is not of type \"array\"",
         ]
     "#]]
-    .assert_debug_eq(&faults(&json!({ "providers": {} })));
+    .assert_debug_eq(&errors(&json!({ "providers": {} })));
     let twice = br#"{ "providers": [], "providers": [] }"#;
     assert!(Document::parse(twice).is_err());
     assert!(Document::parse(b"{ not json").is_err());
@@ -112,15 +111,13 @@ fn key_url_must_use_https_or_loopback() {
         ("keys.json", false),
     ] {
         let document = json!({ "providers": [provider("kc", "i", &json!({ "url": url }))] });
-        assert_eq!(faults(&document).is_empty(), is_good, "{url}");
+        assert_eq!(errors(&document).is_empty(), is_good, "{url}");
     }
 }
 
 #[tokio::test]
 async fn invalid_file_prevents_startup_and_all_errors_are_logged() {
     let world = World::on_broker().await;
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("providers.json");
     let mut first = provider(
         "kc",
         "https://one",
@@ -129,7 +126,7 @@ async fn invalid_file_prevents_startup_and_all_errors_are_logged() {
     let mut second = first.clone();
     second["name"] = json!("other");
     second["issuer"] = json!("https://two");
-    for (document, places) in [
+    for (document, paths) in [
         (
             json!({ "providers": [first, second] }),
             vec![
@@ -151,14 +148,12 @@ async fn invalid_file_prevents_startup_and_all_errors_are_logged() {
             ],
         ),
     ] {
-        std::fs::write(&file, document.to_string()).unwrap();
-        let mut command = process::command(&world, directory.path());
-        command.env(names::IDENTITY_PROVIDERS_FILE, &file);
-        let process = Process::spawn("intake", command, &directory.path().join("log"));
+        let file = world.sandbox.write("providers.json", &document);
+        let process = world.spawn_with(&[(names::IDENTITY_PROVIDERS_FILE, &file)]);
         assert!(!process.wait(Duration::from_secs(30)).await.success());
-        let said = process.line("invalid identity providers file").await;
-        for place in places {
-            assert!(said.contains(place), "{place}: {said}");
+        let line = process.line("invalid identity providers file").await;
+        for path in paths {
+            assert!(line.contains(path), "{path}: {line}");
         }
     }
 }

@@ -5,7 +5,10 @@ use ring::hmac;
 use serde_json::{Value, json};
 use testkit::issuer::{SigningKey, compact, encode_base64url, key_set};
 
-use crate::gate::{AUDIENCE, Gate, ISSUER, at, claims, keys, with, without};
+use super::{
+    cases::merged,
+    gate::{AUDIENCE, Gate, ISSUER, at, claims, keys, with, without},
+};
 
 /// The modulus of an RSA key that is too short.
 const WEAK_MODULUS: &str = "uRxa3dQT1htTflyhlQRNTYeioU6h3KJpNcbLogeTLZAQo9vrivVHey8i_nF24_Gu9qAJvK4XKOR2\
@@ -19,108 +22,78 @@ const FORM: &str = "three base64url parts";
 
 /// Returns a header for the key `ed`, with these fields overridden.
 fn header(changed: Value) -> String {
-    let mut header = json!({ "alg": "EdDSA", "kid": "ed", "typ": "JWT" });
-    let Value::Object(changed) = changed else {
-        panic!("not an object: {changed}")
-    };
-    for (name, value) in changed {
-        header[name] = value;
-    }
-    header.to_string()
+    let usual = json!({ "alg": "EdDSA", "kid": "ed", "typ": "JWT" });
+    merged(usual, changed).to_string()
 }
 
 /// Returns correctly signed tokens with invalid claims.
-fn claims_that_are_wrong() -> Vec<Case> {
-    let cases = [
-        ("expired", with("exp", json!(at(-61))), "has expired"),
-        ("not yet", with("nbf", json!(at(120))), "not valid yet"),
-        (
-            "issued in the future",
-            with("iat", json!(at(120))),
-            "not valid yet",
-        ),
+fn invalid_claims() -> Vec<Case> {
+    let [_, _, ed] = keys();
+    let set = |claim, value| ed.token(&with(claim, value));
+    let unset = |claim| ed.token(&without(claim));
+    let (early, audience) = ("not valid yet", "different audience");
+    let principal = "does not specify a principal";
+    let workspace = "does not specify a workspace";
+    let kind = "a user, a service or an agent";
+    vec![
+        ("expired", set("exp", json!(at(-61))), "has expired"),
+        ("not yet", set("nbf", json!(at(120))), early),
+        ("issued in the future", set("iat", json!(at(120))), early),
         (
             "valid for a year",
-            with("exp", json!(at(31_536_000))),
+            set("exp", json!(at(31_536_000))),
             "lifetime exceeds the maximum",
         ),
-        ("no expiration", without("exp"), "no expiration time"),
+        ("no expiration", unset("exp"), "no expiration time"),
         (
             "malformed exp",
-            with("exp", json!("tomorrow")),
+            set("exp", json!("tomorrow")),
             "not a number",
         ),
-        ("malformed nbf", with("nbf", json!({})), "not a number"),
-        ("early", with("iat", json!(-5)), "not a number"),
-        (
-            "audience",
-            with("aud", json!("other")),
-            "different audience",
-        ),
-        (
-            "audience prefix",
-            with("aud", json!("control")),
-            "different audience",
-        ),
+        ("malformed nbf", set("nbf", json!({})), "not a number"),
+        ("early", set("iat", json!(-5)), "not a number"),
+        ("audience", set("aud", json!("other")), audience),
+        ("audience prefix", set("aud", json!("control")), audience),
         (
             "non-string audience",
-            with("aud", json!([AUDIENCE, 7])),
-            "different audience",
+            set("aud", json!([AUDIENCE, 7])),
+            audience,
         ),
-        ("no audience", without("aud"), "different audience"),
-        ("issuer", with("iss", json!("https://evil")), "issuer"),
-        ("nearly", with("iss", json!(format!("{ISSUER}/"))), "issuer"),
-        ("no issuer", without("iss"), "issuer"),
-        ("nobody", without("sub"), "does not specify a principal"),
-        (
-            "empty",
-            with("sub", json!("")),
-            "does not specify a principal",
-        ),
-        (
-            "several",
-            with("sub", json!(["a"])),
-            "does not specify a principal",
-        ),
+        ("no audience", unset("aud"), audience),
+        ("issuer", set("iss", json!("https://evil")), "issuer"),
+        ("nearly", set("iss", json!(format!("{ISSUER}/"))), "issuer"),
+        ("no issuer", unset("iss"), "issuer"),
+        ("nobody", unset("sub"), principal),
+        ("empty", set("sub", json!("")), principal),
+        ("several", set("sub", json!(["a"])), principal),
         (
             "long",
-            with("sub", json!("x".repeat(126))),
+            set("sub", json!("x".repeat(126))),
             "principal name in the token is too long",
         ),
         (
             "local",
-            with("sub", json!("local")),
+            set("sub", json!("local")),
             "must use a local token",
         ),
-        (
-            "nowhere",
-            without("workspace"),
-            "does not specify a workspace",
-        ),
+        ("nowhere", unset("workspace"), workspace),
         (
             "malformed workspace",
-            with("workspace", json!("A B")),
-            "does not specify a workspace",
+            set("workspace", json!("A B")),
+            workspace,
         ),
         (
             "elsewhere",
-            with("workspace", json!("elsewhere")),
+            set("workspace", json!("elsewhere")),
             "not allowed for its issuer",
         ),
-        ("no type", without("kind"), "a user, a service or an agent"),
-        (
-            "unknown type",
-            with("kind", json!("admin")),
-            "a user, a service or an agent",
-        ),
-    ];
-    let [_, _, ed] = keys();
-    let signed = |(case, claims, reason): (_, Value, _)| (case, ed.token(&claims), reason);
-    cases.into_iter().map(signed).collect()
+        ("no type", unset("kind"), kind),
+        ("unknown type", set("kind", json!("admin")), kind),
+    ]
 }
 
 /// Returns tokens with valid claims and an unacceptable signature.
-fn signatures_that_do_not_count() -> Vec<Case> {
+fn invalid_signatures() -> Vec<Case> {
     let [rsa, p256, ed] = keys();
     let good = claims().to_string();
     let valid = ed.token(&claims());
@@ -130,7 +103,7 @@ fn signatures_that_do_not_count() -> Vec<Case> {
     let zeros = |count| encode_base64url(&vec![0; count]);
     let stranger = SigningKey::ed25519("ed", 77);
     let own_key = header(json!({ "jwk": stranger.public(), "jku": "https://evil" }));
-    let none = encode_base64url(br#"{"alg":"none"}"#);
+    let unsigned = compact(r#"{"alg":"none"}"#, &good, |_| Vec::new());
     let alg = |alg: Value| ed.sign_token(&header(json!({ "alg": alg })), &good);
     let secret = |secret: &[u8], kid: &str| {
         let header = header(json!({ "alg": "HS256", "kid": kid }));
@@ -139,8 +112,9 @@ fn signatures_that_do_not_count() -> Vec<Case> {
             hmac::sign(&key, signed).as_ref().to_vec()
         })
     };
+    let mismatch = "cannot be used with its algorithm";
     let public_key = rsa.public().to_string();
-    let unfit = |key: &SigningKey, alg: &str, kid: &str| {
+    let sign_as = |key: &SigningKey, alg: &str, kid: &str| {
         key.sign_token(&header(json!({ "alg": alg, "kid": kid })), &good)
     };
     vec![
@@ -162,16 +136,8 @@ fn signatures_that_do_not_count() -> Vec<Case> {
             valid[..valid.len() - 6].to_owned(),
             "signature",
         ),
-        (
-            "none",
-            format!("{none}.{}.{}", encode_base64url(good.as_bytes()), zeros(1)),
-            "not allowed",
-        ),
-        (
-            "no signature",
-            format!("{none}.{}.", encode_base64url(good.as_bytes())),
-            FORM,
-        ),
+        ("none", format!("{unsigned}{}", zeros(1)), "not allowed"),
+        ("no signature", unsigned, FORM),
         (
             "the public key as a secret",
             secret(public_key.as_bytes(), "rsa"),
@@ -192,23 +158,19 @@ fn signatures_that_do_not_count() -> Vec<Case> {
         ("several", alg(json!(["EdDSA"])), FORM),
         (
             "RSA key with ES256",
-            unfit(&rsa, "ES256", "rsa"),
-            "cannot be used with its algorithm",
+            sign_as(&rsa, "ES256", "rsa"),
+            mismatch,
         ),
         (
             "P-256 key with RS256",
-            unfit(&p256, "RS256", "p256"),
-            "cannot be used with its algorithm",
+            sign_as(&p256, "RS256", "p256"),
+            mismatch,
         ),
-        (
-            "a weak key",
-            unfit(&rsa, "RS256", "weak"),
-            "cannot be used with its algorithm",
-        ),
+        ("a weak key", sign_as(&rsa, "RS256", "weak"), mismatch),
     ]
 }
 
-fn keys_that_are_not_known() -> Vec<Case> {
+fn unknown_keys() -> Vec<Case> {
     let [_, _, ed] = keys();
     let named = |kid: &str| ed.sign_token(&header(json!({ "kid": kid })), &claims().to_string());
     [
@@ -227,7 +189,7 @@ fn keys_that_are_not_known() -> Vec<Case> {
     .into()
 }
 
-fn forms_that_are_none() -> Vec<Case> {
+fn malformed_tokens() -> Vec<Case> {
     let [_, _, ed] = keys();
     let good = claims().to_string();
     let valid = ed.token(&claims());
@@ -296,12 +258,12 @@ async fn invalid_token_is_rejected_with_the_reason() {
         gate.process.line(reason).await;
     }
 
-    let mut cases = claims_that_are_wrong();
-    cases.extend(signatures_that_do_not_count());
-    cases.extend(keys_that_are_not_known());
-    cases.extend(forms_that_are_none());
+    let mut cases = invalid_claims();
+    cases.extend(invalid_signatures());
+    cases.extend(unknown_keys());
+    cases.extend(malformed_tokens());
     for (case, token, reason) in &cases {
-        gate.refuses(case, token, reason).await;
+        gate.rejects(case, token, reason).await;
     }
     for wanted in [
         "has expired",
@@ -310,18 +272,18 @@ async fn invalid_token_is_rejected_with_the_reason() {
         "unknown key (`kid`)",
     ] {
         let (_, token, reason) = cases.iter().find(|(_, _, it)| *it == wanted).unwrap();
-        gate.until_said(reason, async || drop(gate.submit(token).await))
+        gate.until_logged(reason, async || drop(gate.submit(token).await))
             .await;
     }
-    let said = gate.process.output().join("\n");
+    let log = gate.process.output().join("\n");
     for (case, token, _) in &cases {
         assert!(
-            !said.contains(token.as_str()),
+            !log.contains(token.as_str()),
             "{case}: the log contains a token"
         );
     }
     assert!(
-        !said.contains('\u{0}'),
+        !log.contains('\u{0}'),
         "the log contains unescaped caller input"
     );
     let [_, _, ed] = keys();

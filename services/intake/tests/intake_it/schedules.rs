@@ -3,7 +3,7 @@
 use contracts::{problem::Code, schedule::SCHEDULES_MAX};
 use serde_json::{Value, json};
 
-use crate::{cases::echo, world::World};
+use super::{cases::echo, world::World};
 
 fn nightly() -> Value {
     json!({
@@ -12,16 +12,16 @@ fn nightly() -> Value {
     })
 }
 
-fn with(member: &str, value: impl Into<Value>) -> Value {
+fn with(field: &str, value: impl Into<Value>) -> Value {
     let mut input = nightly();
-    input[member] = value.into();
+    input[field] = value.into();
     input
 }
 
 #[tokio::test]
 async fn schedule_is_created_once_and_replaced_only_on_request() {
     let world = World::alone().await;
-    let create = async |input: &Value| world.ask("tom", "schedule.create", input).await;
+    let create = async |input: &Value| world.call("tom", "schedule.create", input).await;
     let first = create(&nightly()).await;
     let schedule = &first.ok()["schedule"];
     assert_eq!(first.body["created"], true);
@@ -39,17 +39,17 @@ async fn schedule_is_created_once_and_replaced_only_on_request() {
     assert_eq!(create(&other).await.ok()["schedule"]["cron"], "0 3 * * *");
     // Replacing a schedule disables the old one, so it requires the same grant as disabling.
     let replaces = with("replace", true);
-    let answer = world.ask("ivy", "schedule.create", &replaces).await;
-    answer.is(Code::Forbidden);
+    let response = world.call("ivy", "schedule.create", &replaces).await;
+    response.is(Code::Forbidden);
 
     let disable = async |id| {
         let input = json!({ "scheduleId": id, "reason": "enough" });
-        world.ask("tom", "schedule.disable", &input).await
+        world.call("tom", "schedule.disable", &input).await
     };
     let misspelt = disable("nigthly").await;
-    misspelt.is(Code::ScheduleNotFound);
-    let detail = misspelt.body["detail"].as_str().unwrap();
-    assert!(detail.contains("did you mean `nightly`?"), "{detail}");
+    misspelt
+        .is(Code::ScheduleNotFound)
+        .mentions("did you mean `nightly`?");
     let ended = disable("nightly").await.text("disabledAt");
     assert_eq!(disable("nightly").await.text("disabledAt"), ended);
     assert_eq!(create(&nightly()).await.ok()["created"], true);
@@ -58,25 +58,27 @@ async fn schedule_is_created_once_and_replaced_only_on_request() {
 #[tokio::test]
 async fn schedule_that_could_never_run_is_rejected_with_all_findings() {
     let world = World::alone().await;
-    let ask = async |who, input: &Value| world.ask(who, "schedule.create", input).await;
+    let call = async |who, input: &Value| world.call(who, "schedule.create", input).await;
     let mut wrong = with("cron", "61 2 * * *");
     wrong["timeZone"] = json!("Europe/Berln");
     wrong["catchUpMs"] = json!(1);
     wrong["deadlineAfterMs"] = json!(0);
-    let refused = ask("tom", &wrong).await;
-    let findings = refused.is(Code::InvalidInput).findings();
-    assert_eq!(findings.len(), 4, "{refused:#?}");
+    let rejected = call("tom", &wrong).await;
+    let findings = rejected.is(Code::InvalidInput).findings();
+    assert_eq!(findings.len(), 4, "{rejected:#?}");
     for cron in ["0 0 30 2 *", "* * * * * *", "@reboot", ""] {
-        ask("tom", &with("cron", cron)).await.is(Code::InvalidInput);
+        call("tom", &with("cron", cron))
+            .await
+            .is(Code::InvalidInput);
     }
     let draft = json!({ "steps": [{ "id": "a", "uses": "no.such/action" }] });
-    let refused = ask("tom", &with("draft", draft)).await;
-    let findings = refused.is(Code::PlanRejected).findings();
-    assert_eq!(findings.len(), 1, "{refused:#?}");
+    let rejected = call("tom", &with("draft", draft)).await;
+    let findings = rejected.is(Code::PlanRejected).findings();
+    assert_eq!(findings.len(), 1, "{rejected:#?}");
 
     // This is forbidden both to an agent that can submit intents and to users without the required grants.
     for who in ["bot", "sam", "guest"] {
-        ask(who, &nightly()).await.is(Code::Forbidden);
+        call(who, &nightly()).await.is(Code::Forbidden);
     }
 }
 
@@ -85,7 +87,7 @@ async fn number_of_schedules_per_workspace_is_limited() {
     let world = World::alone().await;
     let create = async |number: usize| {
         let input = with("scheduleId", format!("s{number}"));
-        world.ask("tom", "schedule.create", &input).await
+        world.call("tom", "schedule.create", &input).await
     };
     for number in 0..SCHEDULES_MAX {
         create(number).await.ok();
@@ -94,6 +96,6 @@ async fn number_of_schedules_per_workspace_is_limited() {
     // Creating an existing schedule again does not count toward the limit.
     create(0).await.ok();
     let disabled = json!({ "scheduleId": "s0" });
-    world.ask("tom", "schedule.disable", &disabled).await.ok();
+    world.call("tom", "schedule.disable", &disabled).await.ok();
     create(SCHEDULES_MAX).await.ok();
 }

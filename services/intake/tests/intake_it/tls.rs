@@ -3,7 +3,6 @@
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
-    process::Command,
     sync::Arc,
     time::Duration,
 };
@@ -29,21 +28,20 @@ use rustls::{
 use serde_json::json;
 use testkit::{
     authority::{Authority, Certificate},
+    http::{self, Response, listen, read_all},
     nats::NatsServer,
-    process::Process,
+    principals::token,
+    sandbox::Sandbox,
+    time::poll,
 };
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::{TcpListener, TcpStream},
-};
+use tokio::{io::AsyncWriteExt as _, net::TcpStream};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    caller::{self, Answer},
+use super::{
     cases::{echo, intent},
-    process::{address, submitted_over_nats},
-    world::{WORKSPACE, broker_with, everybody, install_on, token},
+    process::{spawn, submitted_over_nats},
+    world::{WORKSPACE, broker_with, everybody, install_on},
 };
 
 const HERE: [&str; 2] = ["127.0.0.1", "localhost"];
@@ -93,110 +91,85 @@ impl Client {
     }
 
     /// Returns `None` if the connection fails or closes without a response.
-    async fn ask(&self, address: SocketAddr, head: &str, body: &str) -> Option<Answer> {
+    async fn call(&self, address: SocketAddr, head: &str, body: &str) -> Option<Response> {
         let mut stream = self.connect(address).await.ok()?;
-        let length = body.len();
-        let text = format!(
-            "{head}\r\nhost: test\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
-        );
+        let text = format!("{head}{body}");
         stream.write_all(text.as_bytes()).await.ok()?;
-        let mut read = Vec::new();
-        let _ = stream.read_to_end(&mut read).await;
-        (!read.is_empty()).then(|| caller::parse(&read))
+        let read = read_all(&mut stream).await;
+        (!read.is_empty()).then(|| http::parse(&read))
     }
 
     async fn health(&self, address: SocketAddr) -> Option<u16> {
-        let answer = self.ask(address, "GET /healthz HTTP/1.1", "").await?;
-        Some(answer.status)
-    }
-
-    async fn until_healthy(&self, address: SocketAddr) {
-        let asking = async {
-            while self.health(address).await != Some(200) {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        let asked = tokio::time::timeout(Duration::from_secs(30), asking).await;
-        assert!(asked.is_ok(), "timed out waiting for the health check");
+        let head = "GET /healthz HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n";
+        let response = self.call(address, head, "").await?;
+        Some(response.status)
     }
 }
 
 /// The files of one certificate authority.
-struct Place {
-    directory: tempfile::TempDir,
+pub struct Pki {
+    sandbox: Sandbox,
     authority: Authority,
-    ca: PathBuf,
+    pub ca: PathBuf,
 }
 
-impl Place {
-    fn new() -> Self {
-        let directory = tempfile::tempdir().unwrap();
+impl Pki {
+    pub fn new() -> Self {
+        let sandbox = Sandbox::default();
         let authority = Authority::new();
-        let ca = directory.path().join("ca.crt");
+        let ca = sandbox.path("ca.crt");
         authority.write(&ca);
         Self {
-            directory,
+            sandbox,
             authority,
             ca,
         }
     }
 
-    fn path(&self, name: &str) -> PathBuf {
-        self.directory.path().join(name)
-    }
-
-    fn issue(&self, name: &str) -> Certificate {
-        self.authority.issue(self.directory.path(), name, &HERE)
+    pub fn issue(&self, name: &str) -> Certificate {
+        self.authority.issue(self.ca.parent().unwrap(), name, &HERE)
     }
 }
 
 /// Starts a broker that requires TLS with client certificates.
-async fn broker(place: &Place) -> (NatsServer, String, BrokerTls) {
-    let own = place.issue("broker");
+async fn broker(pki: &Pki) -> (NatsServer, String, BrokerTls) {
+    let own = pki.issue("broker");
     let shown = |path: &Path| path.display().to_string();
     let server = broker_with(Some(ServerTls {
         cert_file: shown(&own.cert),
         key_file: shown(&own.key),
-        client_ca_file: Some(shown(&place.ca)),
+        client_ca_file: Some(shown(&pki.ca)),
     }))
     .await;
     let url = server.url().replace("nats://", "tls://");
-    let client = place.issue("client");
+    let client = pki.issue("client");
     let tls = BrokerTls {
-        ca_file: Some(place.ca.clone()),
+        ca_file: Some(pki.ca.clone()),
         client: Some((client.cert, client.key)),
     };
     (server, url, tls)
 }
 
-fn intake(directory: &Path, settings: &[(&str, &Path)]) -> Process {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_intake"));
-    command.env(names::LISTEN, "127.0.0.1:0");
-    command.envs(settings.iter().copied());
-    Process::spawn("intake", command, &directory.join("log"))
-}
-
 #[tokio::test]
 async fn connections_from_the_caller_to_the_broker_are_encrypted() {
-    let place = Place::new();
-    let (_server, url, tls) = broker(&place).await;
+    let pki = Pki::new();
+    let (_server, url, tls) = broker(&pki).await;
     let installer = ConnectOptions::new(&url, "installer")
         .credentials("installer", "installer-password")
         .tls(tls.clone());
     install_on(&installer).await;
 
-    let own = place.issue("intake");
-    let (password, principals) = (place.path("password"), place.path("principals.json"));
-    std::fs::write(&password, "intake-password").unwrap();
-    std::fs::write(&principals, serde_json::to_vec(&everybody()).unwrap()).unwrap();
+    let own = pki.issue("intake");
+    let password = pki.sandbox.write("password", "intake-password");
+    let principals = pki.sandbox.write("principals.json", &json!(everybody()));
     let (cert, key) = tls.client.clone().unwrap();
-    let process = intake(
-        place.directory.path(),
+    let process = spawn(
+        &pki.sandbox,
         &[
             (names::NATS_URL, Path::new(&url)),
             (names::NATS_USER, Path::new("intake")),
             (names::NATS_PASSWORD_FILE, &password),
-            (names::NATS_CA_FILE, &place.ca),
+            (names::NATS_CA_FILE, &pki.ca),
             (names::NATS_CERT_FILE, &cert),
             (names::NATS_KEY_FILE, &key),
             (names::NATS_API, Path::new("on")),
@@ -205,21 +178,16 @@ async fn connections_from_the_caller_to_the_broker_are_encrypted() {
             (names::PRINCIPALS_FILE, &principals),
         ],
     );
-    let address = address(&process).await;
+    let address = process.address().await;
 
-    let client = Client::trusting(&place.ca);
+    let client = Client::trusting(&pki.ca);
     assert_eq!(client.health(address).await, Some(200));
-    let head = |token: &str| {
-        format!(
-            "POST /v1/intent.submit HTTP/1.1\r\nauthorization: Bearer {token}\r\ncontent-type: \
-             application/json"
-        )
-    };
     let body = intent(echo()).to_string();
-    let answer = client.ask(address, &head(&token("sam")), &body).await;
-    answer.unwrap().ok();
-    let refused = client.ask(address, &head(&token("x")), &body).await;
-    refused.unwrap().is(Code::Unauthenticated);
+    let head = |who| http::json_head("/v1/intent.submit", &token(who), &[], body.len());
+    let response = client.call(address, &head("sam"), &body).await;
+    response.unwrap().ok();
+    let rejected = client.call(address, &head("x"), &body).await;
+    rejected.unwrap().is(Code::Unauthenticated);
 
     process.line("serving operations over NATS").await;
     let sam = Caller::connect_with_tls(
@@ -239,17 +207,16 @@ async fn connections_from_the_caller_to_the_broker_are_encrypted() {
         .write_all(b"GET /healthz HTTP/1.1\r\n\r\n")
         .await
         .unwrap();
-    let mut read = Vec::new();
-    let _ = plain.read_to_end(&mut read).await;
+    let read = read_all(&mut plain).await;
     assert!(!String::from_utf8_lossy(&read).contains("HTTP"), "{read:?}");
-    let other = Place::new();
+    let other = Pki::new();
     assert_eq!(Client::trusting(&other.ca).health(address).await, None);
 }
 
 #[tokio::test]
 async fn broker_connection_requires_a_trusted_ca_and_never_falls_back_to_plaintext() {
-    let place = Place::new();
-    let (server, url, tls) = broker(&place).await;
+    let pki = Pki::new();
+    let (server, url, tls) = broker(&pki).await;
     let connects = async |url: &str, tls: BrokerTls| {
         let options = ConnectOptions::new(url, "installer")
             .credentials("installer", "installer-password")
@@ -263,7 +230,7 @@ async fn broker_connection_requires_a_trusted_ca_and_never_falls_back_to_plainte
     assert!(connects(&url, tls.clone()).await);
     // The URL does not need the `tls:` scheme, because configuring certificate files implies TLS.
     assert!(connects(&server.url(), tls.clone()).await);
-    let other = Place::new();
+    let other = Pki::new();
     let stranger = BrokerTls {
         ca_file: Some(other.ca.clone()),
         ..tls.clone()
@@ -275,7 +242,7 @@ async fn broker_connection_requires_a_trusted_ca_and_never_falls_back_to_plainte
     };
     assert!(!connects(&url, anonymous).await);
     let nothing = BrokerTls {
-        ca_file: Some(place.path("nowhere")),
+        ca_file: Some(pki.sandbox.path("nowhere")),
         ..tls.clone()
     };
     assert!(!connects(&url, nothing).await);
@@ -289,14 +256,9 @@ async fn broker_connection_requires_a_trusted_ca_and_never_falls_back_to_plainte
 
 #[tokio::test]
 async fn certificate_reloads_without_a_restart() {
-    let (old, new) = (Place::new(), Place::new());
+    let (old, new) = (Pki::new(), Pki::new());
     let own = old.issue("own");
-    let files = Files {
-        cert: own.cert.clone(),
-        key: own.key.clone(),
-        client_ca: None,
-    };
-    let address = serve(files, ConnectionLimits::default()).await;
+    let address = serve(own.clone(), None, ConnectionLimits::default()).await;
     let (with_old, with_new) = (Client::trusting(&old.ca), Client::trusting(&new.ca));
     assert_eq!(with_old.health(address).await, Some(200));
     assert_eq!(with_new.health(address).await, None);
@@ -307,70 +269,77 @@ async fn certificate_reloads_without_a_restart() {
     tokio::time::sleep(Duration::from_millis(1100)).await;
     assert_eq!(with_old.health(address).await, Some(200));
     std::fs::rename(&next.key, &own.key).unwrap();
-    with_new.until_healthy(address).await;
+    let is_healthy = async || with_new.health(address).await == Some(200);
+    poll("the health check", is_healthy).await;
     assert_eq!(with_old.health(address).await, None);
 }
 
 #[tokio::test]
 async fn mutual_tls_rejects_clients_without_a_trusted_certificate() {
-    let (place, other) = (Place::new(), Place::new());
-    let own = place.issue("own");
-    let files = Files {
-        cert: own.cert,
-        key: own.key,
-        client_ca: Some(place.ca.clone()),
-    };
-    let address = serve(files, ConnectionLimits::default()).await;
-    let mut client = Client::trusting(&place.ca);
+    let (pki, other) = (Pki::new(), Pki::new());
+    let own = pki.issue("own");
+    let address = serve(own, Some(pki.ca.clone()), ConnectionLimits::default()).await;
+    let mut client = Client::trusting(&pki.ca);
     assert_eq!(client.health(address).await, None);
     client.own = Some(other.issue("stranger"));
     assert_eq!(client.health(address).await, None);
-    client.own = Some(place.issue("client"));
+    client.own = Some(pki.issue("client"));
     assert_eq!(client.health(address).await, Some(200));
 }
 
 /// A client that is slow to complete its handshake, or never starts it, holds a connection slot only briefly.
 #[tokio::test]
 async fn stalled_tls_handshake_times_out() {
-    let place = Place::new();
-    let own = place.issue("own");
-    let files = Files {
-        cert: own.cert,
-        key: own.key,
-        client_ca: None,
-    };
+    let pki = Pki::new();
+    let own = pki.issue("own");
     let bounds = ConnectionLimits {
         connections_max: 2,
         handshake_timeout: Duration::from_millis(300),
         head_timeout: Duration::from_millis(300),
         ..ConnectionLimits::default()
     };
-    let address = serve(files, bounds).await;
+    let address = serve(own, None, bounds).await;
     let mut silent = TcpStream::connect(address).await.unwrap();
     let mut slow = TcpStream::connect(address).await.unwrap();
     slow.write_all(&[0x16, 0x03]).await.unwrap();
     // Both slots are occupied until the server closes these connections.
-    let client = Client::trusting(&place.ca);
+    let client = Client::trusting(&pki.ca);
     assert_eq!(client.health(address).await, Some(200));
     for stream in [&mut silent, &mut slow] {
-        let mut read = Vec::new();
-        let _ = stream.read_to_end(&mut read).await;
+        read_all(stream).await;
     }
     // A client that completes the handshake but sends no request is also disconnected.
     let mut idle = client.connect(address).await.unwrap();
-    let mut read = Vec::new();
-    let _ = idle.read_to_end(&mut read).await;
+    let read = read_all(&mut idle).await;
     assert!(
-        read.is_empty() || caller::parse(&read).status == 408,
+        read.is_empty() || http::parse(&read).status == 408,
         "{read:?}"
     );
 }
 
-async fn serve(files: Files, bounds: ConnectionLimits) -> SocketAddr {
-    let tls = Arc::new(Tls::load(files).unwrap());
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
+/// Serves a health check over TLS.
+async fn serve(
+    own: Certificate,
+    client_ca: Option<PathBuf>,
+    bounds: ConnectionLimits,
+) -> SocketAddr {
     let routes = Router::new().route("/healthz", get(async || "well"));
+    serve_routes(routes, own, client_ca, bounds).await
+}
+
+pub async fn serve_routes(
+    routes: Router,
+    Certificate { cert, key }: Certificate,
+    client_ca: Option<PathBuf>,
+    bounds: ConnectionLimits,
+) -> SocketAddr {
+    let files = Files {
+        cert,
+        key,
+        client_ca,
+    };
+    let tls = Arc::new(Tls::load(files).unwrap());
+    let (listener, address) = listen().await;
     let shutdown = CancellationToken::new();
     tokio::spawn(server::serve(listener, Some(tls), routes, shutdown, bounds));
     address
@@ -378,10 +347,10 @@ async fn serve(files: Files, bounds: ConnectionLimits) -> SocketAddr {
 
 #[tokio::test]
 async fn invalid_tls_configuration_prevents_startup_with_the_reason() {
-    let place = Place::new();
-    let (one, other) = (place.issue("one"), place.issue("other"));
-    let (empty, nowhere) = (place.path("empty"), place.path("nowhere"));
-    std::fs::write(&empty, "").unwrap();
+    let pki = Pki::new();
+    let (one, other) = (pki.issue("one"), pki.issue("other"));
+    let empty = pki.sandbox.write("empty", "");
+    let nowhere = pki.sandbox.path("nowhere");
     let (cert, key, ca) = (
         names::TLS_CERT_FILE,
         names::TLS_KEY_FILE,
@@ -392,7 +361,7 @@ async fn invalid_tls_configuration_prevents_startup_with_the_reason() {
     let cases: [(&[(&str, &Path)], &str); 12] = [
         (&[(cert, &one.cert)], "`CONTROL_PLANE_TLS_KEY_FILE` is not"),
         (&[(key, &one.key)], "`CONTROL_PLANE_TLS_CERT_FILE` is not"),
-        (&[(ca, &place.ca)], "`CONTROL_PLANE_TLS_CERT_FILE` is not"),
+        (&[(ca, &pki.ca)], "`CONTROL_PLANE_TLS_CERT_FILE` is not"),
         (
             &[(cert, &one.cert), (key, &other.key)],
             "does not match the key",
@@ -422,18 +391,18 @@ async fn invalid_tls_configuration_prevents_startup_with_the_reason() {
         ),
     ];
     for (settings, reason) in cases {
-        let process = intake(place.directory.path(), settings);
+        let process = spawn(&pki.sandbox, settings);
         process.line(reason).await;
         assert!(!process.wait(Duration::from_secs(30)).await.success());
     }
     // Plaintext is served, with a warning, if the operator declares that traffic is encrypted elsewhere.
     let allowed = [(listen, everywhere), (plaintext, Path::new("allow"))];
-    let process = intake(place.directory.path(), &allowed);
+    let process = spawn(&pki.sandbox, &allowed);
     process
         .line("accepting tokens from other hosts WITHOUT ENCRYPTION")
         .await;
     let with_tls = [(listen, everywhere), (cert, &*one.cert), (key, &*one.key)];
-    let process = intake(place.directory.path(), &with_tls);
+    let process = spawn(&pki.sandbox, &with_tls);
     process.line("certificate loaded").await;
     assert!(!json!(process.output()).to_string().contains("WITHOUT"));
 }

@@ -2,13 +2,15 @@
 
 use contracts::{facts::ActorType, problem::Code};
 use serde_json::{Value, json};
-use testkit::issuer::{KeyServer, SigningKey, key_set};
+use testkit::{
+    issuer::{KeyServer, SigningKey, key_set},
+    principals::token,
+};
 
-use crate::{
-    caller,
+use super::{
     cases::echo,
     gate::{AUDIENCE, Gate, at, claims, keys, provider, with, without},
-    world::token,
+    process::{caller_of, submitted_over_nats},
 };
 
 #[tokio::test]
@@ -25,16 +27,9 @@ async fn valid_token_authenticates_the_principal_in_its_claims() {
         .ok();
 
     let actor = gate.actor(&ed.token(&claims())).await;
-    assert_eq!(
-        (&actor["id"], &actor["type"]),
-        (&json!("kc:maria"), &json!("user"))
-    );
-    assert!(
-        actor["grants"]
-            .as_array()
-            .unwrap()
-            .contains(&json!("intent.submit"))
-    );
+    assert_eq!([&actor["id"], &actor["type"]], ["kc:maria", "user"]);
+    let grants = actor["grants"].as_array().unwrap();
+    assert!(grants.contains(&json!("intent.submit")));
 
     // Distinct subjects map to distinct principals, whatever characters they contain.
     for (sub, id) in [
@@ -65,8 +60,8 @@ async fn valid_token_authenticates_the_principal_in_its_claims() {
             few
         }),
     ] {
-        let answer = gate.submit(&ed.token(&good)).await;
-        assert_eq!(answer.status, 201, "{case}: {answer:#?}");
+        let response = gate.submit(&ed.token(&good)).await;
+        assert_eq!(response.status, 201, "{case}: {response:#?}");
     }
     for typ in ["at+jwt", "application/at+JWT", "jwt"] {
         let header = json!({ "alg": "EdDSA", "kid": "ed", "typ": typ }).to_string();
@@ -93,8 +88,8 @@ async fn only_mapped_claims_confer_grants_and_agents_cannot_vote() {
         ("roles as an object", roles(json!({ "cp-submit": true }))),
         ("non-string roles", roles(json!([7, null, ["cp-submit"]]))),
     ] {
-        let answer = gate.submit(&ed.token(&few)).await;
-        assert_eq!(answer.status, 403, "{case}: {answer:#?}");
+        let response = gate.submit(&ed.token(&few)).await;
+        assert_eq!(response.status, 403, "{case}: {response:#?}");
     }
     // A single space-separated string, as in the `scope` claim, also works.
     gate.submit(&ed.token(&roles(json!("openid cp-submit"))))
@@ -116,13 +111,10 @@ async fn only_mapped_claims_confer_grants_and_agents_cannot_vote() {
     }
     let mut bot = roles(json!(["cp-vote"]));
     bot["kind"] = json!("bot");
-    let bearer = format!("Bearer {}", ed.token(&bot));
-    let headers = [
-        ("content-type", "application/json"),
-        ("authorization", bearer.as_str()),
-    ];
-    let answer = caller::post(gate.world.address, "/v1/execution.approve", &headers, b"{}").await;
-    answer.is(Code::Forbidden);
+    let response = gate
+        .call("/v1/execution.approve", &ed.token(&bot), &json!({}))
+        .await;
+    response.is(Code::Forbidden);
     assert_eq!(
         serde_json::to_value(ActorType::Agent).unwrap(),
         gate.actor(&ed.token(&with("kind", json!("bot")))).await["type"]
@@ -145,16 +137,10 @@ async fn two_providers_have_no_principal_in_common() {
     let of = |issuer: &str| with("iss", json!(issuer));
     let first = gate.actor(&one.token(&of("https://one"))).await;
     let second = gate.actor(&other.token(&of("https://two"))).await;
-    assert_eq!(
-        (&first["id"], &second["id"]),
-        (&json!("one:maria"), &json!("two:maria"))
-    );
-    gate.refuses(
-        "another provider's key",
-        &one.token(&of("https://two")),
-        "signature",
-    )
-    .await;
+    assert_eq!([&first["id"], &second["id"]], ["one:maria", "two:maria"]);
+    let forged = one.token(&of("https://two"));
+    gate.rejects("another provider's key", &forged, "signature")
+        .await;
 }
 
 /// The broker knows only the principals in the principals file. The subject identifies them, so no token is sent.
@@ -163,8 +149,8 @@ async fn nats_callers_are_the_principals_from_the_file() {
     let keys = keys();
     let gate = Gate::with_keys(&key_set(&keys)).await;
     gate.process.line("serving operations over NATS").await;
-    let sam = crate::process::caller_of(&gate.world, "sam").await;
-    assert_eq!(crate::process::submitted_over_nats(&sam, "k").await, 201);
+    let sam = caller_of(&gate.world, "sam").await;
+    assert_eq!(submitted_over_nats(&sam, "k").await, 201);
 }
 
 /// The grants of such a principal cannot be determined later, when the schedule runs.
@@ -176,6 +162,6 @@ async fn principal_known_only_from_a_provider_cannot_own_a_schedule() {
         "scheduleId": "hourly", "cron": "@hourly", "text": "Say hello", "draft": echo(),
     });
     let token = keys[0].token(&claims());
-    let answer = gate.ask("/v1/schedule.create", &token, &hourly).await;
-    answer.is(Code::OwnerUnknown);
+    let response = gate.call("/v1/schedule.create", &token, &hourly).await;
+    response.is(Code::OwnerUnknown);
 }

@@ -4,26 +4,31 @@ use std::{sync::LazyLock, time::Duration};
 
 use apidocs::{asyncapi, capabilities, openapi};
 use contracts::{
+    plan::Status,
     problem::Code,
     registry::{self, Kind, OperationName},
 };
 use journal::request::{Request, RequestError};
 use serde_json::{Value, json};
+use testkit::{
+    http::{self, Response},
+    principals::token,
+};
 
-use crate::{
-    caller::{self, Answer},
-    cases::{deletion, echo, installation, intent, manifest, refund},
+use super::{
+    cases::{bundle, deletion, echo, installation, intent, manifest, merged, refund},
+    requests::check_registered,
     world::{WORKSPACE, World},
 };
 
-static DESCRIBED: LazyLock<Value> = LazyLock::new(asyncapi::document);
+static DOCUMENT: LazyLock<Value> = LazyLock::new(asyncapi::document);
 
 async fn send(
     world: &World,
     subject: String,
     headers: &[(&str, &str)],
     payload: Vec<u8>,
-) -> Result<Answer, RequestError> {
+) -> Result<Response, RequestError> {
     let request = Request {
         subject,
         headers: headers
@@ -35,7 +40,7 @@ async fn send(
         dedicated_connection: false,
     };
     let reply = world.journal.request(request).await?;
-    Ok(Answer {
+    Ok(Response {
         status: reply.header("Cp-Status").unwrap().parse().unwrap(),
         headers: reply
             .headers
@@ -52,75 +57,75 @@ async fn over_nats(
     operation: &str,
     input: &Value,
     headers: &[(&str, &str)],
-) -> Answer {
+) -> Response {
     let subject = format!("cp.api.{WORKSPACE}.{who}.{operation}");
     let payload = serde_json::to_vec(input).unwrap();
-    let answer = send(world, subject, headers, payload).await.unwrap();
-    caller::check_registered(operation, &answer);
-    check_described(operation, &answer);
-    answer
+    let response = send(world, subject, headers, payload).await.unwrap();
+    check_registered(operation, &response);
+    check_described(operation, &response);
+    response
 }
 
 /// Asserts that the published AsyncAPI document has a message with this response's status and headers.
-fn check_described(operation: &str, answer: &Answer) {
-    let message = match answer.status {
+fn check_described(operation: &str, response: &Response) {
+    let message = match response.status {
         200 | 201 => format!("answer.{operation}"),
         _ => "refusal".to_owned(),
     };
-    let headers = &DESCRIBED["components"]["messages"][&message]["headers"];
+    let headers = &DOCUMENT["components"]["messages"][&message]["headers"];
     let described = headers["properties"].as_object().expect(&message);
     let statuses = described["Cp-Status"]["enum"].as_array().unwrap();
     assert!(
-        statuses.contains(&json!(answer.status.to_string())),
-        "{answer:#?}"
+        statuses.contains(&json!(response.status.to_string())),
+        "{response:#?}"
     );
     for name in headers["required"].as_array().unwrap() {
         let name = name.as_str().unwrap().to_ascii_lowercase();
-        assert!(answer.header(&name).is_some(), "{name}: {answer:#?}");
+        assert!(response.header(&name).is_some(), "{name}: {response:#?}");
     }
-    for (name, _) in &answer.headers {
+    for (name, _) in &response.headers {
         let is_described = described.keys().any(|it| it.eq_ignore_ascii_case(name));
-        assert!(is_described, "{name}: {answer:#?}");
+        assert!(is_described, "{name}: {response:#?}");
     }
 }
 
 /// Returns the parts of a response that do not depend on timing.
-fn lasting(answer: &Answer) -> (u16, Value) {
-    let mut body = answer.body.clone();
-    if let Some(members) = body.as_object_mut() {
-        members.remove("position");
+fn stable_parts(response: &Response) -> (u16, Value) {
+    let mut body = response.body.clone();
+    if let Some(fields) = body.as_object_mut() {
+        fields.remove("position");
         // Each verdict has its own timestamp.
-        members.remove("verifiedAt");
+        fields.remove("verifiedAt");
         // The execution may have progressed between the two responses.
-        members.retain(|name, value| name != "status" || value.is_u64());
+        fields.retain(|name, value| name != "status" || value.is_u64());
     }
-    (answer.status, body)
+    (response.status, body)
 }
 
 /// Sends the request over HTTP and then over NATS, asserts that the responses match, and returns one.
-async fn both(world: &World, who: &str, operation: &str, input: &Value) -> Answer {
-    let http = world.ask(who, operation, input).await;
+async fn both(world: &World, who: &str, operation: &str, input: &Value) -> Response {
+    let http = world.call(who, operation, input).await;
     let nats = over_nats(world, who, operation, input, &[]).await;
-    assert_eq!(lasting(&http), lasting(&nats), "{operation} by {who}");
-    let refused = !matches!(http.status, 200 | 201);
-    let told = nats.header("nats-service-error-code").map(str::to_owned);
-    assert_eq!(told, refused.then(|| http.status.to_string()));
+    assert_eq!(
+        stable_parts(&http),
+        stable_parts(&nats),
+        "{operation} by {who}"
+    );
+    let rejected = !matches!(http.status, 200 | 201);
+    let error_code = nats.header("nats-service-error-code").map(str::to_owned);
+    assert_eq!(error_code, rejected.then(|| http.status.to_string()));
     assert_eq!(nats.header("content-type"), http.header("content-type"));
     nats
 }
 
 #[tokio::test]
 async fn commands_return_the_same_response_over_http_and_nats() {
-    let world = World::new().await.equipped().await;
+    let world = World::ready().await;
     let by_hand = json!({
         "workspaceId": WORKSPACE, "text": "later", "draft": echo(), "start": "manual",
     });
     let execution = world.submit(&by_hand).await.text("executionId");
-    let state = world
-        .until(&execution, |state| {
-            state.status() == Some(contracts::plan::Status::Verified)
-        })
-        .await;
+    let state = world.until_status(&execution, Status::Verified).await;
     let plan = state.valid_state().unwrap().compiled().unwrap().plan_id;
     let (voted, block) = world.blocked(deletion(), "delete").await;
     let vote = json!({
@@ -136,7 +141,7 @@ async fn commands_return_the_same_response_over_http_and_nats() {
     let reject =
         json!({ "executionId": rejected, "stepId": "refund", "rejectedBy": "ada", "reason": "no" });
     let disable = json!({ "skillKey": "acme.orders", "disabledBy": "sam" });
-    let activate = json!({ "bundle": crate::cases::bundle() });
+    let activate = json!({ "bundle": bundle() });
     for (who, operation, input) in [
         ("sam", "plan.compile", &compile),
         ("sam", "plan.verify", &verify),
@@ -148,101 +153,47 @@ async fn commands_return_the_same_response_over_http_and_nats() {
         ("sam", "skill.disable", &disable),
         ("sam", "policy.activate", &activate),
     ] {
-        let answer = both(&world, who, operation, input).await;
+        let response = both(&world, who, operation, input).await;
         if operation != "plan.verify" {
-            answer.ok();
+            response.ok();
         }
     }
 }
 
 #[tokio::test]
 async fn rejections_are_the_same_over_http_and_nats() {
-    let world = World::new().await.equipped().await;
+    let world = World::ready().await;
     let unknown = "00000000-0000-7000-8000-000000000007";
-    let nowhere = |members: Value| {
-        let mut input = json!({ "executionId": unknown });
-        for (name, value) in members.as_object().unwrap() {
-            input[name] = value.clone();
-        }
-        input
-    };
-    for (who, operation, input, code) in [
-        (
-            "sam",
-            "plan.compile",
-            nowhere(json!({ "intentId": unknown })),
-            Code::IntentNotFound,
-        ),
-        (
-            "sam",
-            "plan.verify",
-            nowhere(json!({ "planId": unknown })),
-            Code::ExecutionNotFound,
-        ),
-        (
-            "sam",
-            "execution.start",
-            nowhere(json!({ "planId": unknown })),
-            Code::ExecutionNotFound,
-        ),
-        (
-            "ada",
-            "execution.approve",
-            nowhere(json!({ "stepId": "a", "approvedBy": "ada" })),
-            Code::ExecutionNotFound,
-        ),
-        (
-            "ada",
-            "execution.reject",
-            nowhere(json!({ "stepId": "a", "rejectedBy": "ada", "reason": "no" })),
-            Code::ExecutionNotFound,
-        ),
-        (
-            "sam",
-            "execution.cancel",
-            nowhere(json!({ "cancelledBy": "sam" })),
-            Code::ExecutionNotFound,
-        ),
-        ("guest", "intent.submit", intent(echo()), Code::Forbidden),
-        (
-            "bot",
-            "execution.approve",
-            nowhere(json!({ "stepId": "a", "approvedBy": "bot" })),
-            Code::Forbidden,
-        ),
-        (
-            "sam",
-            "intent.submit",
-            json!({ "workspaceId": "elsewhere", "text": "x" }),
-            Code::WorkspaceMismatch,
-        ),
-        (
-            "sam",
-            "intent.submit",
-            json!({ "workspaceId": WORKSPACE, "text": "x", "actorId": "ada" }),
-            Code::ActorMismatch,
-        ),
-        (
-            "sam",
-            "intent.submit",
-            json!({ "workspaceId": WORKSPACE, "txt": 7 }),
-            Code::InvalidInput,
-        ),
-        (
-            "ada",
-            "execution.approve",
-            nowhere(json!({ "cancelledBy": "ada" })),
-            Code::InvalidInput,
-        ),
-        (
-            "sam",
-            "skill.disable",
-            json!({ "skillKey": "acme.nothing", "disabledBy": "sam" }),
-            Code::SkillNotFound,
-        ),
-    ] {
+    let check = async |who, operation, input: Value, code| {
         both(&world, who, operation, &input).await.is(code);
+    };
+    let missing = |fields| merged(json!({ "executionId": unknown }), fields);
+    let compile = missing(json!({ "intentId": unknown }));
+    check("sam", "plan.compile", compile, Code::IntentNotFound).await;
+    let reject = json!({ "stepId": "a", "rejectedBy": "ada", "reason": "no" });
+    let approve = |by| json!({ "stepId": "a", "approvedBy": by });
+    for (who, operation, fields) in [
+        ("sam", "plan.verify", json!({ "planId": unknown })),
+        ("sam", "execution.start", json!({ "planId": unknown })),
+        ("ada", "execution.approve", approve("ada")),
+        ("ada", "execution.reject", reject),
+        ("sam", "execution.cancel", json!({ "cancelledBy": "sam" })),
+    ] {
+        check(who, operation, missing(fields), Code::ExecutionNotFound).await;
     }
+    check("guest", "intent.submit", intent(echo()), Code::Forbidden).await;
+    let by_agent = missing(approve("bot"));
+    check("bot", "execution.approve", by_agent, Code::Forbidden).await;
+    let elsewhere = json!({ "workspaceId": "elsewhere", "text": "x" });
+    check("sam", "intent.submit", elsewhere, Code::WorkspaceMismatch).await;
+    let as_ada = json!({ "workspaceId": WORKSPACE, "text": "x", "actorId": "ada" });
+    check("sam", "intent.submit", as_ada, Code::ActorMismatch).await;
+    let misspelled = json!({ "workspaceId": WORKSPACE, "txt": 7 });
+    check("sam", "intent.submit", misspelled, Code::InvalidInput).await;
+    let not_a_vote = missing(json!({ "cancelledBy": "ada" }));
+    check("ada", "execution.approve", not_a_vote, Code::InvalidInput).await;
+    let disable = json!({ "skillKey": "acme.nothing", "disabledBy": "sam" });
+    check("sam", "skill.disable", disable, Code::SkillNotFound).await;
 }
 
 #[tokio::test]
@@ -251,14 +202,14 @@ async fn idempotency_key_is_shared_between_http_and_nats() {
     let input = intent(echo());
     let key = [("idempotency-key", "k-1")];
     let first = over_nats(&world, "sam", "intent.submit", &input, &key).await;
-    assert_eq!(first.status, 201, "{first:#?}");
+    first.has_status(201);
     let path = format!("/v1/executions/{}", first.text("executionId"));
     assert_eq!(first.header("location"), Some(path.as_str()));
     for again in [
-        world.ask_with("sam", "intent.submit", &input, &key).await,
+        world.call_with("sam", "intent.submit", &input, &key).await,
         over_nats(&world, "sam", "intent.submit", &input, &key).await,
     ] {
-        assert_eq!(again.status, 200, "{again:#?}");
+        again.has_status(200);
         assert_eq!(again.text("executionId"), first.text("executionId"));
     }
     over_nats(&world, "sam", "intent.submit", &intent(refund()), &key)
@@ -270,7 +221,7 @@ async fn idempotency_key_is_shared_between_http_and_nats() {
 #[tokio::test]
 async fn authorization_header_cannot_override_the_nats_subject() {
     let world = World::new().await;
-    let bearer = format!("Bearer {}", crate::world::token("sam"));
+    let bearer = format!("Bearer {}", token("sam"));
     let headers = [("authorization", bearer.as_str())];
     over_nats(&world, "guest", "intent.submit", &intent(echo()), &headers)
         .await
@@ -304,13 +255,13 @@ async fn malformed_nats_requests_are_rejected_as_over_http() {
         ("{}", &[("a b", "c")], Code::InvalidInput),
         ("{}", &[("x", "a\u{0}b")], Code::InvalidInput),
     ] {
-        let answer = send(&world, own.clone(), headers, payload.into()).await;
-        answer.unwrap().is(code);
+        let response = send(&world, own.clone(), headers, payload.into()).await;
+        response.unwrap().is(code);
     }
     for who in ["Acme!.sam", "acme.%zz", "..sam", "acme.a%2e"] {
-        let answer = send(&world, subject(who), &[], b"{}".to_vec()).await;
-        match answer {
-            Ok(answer) => assert!(matches!(answer.status, 401 | 404), "{who}: {answer:#?}"),
+        let response = send(&world, subject(who), &[], b"{}".to_vec()).await;
+        match response {
+            Ok(response) => assert!(matches!(response.status, 401 | 404), "{who}: {response:#?}"),
             Err(RequestError::NoResponders { .. }) => {}
             Err(error) => panic!("{who}: {error}"),
         }
@@ -326,7 +277,7 @@ async fn nats_service_discovery_reports_endpoints_and_statistics() {
     over_nats(&world, "guest", "intent.submit", &intent(echo()), &[])
         .await
         .is(Code::Forbidden);
-    let ask = async |subject: &str| {
+    let call = async |subject: &str| {
         let request = Request {
             subject: subject.to_owned(),
             headers: Vec::new(),
@@ -337,10 +288,10 @@ async fn nats_service_discovery_reports_endpoints_and_statistics() {
         let reply = world.journal.request(request).await.unwrap();
         serde_json::from_slice::<Value>(&reply.payload).unwrap()
     };
-    let ping = ask("$SRV.PING").await;
+    let ping = call("$SRV.PING").await;
     assert_eq!(ping["type"], "io.nats.micro.v1.ping_response");
     assert_eq!(ping["name"], "control-plane-intake");
-    let info = ask("$SRV.INFO.control-plane-intake").await;
+    let info = call("$SRV.INFO.control-plane-intake").await;
     let endpoints = info["endpoints"].as_array().unwrap();
     let commands = OperationName::ALL.into_iter();
     let commands = commands.filter(|operation| operation.entry().kind == Kind::Command);
@@ -350,7 +301,7 @@ async fn nats_service_discovery_reports_endpoints_and_statistics() {
     assert_eq!(submit["subject"], "cp.api.*.*.intent.submit");
     assert_eq!(submit["metadata"]["grant"], "intent.submit");
     let id = ping["id"].as_str().unwrap();
-    let stats = ask(&format!("$SRV.STATS.control-plane-intake.{id}")).await;
+    let stats = call(&format!("$SRV.STATS.control-plane-intake.{id}")).await;
     assert_eq!(stats["type"], "io.nats.micro.v1.stats_response");
     let submit = &stats["endpoints"][0];
     assert_eq!(submit["num_requests"], 2);
@@ -363,33 +314,22 @@ async fn nats_service_discovery_reports_endpoints_and_statistics() {
 #[tokio::test]
 async fn api_descriptions_are_served_without_authentication() {
     let world = World::alone().await;
-    let document = caller::get(world.address, "/openapi.json").await;
+    let document = http::get(world.address, "/openapi.json").await;
     assert_eq!(document.ok(), &openapi::document());
-    let document = caller::get(world.address, "/asyncapi.json").await;
+    let document = http::get(world.address, "/asyncapi.json").await;
     assert_eq!(document.ok(), &asyncapi::document());
-    let catalogue = caller::get(world.address, "/v1/capabilities").await;
+    let catalogue = http::get(world.address, "/v1/capabilities").await;
     assert_eq!(catalogue.ok(), &capabilities::document());
-    caller::post(world.address, "/v1/capabilities", &[], b"")
+    http::post(world.address, "/v1/capabilities", &[], b"")
         .await
         .is(Code::MethodNotAllowed);
 }
 
-/// Posts to a resource path as `who`.
-async fn at(world: &World, who: &str, path: &str, input: &Value) -> Answer {
-    let bearer = format!("Bearer {}", crate::world::token(who));
-    let headers = [
-        ("authorization", bearer.as_str()),
-        ("content-type", "application/json"),
-    ];
-    let body = serde_json::to_vec(input).unwrap();
-    caller::post(world.address, path, &headers, &body).await
-}
-
 #[tokio::test]
 async fn resource_routes_run_the_same_commands() {
-    let world = World::new().await.equipped().await;
-    let submitted = at(&world, "sam", "/v1/intents", &intent(echo())).await;
-    assert_eq!(submitted.status, 201, "{submitted:#?}");
+    let world = World::ready().await;
+    let submitted = world.post("sam", "/v1/intents", &intent(echo())).await;
+    submitted.has_status(201);
     let (execution, _) = world.blocked(refund(), "refund").await;
     let path = format!("/v1/executions/{execution}/approve");
     let vote = json!({ "stepId": "refund", "approvedBy": "ada" });
@@ -397,24 +337,26 @@ async fn resource_routes_run_the_same_commands() {
         "stepId": "refund", "approvedBy": "ada",
         "executionId": "00000000-0000-7000-8000-000000000007",
     });
-    let refused = at(&world, "ada", &path, &other).await;
-    refused.is(Code::InvalidInput);
-    assert_eq!(refused.findings(), ["INVALID_VALUE /executionId"]);
-    let approved = at(&world, "ada", &path, &vote).await;
+    let rejected = world.post("ada", &path, &other).await;
+    rejected.has_findings(Code::InvalidInput, &["INVALID_VALUE /executionId"]);
+    let approved = world.post("ada", &path, &vote).await;
     let whole = json!({ "executionId": execution, "stepId": "refund", "approvedBy": "ada" });
-    let again = world.ask("ada", "execution.approve", &whole).await;
+    let again = world.approve("ada", &whole).await;
     assert_eq!(approved.text("approvedAt"), again.text("approvedAt"));
-    let nonsense = at(&world, "ada", "/v1/executions/nonsense/approve", &vote).await;
+    let nonsense = world
+        .post("ada", "/v1/executions/nonsense/approve", &vote)
+        .await;
     nonsense.is(Code::InvalidInput);
     let commands = registry::RESOURCES
         .iter()
         .filter(|resource| resource.operation.entry().kind == registry::Kind::Command);
     for resource in commands {
         let path = resource.path.replace("{executionId}", &execution);
-        at(&world, "guest", &path, &json!({}))
+        world
+            .post("guest", &path, &json!({}))
             .await
             .is(Code::Forbidden);
-        let asked = caller::get(world.address, &path).await;
-        asked.is(Code::MethodNotAllowed);
+        let response = http::get(world.address, &path).await;
+        response.is(Code::MethodNotAllowed);
     }
 }

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::{
-    cases::{bundle, echo, installation, intent, manifest},
+use super::{
+    cases::{UNKNOWN_ID, bundle, echo, installation, intent, manifest},
     world::World,
 };
 
@@ -21,17 +21,17 @@ impl Numbers {
 }
 
 /// Collects the JSON pointers of a value and everything nested in it.
-fn places(value: &Value, at: &str, found: &mut Vec<String>) {
+fn pointers(value: &Value, at: &str, found: &mut Vec<String>) {
     found.push(at.to_owned());
     match value {
-        Value::Object(members) => {
-            for (name, member) in members {
-                places(member, &compiler::schema::join(at, name), found);
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                pointers(field, &compiler::schema::join(at, name), found);
             }
         }
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                places(item, &format!("{at}/{index}"), found);
+                pointers(item, &format!("{at}/{index}"), found);
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
@@ -42,12 +42,12 @@ fn places(value: &Value, at: &str, found: &mut Vec<String>) {
 #[tokio::test]
 async fn mutated_input_never_causes_a_server_error() {
     let world = World::alone().await;
-    let id = "0198f3b1-0000-7000-8000-000000000000";
+    let id = UNKNOWN_ID;
     let vote = |who: &str| json!({ "executionId": id, "stepId": "a", who: "ada", "reason": "x" });
     let mut playbook = intent(echo());
     playbook["metadata"] = json!({ "playbook": "acme.orders/refund", "params": { "a": [1] } });
     playbook["deadlineAt"] = json!("2099-01-01T00:00:00Z");
-    let good = [
+    let valid = [
         ("sam", "intent.submit", playbook),
         (
             "llm",
@@ -90,14 +90,14 @@ async fn mutated_input_never_causes_a_server_error() {
     ];
     let mut numbers = Numbers(0x9e37_79b9_7f4a_7c15);
     for _ in 0..500 {
-        let (who, operation, input) = &good[numbers.below(good.len())];
+        let (who, operation, input) = &valid[numbers.below(valid.len())];
         let mut found = Vec::new();
-        places(input, "", &mut found);
+        pointers(input, "", &mut found);
         let mut input = input.clone();
-        let place = &found[1 + numbers.below(found.len() - 1)];
-        *input.pointer_mut(place).unwrap() = odd[numbers.below(odd.len())].clone();
-        let answer = world.ask(who, operation, &input).await;
-        let expected = answer.status < 500 || answer.body["code"] == "OUTCOME_PENDING";
-        assert!(expected, "{operation} {place} {input:#}: {answer:#?}");
+        let pointer = &found[1 + numbers.below(found.len() - 1)];
+        *input.pointer_mut(pointer).unwrap() = odd[numbers.below(odd.len())].clone();
+        let response = world.call(who, operation, &input).await;
+        let expected = response.status < 500 || response.body["code"] == "OUTCOME_PENDING";
+        assert!(expected, "{operation} {pointer} {input:#}: {response:#?}");
     }
 }

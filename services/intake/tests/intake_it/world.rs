@@ -10,11 +10,12 @@ use std::{
 };
 
 use async_trait::async_trait;
-use auth::principals::{self, Credential, Document, Principals};
+use auth::principals::{Credential, Document, Principals};
 use contracts::{
     canonical::Digest,
     event::{Event, Service},
-    ids::{ExecutionId, WorkspaceId},
+    ids::WorkspaceId,
+    plan::Status,
     position::Positions,
     record::{Cause, Head, RecordedEvent, seal},
     registry::Kind,
@@ -23,7 +24,7 @@ use contracts::{
 };
 use domain::{
     execution::{
-        Execution, planning,
+        Execution, ExecutionState, planning,
         running::{self, Context},
     },
     policy::Policy,
@@ -39,7 +40,7 @@ use edge::{
 };
 use host::{
     aggregate,
-    clock::{Ambient as _, System},
+    clock::System,
     engine::{self, MessageHandler},
     process::Host,
     processing_error::ProcessingError,
@@ -57,12 +58,15 @@ use journal::{
 };
 use policy::verifier::{Budgets, PolicyEvaluator};
 use serde_json::{Value, json};
-use tempfile::TempDir;
-use testkit::nats::{DATA_DIRECTORY, NatsServer, ServerOptions};
-use tokio::{net::TcpListener, time::Instant};
+use testkit::{
+    http::listen,
+    nats::{DATA_DIRECTORY, NatsServer, ServerOptions},
+    principals::entry,
+    sandbox::Sandbox,
+    time::now,
+};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-
-use crate::caller::{self, Answer};
 
 pub const WORKSPACE: &str = "acme";
 
@@ -80,21 +84,15 @@ pub struct World {
     pub journal: Arc<dyn Journal>,
     pub principals_file: PathBuf,
     pub shutdown: CancellationToken,
-    _directory: TempDir,
+    pub sandbox: Sandbox,
     pub broker: Option<NatsServer>,
-}
-
-/// Which other services run.
-#[derive(Clone, Copy, PartialEq)]
-pub enum Others {
-    All,
-    None,
 }
 
 /// The settings of intake and the surrounding services.
 #[derive(Clone, Copy)]
 struct Settings {
-    others: Others,
+    /// Whether the planner, verifier and executor run.
+    others: bool,
     limits: Limits,
     bounds: ConnectionLimits,
     outcome_within: Duration,
@@ -105,7 +103,7 @@ struct Settings {
 impl Default for Settings {
     fn default() -> Self {
         Self {
-            others: Others::All,
+            others: true,
             limits: Limits::default(),
             bounds: ConnectionLimits::default(),
             outcome_within: OUTCOME_WITHIN,
@@ -118,7 +116,7 @@ impl Default for Settings {
 impl Settings {
     fn alone() -> Self {
         Self {
-            others: Others::None,
+            others: false,
             outcome_within: Duration::from_millis(300),
             ..Self::default()
         }
@@ -139,7 +137,7 @@ impl World {
         Self::with(&each(&memory()), settings).await
     }
 
-    pub async fn where_few_may_wait(waiting_max: u64) -> Self {
+    pub async fn with_backlog_limit(waiting_max: u64) -> Self {
         let settings = Settings {
             waiting_max,
             ..Settings::alone()
@@ -170,7 +168,8 @@ impl World {
 
     /// Starts all services on a real broker, each with only its own permissions.
     pub async fn on_broker() -> Self {
-        let broker = broker().await;
+        let broker = broker_with(None).await;
+        install_on(&options_of(&broker, "installer")).await;
         let mut journals = Journals::new();
         for service in Service::ALL {
             let options = options_of(&broker, service.as_str());
@@ -189,15 +188,14 @@ impl World {
 
     async fn with(journals: &Journals, settings: Settings) -> Self {
         let shutdown = CancellationToken::new();
-        let directory = tempfile::tempdir().unwrap();
-        let principals_file = directory.path().join("principals.json");
-        std::fs::write(&principals_file, serde_json::to_vec(&everybody()).unwrap()).unwrap();
+        let sandbox = Sandbox::default();
+        let principals_file = sandbox.write("principals.json", &json!(everybody()));
         let principals = Principals::load(Some(&principals_file)).unwrap();
         let host = |service| host(service, &journals[&service], &shutdown);
-        let door = Authenticator::new(principals, settings.limits, Arc::new(System));
+        let authenticator = Authenticator::new(principals, settings.limits, Arc::new(System));
         let routes = intake::routes(
             host(Service::Intake),
-            Arc::clone(&door),
+            Arc::clone(&authenticator),
             settings.outcome_within,
             settings.waiting_max,
         );
@@ -205,26 +203,21 @@ impl World {
             let journal = Arc::clone(&journals[&Service::Intake]);
             let commands = Kind::Command;
             let intake = host(Service::Intake);
-            let serving = micro::open(intake, journal, door, routes.clone(), commands).await;
+            let serving =
+                micro::open(intake, journal, authenticator, routes.clone(), commands).await;
             tokio::spawn(serving.unwrap());
         }
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        tokio::spawn(server::serve(
-            listener,
-            None,
-            routes,
-            shutdown.clone(),
-            settings.bounds,
-        ));
-        if settings.others == Others::All {
+        let (listener, address) = listen().await;
+        let serving = server::serve(listener, None, routes, shutdown.clone(), settings.bounds);
+        tokio::spawn(serving);
+        if settings.others {
             for service in [Service::Planner, Service::Verifier, Service::Executor] {
                 let purposes = triggering_events(service).iter();
                 let specs = purposes.map(|(purpose, _)| ConsumerSpec::of(service, *purpose));
                 let specs = specs.collect();
                 let handler = Arc::new(Other {
                     service,
-                    judge: PolicyEvaluator::default(),
+                    evaluator: PolicyEvaluator::default(),
                 });
                 tokio::spawn(engine::run(host(service), specs, handler));
             }
@@ -234,64 +227,47 @@ impl World {
             journal: Arc::clone(&journals[&Service::Projector]),
             principals_file,
             shutdown,
-            _directory: directory,
+            sandbox,
             broker: None,
         }
     }
 
-    /// Sends a request as `who`, with additional headers.
-    pub async fn ask_with(
-        &self,
-        who: &str,
-        operation: &str,
-        input: &Value,
-        headers: &[(&str, &str)],
-    ) -> Answer {
-        let bearer = format!("Bearer {}", token(who));
-        let mut all = vec![
-            ("authorization", bearer.as_str()),
-            ("content-type", "application/json"),
-        ];
-        all.extend_from_slice(headers);
-        let path = format!("/v1/{operation}");
-        let body = serde_json::to_vec(input).unwrap();
-        let answer = caller::post(self.address, &path, &all, &body).await;
-        caller::check_registered(operation, &answer);
-        answer
-    }
-
-    pub async fn ask(&self, who: &str, operation: &str, input: &Value) -> Answer {
-        self.ask_with(who, operation, input, &[]).await
-    }
-
     pub async fn history(&self, execution: &str) -> Vec<RecordedEvent> {
-        let id: ExecutionId = execution.parse().unwrap();
-        let aggregate = AggregateId::execution(WORKSPACE.parse().unwrap(), id);
-        let loaded = self
-            .journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        let aggregate = aggregate_of(execution);
+        let loading = self.journal.load(&aggregate, ReadConsistency::Confirmed);
+        let loaded = loading.await.unwrap();
         loaded.into_iter().map(|(_, recorded)| recorded).collect()
+    }
+
+    /// Returns the execution's first event as JSON.
+    pub async fn first_event(&self, execution: &str) -> Value {
+        self.history(execution).await[0].event.to_json().unwrap()
+    }
+
+    /// Counts the execution's events with this name.
+    pub async fn count(&self, execution: &str, event: &str) -> usize {
+        let names = self.names(execution).await;
+        names.iter().filter(|name| *name == event).count()
     }
 
     pub async fn names(&self, execution: &str) -> Vec<String> {
         let history = self.history(execution).await;
-        history
-            .iter()
-            .map(|recorded| recorded.event.name().to_string())
-            .collect()
+        let names = history.iter().map(|it| it.event.name().to_string());
+        names.collect()
     }
 
     /// Waits until `is_so` holds for the execution, and returns its fold.
-    pub async fn until(&self, execution: &str, is_so: impl Fn(&Execution) -> bool) -> Execution {
-        let id: ExecutionId = execution.parse().unwrap();
-        let aggregate = AggregateId::execution(WORKSPACE.parse().unwrap(), id);
+    pub async fn until(
+        &self,
+        execution: &str,
+        condition: impl Fn(&Execution) -> bool,
+    ) -> Execution {
+        let aggregate = aggregate_of(execution);
         let scope = journal::tail::Scope::Aggregate(aggregate);
         let mut tail = self.journal.tail(&Positions::start(), scope).await.unwrap();
         let mut state = Execution::NeverReceived;
         let waiting = async {
-            while !is_so(&state) {
+            while !condition(&state) {
                 state = state.clone().evolve(&tail.next().await.recorded.unwrap());
             }
         };
@@ -300,10 +276,20 @@ impl World {
         state
     }
 
+    pub async fn until_finished(&self, execution: &str) -> Execution {
+        let is_finished =
+            |it: &Execution| it.valid_state().is_some_and(ExecutionState::is_finished);
+        self.until(execution, is_finished).await
+    }
+
+    pub async fn until_status(&self, execution: &str, status: Status) -> Execution {
+        let has_status = |state: &Execution| state.status() == Some(status);
+        self.until(execution, has_status).await
+    }
+
     /// Stores an event as another service would.
     pub async fn store(&self, service: Service, execution: &str, event: impl Into<Event>) {
-        let id: ExecutionId = execution.parse().unwrap();
-        let aggregate = AggregateId::execution(WORKSPACE.parse().unwrap(), id);
+        let aggregate = aggregate_of(execution);
         let loaded =
             aggregate::load_confirmed::<Execution>(self.journal.as_ref(), &aggregate).await;
         let state = loaded.unwrap();
@@ -318,15 +304,9 @@ impl World {
         service: Service,
         event: impl Into<Event>,
     ) {
-        let (envelope, _) = seal(
-            aggregate,
-            head,
-            event.into(),
-            service,
-            &Cause::default(),
-            System.now(),
-        )
-        .unwrap();
+        let cause = Cause::default();
+        let sealed = seal(aggregate, head, event.into(), service, &cause, now());
+        let (envelope, _) = sealed.unwrap();
         self.journal.append(&envelope).await.unwrap();
     }
 }
@@ -337,11 +317,15 @@ impl Drop for World {
     }
 }
 
+fn aggregate_of(execution: &str) -> AggregateId {
+    AggregateId::execution(WORKSPACE.parse().unwrap(), execution.parse().unwrap())
+}
+
 /// Each service's handle to the same log.
 type Journals = BTreeMap<Service, Arc<dyn Journal>>;
 
 pub fn memory() -> MemoryJournal {
-    MemoryJournal::new(StreamCount::ONE, System.now())
+    MemoryJournal::new(StreamCount::ONE, now())
 }
 
 fn each(log: &MemoryJournal) -> Journals {
@@ -349,12 +333,6 @@ fn each(log: &MemoryJournal) -> Journals {
     Service::ALL
         .map(|service| (service, Arc::clone(&journal)))
         .into()
-}
-
-async fn broker() -> NatsServer {
-    let server = broker_with(None).await;
-    install_on(&options_of(&server, "installer")).await;
-    server
 }
 
 /// Creates the log's streams and the inbox of [`WORKSPACE`].
@@ -391,9 +369,13 @@ pub async fn broker_with(tls: Option<ServerTls>) -> NatsServer {
             ..Permissions::default()
         },
     );
-    let callers = everybody().principals.into_iter().map(|held| {
-        let name = permissions::caller_name(&held.workspace, &held.id);
-        User::caller(&held.workspace, &held.id, format!("{name}-password"))
+    let callers = everybody().principals.into_iter().map(|principal| {
+        let name = permissions::caller_name(&principal.workspace, &principal.id);
+        User::caller(
+            &principal.workspace,
+            &principal.id,
+            format!("{name}-password"),
+        )
     });
     let config = ServerConfig {
         listen: "127.0.0.1:-1".to_owned(),
@@ -427,20 +409,8 @@ fn host(service: Service, journal: &Arc<dyn Journal>, shutdown: &CancellationTok
     ))
 }
 
-/// Returns a principal's token. It is deterministic, because it protects nothing.
-pub fn token(who: &str) -> String {
-    principals::token(*Digest::of(who.as_bytes()).bytes())
-}
-
 pub fn credential(who: &str, kind: &str, workspace: &str, grants: &[&str]) -> Credential {
-    serde_json::from_value(json!({
-        "id": who,
-        "type": kind,
-        "workspace": workspace,
-        "grants": grants,
-        "tokenHash": principals::token_hash(&token(who)),
-    }))
-    .unwrap()
+    serde_json::from_value(entry(who, kind, workspace, grants)).unwrap()
 }
 
 const COMMANDS: [&str; 8] = [
@@ -468,35 +438,23 @@ pub fn everybody() -> Document {
     let mut old = credential("old", "user", WORKSPACE, &COMMANDS);
     old.not_after = Some(Timestamp::from_millis(1_000_000));
     let everything: Vec<&str> = COMMANDS.into_iter().chain(["execution.approve"]).collect();
+    let scheduling = ["intent.submit", "schedule.create"];
+    let disabling = ["intent.submit", "schedule.create", "schedule.disable"];
+    let acting = [
+        "act-as",
+        "intent.submit",
+        "execution.approve",
+        "execution.cancel",
+    ];
     Document {
         principals: vec![
             credential("sam", "user", WORKSPACE, &COMMANDS),
             credential("ada", "user", WORKSPACE, &["execution.approve"]),
             credential("bob", "user", WORKSPACE, &["execution.approve"]),
             credential("olga", "user", WORKSPACE, &OPERATING),
-            credential(
-                "tom",
-                "user",
-                WORKSPACE,
-                &["intent.submit", "schedule.create", "schedule.disable"],
-            ),
-            credential(
-                "ivy",
-                "user",
-                WORKSPACE,
-                &["intent.submit", "schedule.create"],
-            ),
-            credential(
-                "proxy",
-                "service",
-                WORKSPACE,
-                &[
-                    "act-as",
-                    "intent.submit",
-                    "execution.approve",
-                    "execution.cancel",
-                ],
-            ),
+            credential("tom", "user", WORKSPACE, &disabling),
+            credential("ivy", "user", WORKSPACE, &scheduling),
+            credential("proxy", "service", WORKSPACE, &acting),
             credential("bot", "agent", WORKSPACE, &everything),
             credential("llm", "service", WORKSPACE, &["plan.draft"]),
             credential("guest", "user", WORKSPACE, &[]),
@@ -514,7 +472,7 @@ pub async fn a_moment() {
 
 struct Other {
     service: Service,
-    judge: PolicyEvaluator,
+    evaluator: PolicyEvaluator,
 }
 
 #[async_trait]
@@ -525,7 +483,7 @@ impl MessageHandler for Other {
         wake: Wake,
         received: Instant,
     ) -> Result<(), ProcessingError> {
-        let judge = &self.judge;
+        let evaluator = &self.evaluator;
         let workspace = wake.aggregate.workspace();
         let nothing = |_: &Execution| Vec::new();
         match (self.service, wake.aggregate.kind()) {
@@ -534,35 +492,34 @@ impl MessageHandler for Other {
             }
             (Service::Executor, _) => {
                 let decide = |state: &Execution, catalogue: &_, now| {
-                    running::drive(
-                        state,
-                        &Context {
-                            now,
-                            owner: host.incarnation,
-                            fresh_triggers: &BTreeSet::new(),
-                            in_flight: &|_, _| true,
-                            overdue: &|_, _| false,
-                            catalogue,
-                            token_hash: &|step, _| Digest::of(step.as_str().as_bytes()),
-                        },
-                    )
+                    let context = Context {
+                        now,
+                        owner: host.incarnation,
+                        fresh_triggers: &BTreeSet::new(),
+                        in_flight: &|_, _| true,
+                        overdue: &|_, _| false,
+                        catalogue,
+                        token_hash: &|step, _| Digest::of(step.as_str().as_bytes()),
+                    };
+                    running::drive(state, &context)
                 };
                 engine::settle(host, &wake, received, decide, nothing).await
             }
             (_, AggregateKind::Skill) => {
                 let decide = |state: &Skill, catalogue: &_, now| {
-                    judge.decide_installation(workspace, state, catalogue, now)
+                    evaluator.decide_installation(workspace, state, catalogue, now)
                 };
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
             (_, AggregateKind::Policy) => {
-                let decide = |state: &Policy, _: &_, now| judge.decide_activations(state, now);
+                let decide = |state: &Policy, _: &_, now| evaluator.decide_activations(state, now);
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
             (_, _) => {
                 let decide = |state: &Execution, catalogue: &_, now| {
-                    let judged = judge.decide_execution(state, catalogue, now, &Budgets::new());
-                    judged.unwrap().events
+                    let decision =
+                        evaluator.decide_execution(state, catalogue, now, &Budgets::new());
+                    decision.unwrap().events
                 };
                 engine::settle(host, &wake, received, decide, nothing).await
             }
