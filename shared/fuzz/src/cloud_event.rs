@@ -16,11 +16,11 @@ pub const PROPERTIES: &[&str] = &["structured", "batch", "binary"];
 pub fn holds(bytes: &[u8]) -> Reached {
     if let Ok(fields) = body::parse_object(bytes) {
         if let Some(Value::Array(events)) = fields.get("batch") {
-            let taken = events.iter().filter(|event| structured(event)).count();
-            (taken > 0).then_some("batch").into_iter().collect()
+            let accepted = events.iter().filter(|event| structured(event)).count();
+            (accepted > 0).then_some("batch").into_iter().collect()
         } else {
-            let is_taken = structured(&Value::Object(fields));
-            is_taken.then_some("structured").into_iter().collect()
+            let is_accepted = structured(&Value::Object(fields));
+            is_accepted.then_some("structured").into_iter().collect()
         }
     } else if let Some(message) = Message::read(bytes) {
         binary(&message).then_some("binary").into_iter().collect()
@@ -34,7 +34,7 @@ fn structured(value: &Value) -> bool {
     let Value::Object(fields) = value else {
         return false;
     };
-    is_taken(&cloud_event::parse_structured(fields.clone()))
+    is_accepted(&cloud_event::parse_structured(fields.clone()))
 }
 
 /// Returns whether `message` is accepted as an event in binary mode.
@@ -48,12 +48,12 @@ fn binary(message: &Message<'_>) -> bool {
         .iter()
         .map(|(name, value)| (name.as_str(), value.as_bytes()));
     assert!(cloud_event::is_binary(pairs.clone().map(|(name, _)| name)));
-    is_taken(&cloud_event::parse_binary(pairs, Value::Object(data)))
+    is_accepted(&cloud_event::parse_binary(pairs, Value::Object(data)))
 }
 
-fn is_taken(parsed: &Result<Event, Vec<Finding>>) -> bool {
+fn is_accepted(parsed: &Result<Event, Vec<Finding>>) -> bool {
     match parsed {
-        Ok(event) => taken(event),
+        Ok(event) => check_accepted(event),
         Err(findings) => assert!(!findings.is_empty(), "rejected without a reason"),
     }
     parsed.is_ok()
@@ -61,7 +61,7 @@ fn is_taken(parsed: &Result<Event, Vec<Finding>>) -> bool {
 
 /// Checks an accepted event: its source and ID are safe to display and store, and it round-trips through structured
 /// mode.
-fn taken(event: &Event) {
+fn check_accepted(event: &Event) {
     for text in [event.source(), event.id()] {
         assert!(!text.trim().is_empty() && !text.contains(char::is_control));
     }

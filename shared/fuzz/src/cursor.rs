@@ -20,8 +20,8 @@ pub const PROPERTIES: &[&str] = &[
     "a cursor",
     "another's cursor",
     "a feed",
-    "a place in it",
-    "a place from a header",
+    "a feed position",
+    "a position from a header",
 ];
 
 /// The input is parsed as a cursor and as a query string. An optional second line is a `Last-Event-ID`.
@@ -29,14 +29,14 @@ pub fn holds(bytes: &[u8]) -> Reached {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return Reached::new();
     };
-    let mut reached = a_cursor(text);
+    let mut reached = check_cursor(text);
     let (query, last_event_id) = match text.split_once('\n') {
         Some((query, last_event_id)) => (query, Some(last_event_id)),
         None => (text, None),
     };
     if let Ok(uri) = format!("/v1/events?{query}").parse::<Uri>() {
         for feed in FeedName::ALL {
-            reached.extend(a_feed(feed, &uri, last_event_id));
+            reached.extend(check_feed(feed, &uri, last_event_id));
         }
     }
     reached
@@ -44,7 +44,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
 
 /// Checks that a cursor decodes to the key that it was created from, and that a list with different filters detects
 /// that the cursor is not its own.
-fn a_cursor(text: &str) -> Reached {
+fn check_cursor(text: &str) -> Reached {
     let mut reached = Reached::new();
     let workspace = "acme".parse().unwrap();
     let of = |filters| ListId::of(OperationName::ExecutionList, &workspace, &filters);
@@ -74,8 +74,8 @@ fn a_cursor(text: &str) -> Reached {
 
 /// Checks that each reader sees exactly the events that its grants allow, and that an invalid request is invalid
 /// for every reader.
-fn a_feed(feed: FeedName, uri: &Uri, last_event_id: Option<&str>) -> Reached {
-    let of = |grants: &[Grant]| asked(feed, uri, last_event_id, grants);
+fn check_feed(feed: FeedName, uri: &Uri, last_event_id: Option<&str>) -> Reached {
+    let of = |grants: &[Grant]| visible_feed(feed, uri, last_event_id, grants);
     let (Some(no_read_grants), Some(execution_reader), Some(all)) = (
         of(&[Grant::IntentSubmit]),
         of(&[Grant::ExecutionRead]),
@@ -102,11 +102,11 @@ fn a_feed(feed: FeedName, uri: &Uri, last_event_id: Option<&str>) -> Reached {
         "the events visible with `execution.read`"
     );
     assert_eq!(
-        [no_read_grants.is_right, execution_reader.is_right],
-        [all.is_right; 2]
+        [no_read_grants.is_valid, execution_reader.is_valid],
+        [all.is_valid; 2]
     );
     let mut reached = Reached::new();
-    if all.is_right {
+    if all.is_valid {
         assert!(
             !all.events.is_empty(),
             "a principal with all read grants sees no events"
@@ -114,41 +114,41 @@ fn a_feed(feed: FeedName, uri: &Uri, last_event_id: Option<&str>) -> Reached {
         reached.insert("a feed");
         if let Some(after) = all.after {
             assert_eq!(after.to_string().parse(), Ok(after));
-            reached.insert("a place in it");
-            reached.extend(last_event_id.map(|_| "a place from a header"));
+            reached.insert("a feed position");
+            reached.extend(last_event_id.map(|_| "a position from a header"));
         }
     }
     reached
 }
 
-struct Shown {
+struct VisibleFeed {
     events: BTreeSet<EventName>,
     after: Option<Positions>,
-    is_right: bool,
+    is_valid: bool,
 }
 
 /// Returns the feed that a principal with `grants` sees, or `None` if the query string cannot be parsed.
-fn asked(
+fn visible_feed(
     feed: FeedName,
     uri: &Uri,
     last_event_id: Option<&str>,
     grants: &[Grant],
-) -> Option<Shown> {
-    let mut asked = FeedParameters::of(feed.entry(), uri).ok()?;
+) -> Option<VisibleFeed> {
+    let mut parameters = FeedParameters::of(feed.entry(), uri).ok()?;
     let mut headers = HeaderMap::new();
     if let Some(Ok(value)) = last_event_id.map(HeaderValue::from_str) {
         headers.insert("last-event-id", value);
     }
-    let after = asked.resume_position(&headers);
-    let filter = asked.filter(&someone(grants));
-    Some(Shown {
+    let after = parameters.resume_position(&headers);
+    let filter = parameters.filter(&principal_with(grants));
+    Some(VisibleFeed {
         events: filter.event_filter.events,
         after,
-        is_right: asked.finish().is_ok(),
+        is_valid: parameters.finish().is_ok(),
     })
 }
 
-fn someone(grants: &[Grant]) -> Principal {
+fn principal_with(grants: &[Grant]) -> Principal {
     Principal {
         actor: Actor {
             via: None,

@@ -4,7 +4,7 @@ use contracts::registry::{OperationName, routing};
 use edge::http::{body, input};
 use serde_json::{Map, Value};
 
-use crate::Reached;
+use crate::{Reached, message::split_once};
 
 pub const PROPERTIES: &[&str] = &["a body", "a query string"];
 
@@ -12,9 +12,7 @@ const BOUNDS: [&str; 4] = ["minimum", "maximum", "minLength", "maxLength"];
 
 /// The first line is the name of an operation. The rest is a JSON body, or a query string if it starts with `?`.
 pub fn holds(bytes: &[u8]) -> Reached {
-    let end = bytes.iter().position(|byte| *byte == b'\n');
-    let (name, rest) = bytes.split_at(end.unwrap_or(bytes.len()));
-    let rest = rest.strip_prefix(b"\n").unwrap_or(rest);
+    let (name, rest) = split_once(bytes, b"\n");
     let name = std::str::from_utf8(name).ok();
     let Some(operation) = name.and_then(routing::operation) else {
         return Reached::new();
@@ -45,7 +43,7 @@ fn accepted_is_valid(operation: OperationName, fields: &Map<String, Value>) -> b
             let mut violations = violations.unwrap();
             // Ignore violations of size limits, which are enforced where a value is used, not where it is parsed.
             // Tests against running services cover those limits.
-            violations.retain(|fault| !BOUNDS.contains(&fault.keyword.as_str()));
+            violations.retain(|it| !BOUNDS.contains(&it.keyword.as_str()));
             assert!(
                 violations.is_empty(),
                 "`{}` accepts input that violates its schema: {violations:?}",

@@ -3,18 +3,14 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skills::key::{private_key_from_pem, private_key_pem, public_key_from_text, public_key_text};
 
-use crate::Reached;
+use crate::{Reached, message::split_once};
 
 pub const PROPERTIES: &[&str] = &["a private key", "a public key", "a valid signature"];
 
 /// The input is a key as text. After an empty line, it can also contain a base64 signature on one line, followed by
 /// the signed message.
 pub fn holds(bytes: &[u8]) -> Reached {
-    let end = bytes.windows(2).position(|pair| pair == b"\n\n");
-    let (key, rest) = match end {
-        Some(end) => (&bytes[..end], &bytes[end + 2..]),
-        None => (bytes, &[][..]),
-    };
+    let (key, rest) = split_once(bytes, b"\n\n");
     let mut reached = Reached::new();
     let Ok(text) = std::str::from_utf8(key) else {
         return reached;
@@ -36,9 +32,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     reached.insert("a public key");
     assert!(!text.contains("PRIVATE"));
     assert_eq!(public_key_from_text(text).as_ref(), Ok(&key));
-    let end = rest.iter().position(|byte| *byte == b'\n');
-    let (signature, message) = rest.split_at(end.unwrap_or(rest.len()));
-    let message = message.strip_prefix(b"\n").unwrap_or(message);
+    let (signature, message) = split_once(rest, b"\n");
     if let Ok(signature) = STANDARD.decode(signature)
         && key.verify(message, &signature).is_ok()
     {

@@ -8,11 +8,7 @@ pub(crate) struct Message<'a> {
 
 impl<'a> Message<'a> {
     pub fn read(bytes: &'a [u8]) -> Option<Self> {
-        let end = bytes.windows(2).position(|pair| pair == b"\n\n");
-        let (head, body) = match end {
-            Some(end) => (&bytes[..end], &bytes[end + 2..]),
-            None => (bytes, &[][..]),
-        };
+        let (head, body) = split_once(bytes, b"\n\n");
         let mut lines = std::str::from_utf8(head).ok()?.split('\n');
         Some(Self {
             first: lines.next().unwrap_or_default(),
@@ -32,4 +28,14 @@ impl<'a> Message<'a> {
         });
         pairs.collect()
     }
+}
+
+/// Splits `bytes` at the first `separator`. The second part is empty if there is no separator.
+pub(crate) fn split_once<'a>(bytes: &'a [u8], separator: &[u8]) -> (&'a [u8], &'a [u8]) {
+    let end = bytes
+        .windows(separator.len())
+        .position(|it| it == separator);
+    end.map_or((bytes, &[]), |end| {
+        (&bytes[..end], &bytes[end + separator.len()..])
+    })
 }

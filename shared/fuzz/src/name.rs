@@ -44,17 +44,17 @@ pub fn holds(bytes: &[u8]) -> Reached {
         return Reached::new();
     };
     let mut reached: Reached = [
-        one_spelling::<ExecutionId>(text).then_some("an execution"),
-        one_spelling::<WorkspaceId>(text).then_some("a workspace"),
-        one_spelling::<StepId>(text).then_some("a step"),
-        one_spelling::<PrincipalId>(text).then_some("a principal"),
-        one_spelling::<SkillKey>(text).then_some("a skill"),
-        one_spelling::<ActionName>(text).then_some("an action"),
-        one_spelling::<SkillVersion>(text).then_some("a version"),
-        one_spelling::<RunId>(text).then_some("a run"),
-        one_spelling::<Pin>(text).then_some("a pin"),
-        one_spelling::<Digest>(text).then_some("a digest"),
-        one_spelling::<Positions>(text).then_some("a position"),
+        round_trips::<ExecutionId>(text).then_some("an execution"),
+        round_trips::<WorkspaceId>(text).then_some("a workspace"),
+        round_trips::<StepId>(text).then_some("a step"),
+        round_trips::<PrincipalId>(text).then_some("a principal"),
+        round_trips::<SkillKey>(text).then_some("a skill"),
+        round_trips::<ActionName>(text).then_some("an action"),
+        round_trips::<SkillVersion>(text).then_some("a version"),
+        round_trips::<RunId>(text).then_some("a run"),
+        round_trips::<Pin>(text).then_some("a pin"),
+        round_trips::<Digest>(text).then_some("a digest"),
+        round_trips::<Positions>(text).then_some("a position"),
     ]
     .into_iter()
     .flatten()
@@ -64,7 +64,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     }
     if let Ok(timestamp) = text.parse::<Timestamp>() {
         assert_eq!(timestamp.to_string().parse(), Ok(timestamp));
-        assert!(one_spelling::<Timestamp>(&timestamp.to_string()));
+        assert!(round_trips::<Timestamp>(&timestamp.to_string()));
         reached.insert("a timestamp");
     }
     if let Ok(grant) = text.parse::<Grant>() {
@@ -91,7 +91,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
 
 /// Checks that a value round-trips exactly, both as text and as JSON, and that it matches its published schema. A
 /// string that is rejected as text must also be rejected as JSON. Returns whether the string was accepted.
-fn one_spelling<T>(text: &str) -> bool
+fn round_trips<T>(text: &str) -> bool
 where
     T: FromStr + ToString + Serialize + DeserializeOwned + JsonSchema + PartialEq + Debug,
 {
