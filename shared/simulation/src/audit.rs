@@ -45,7 +45,7 @@ mod votes;
 
 pub use self::{
     auditor::Auditor,
-    confirmation::{Confirmation, Pauses},
+    confirmation::{CatalogueChange, Confirmation, ExecutionChange, Pauses},
     dispatches::Dispatch,
-    rule::{Rule, Violation},
+    rule::{Check, CheckFailure, Rule, Violation, ensure},
 };

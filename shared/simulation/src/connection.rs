@@ -5,14 +5,9 @@
 //! outside, this is equivalent to `kill -9` at exactly that point.
 
 mod deliveries;
+mod link;
 
-use std::{
-    future::pending,
-    sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
-};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -20,7 +15,7 @@ use contracts::{
     canonical::Digest,
     envelope::Envelope,
     event::Service,
-    ids::{Incarnation, WorkspaceId},
+    ids::WorkspaceId,
     position::{Position, Positions, StreamId},
     record::{Head, RecordedEvent},
     subject::AggregateId,
@@ -29,7 +24,7 @@ use contracts::{
 use journal::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::{AppendAllError, AppendError, append_individually},
-    delivery::{ConsumerSpec, Deliveries, Message},
+    delivery::{ConsumerSpec, Deliveries},
     history::{LoadError, Page, ReadConsistency},
     layout::StreamCount,
     memory::MemoryJournal,
@@ -40,15 +35,14 @@ use journal::{
     timer::Timer,
     turn::{Turn, Turns},
 };
-use tokio::time::{Duration, Instant, sleep, sleep_until};
-use tokio_util::sync::CancellationToken;
+use tokio::time::Instant;
 
-use self::deliveries::{FaultyDeliveries, FaultyTail, FaultyTurns};
-use crate::{
-    network::Network,
-    rng::{SeededRng, hash_label},
-    script::{CrashSite, Instance},
+pub use self::link::{ExitReason, ProcessExit, ProcessLink, Supervisor};
+use self::{
+    deliveries::{FaultyDeliveries, Pausable},
+    link::CallKind,
 };
+use crate::script::CrashSite;
 
 /// The time at which a request was sent. The worker receives it in a dedicated header.
 #[derive(Debug, Clone, Copy)]
@@ -81,312 +75,28 @@ impl SendTime {
     }
 }
 
-/// The channel to the supervisor, which restarts processes.
-pub type Supervisor = tokio::sync::mpsc::UnboundedSender<ProcessExit>;
-
-/// A process that has exited.
-#[derive(Debug, Clone, Copy)]
-pub struct ProcessExit {
-    pub instance: Instance,
-    pub start_number: u64,
-    pub reason: ExitReason,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExitReason {
-    Killed(CrashSite),
-    /// The process was asked to stop, or exited on its own.
-    Stopped,
-}
-
-/// The kinds of calls that faults distinguish.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum CallKind {
-    Append,
-    Dispatch,
-    Arm,
-    Ack,
-    Other,
-}
-
 pub struct FaultyJournal {
     memory: MemoryJournal,
     link: Arc<ProcessLink>,
 }
 
-/// The state of one process's connection, shared by its journal, deliveries and tails.
-pub struct ProcessLink {
-    pub instance: Instance,
-    network: Arc<Network>,
-    memory: MemoryJournal,
-    calls: AtomicU64,
-    /// A sequence number for this process start, unique across all processes.
-    start_number: u64,
-    faults: Mutex<FaultState>,
-    shutdown: CancellationToken,
-    supervisor: Supervisor,
-    /// The identity of the process in the log, once it has started.
-    incarnation: OnceLock<Incarnation>,
-}
-
-struct FaultState {
-    dead: bool,
-    crash_site: Option<CrashSite>,
-    paused_until: Option<Instant>,
-    /// How long the process pauses before its next append, in milliseconds.
-    append_delay_ms: Option<u64>,
-    responses_to_drop: u32,
-    acks_to_drop: u32,
-}
-
 impl FaultyJournal {
-    pub fn new(
-        process: Instance,
-        start_index: u64,
-        shared_network: Arc<Network>,
-        memory: MemoryJournal,
-        shutdown: CancellationToken,
-        supervisor: Supervisor,
-    ) -> Self {
-        let process_link = Arc::new(ProcessLink {
-            instance: process,
-            network: shared_network,
-            memory: memory.clone(),
-            calls: AtomicU64::new(0),
-            start_number: start_index,
-            faults: Mutex::new(FaultState {
-                dead: false,
-                crash_site: None,
-                paused_until: None,
-                append_delay_ms: None,
-                responses_to_drop: 0,
-                acks_to_drop: 0,
-            }),
-            shutdown,
-            supervisor,
-            incarnation: OnceLock::new(),
-        });
-        Self {
-            memory,
-            link: process_link,
-        }
+    pub fn new(link: Arc<ProcessLink>) -> Self {
+        let memory = link.memory.clone();
+        Self { memory, link }
     }
 
-    pub fn link(&self) -> Arc<ProcessLink> {
-        Arc::clone(&self.link)
-    }
-}
-
-impl ProcessLink {
-    fn faults(&self) -> MutexGuard<'_, FaultState> {
-        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Sets the identity of the process in the log.
-    pub fn set_incarnation(&self, incarnation: Incarnation) {
-        let _ = self.incarnation.set(incarnation);
-    }
-
-    /// Reports that the process has received a message.
-    fn notify_delivered(&self, message: &Message) {
-        if let (Some(incarnation), Some(trigger)) = (self.incarnation.get(), message.id()) {
-            self.network.notify_delivered(*incarnation, trigger);
-        }
-    }
-
-    pub fn is_dead(&self) -> bool {
-        self.faults().dead
-    }
-
-    /// Kills the process, as `kill -9` does. Its tasks finish or block forever, and have no further visible effect.
-    fn kill(&self, at: CrashSite) {
-        let was_dead = std::mem::replace(&mut self.faults().dead, true);
-        self.shutdown.cancel();
-        if !was_dead {
-            self.report_exit(ExitReason::Killed(at));
-        }
-    }
-
-    /// Reports the exit of the process to the supervisor, which starts a replacement.
-    pub fn report_exit(&self, exit_reason: ExitReason) {
-        // The supervisor is gone once the simulation has ended.
-        let _ = self.supervisor.send(ProcessExit {
-            instance: self.instance,
-            start_number: self.start_number,
-            reason: exit_reason,
-        });
-    }
-
-    /// Makes the process crash when it next reaches `point`.
-    pub fn arm_crash(&self, point: CrashSite) {
-        match point {
-            CrashSite::Now => self.kill(point),
-            CrashSite::BeforeAppend
-            | CrashSite::AfterAppend
-            | CrashSite::BeforeDispatch
-            | CrashSite::AfterDispatch
-            | CrashSite::BeforeArm
-            | CrashSite::AfterArm
-            | CrashSite::BeforeAck => self.faults().crash_site = Some(point),
-        }
-    }
-
-    pub fn disarm(&self) {
-        let mut faults = self.faults();
-        faults.crash_site = None;
-        faults.append_delay_ms = None;
-        faults.responses_to_drop = 0;
-        faults.acks_to_drop = 0;
-    }
-
-    pub fn pause(&self, ms: u64) {
-        let mut faults = self.faults();
-        let until = Some(Instant::now() + Duration::from_millis(ms));
-        faults.paused_until = faults.paused_until.max(until);
-    }
-
-    /// Makes the process pause before its next append.
-    pub fn delay_next_append(&self, ms: u64) {
-        self.faults().append_delay_ms = Some(ms);
-    }
-
-    /// Returns whether the process was paused so recently that its requests may be stale.
-    pub fn was_recently_paused(&self) -> bool {
-        let paused = self
-            .faults()
-            .paused_until
-            .is_some_and(|until| until + Duration::from_secs(3) > Instant::now());
-        paused || self.network.was_recently_paused()
-    }
-
-    pub fn drop_responses(&self, count: u32) {
-        self.faults().responses_to_drop = count;
-    }
-
-    pub fn drop_acks(&self, count: u32) {
-        self.faults().acks_to_drop = count;
-    }
-
-    /// Kills the process if it is set to crash at `point`, and returns whether it did.
-    fn crash_if_armed(&self, point: CrashSite) -> bool {
-        let is_armed = self
-            .faults()
-            .crash_site
-            .take_if(|site| *site == point)
-            .is_some();
-        if is_armed {
-            self.kill(point);
-        }
-        is_armed
-    }
-
-    fn rng_key(&self, call: u64) -> [u64; 3] {
-        [
-            hash_label(&self.instance.to_string()),
-            self.start_number,
-            call,
-        ]
-    }
-
-    /// Waits while the process is paused, or forever if it is dead.
-    async fn wait_until_running(&self) {
-        loop {
-            let until = {
-                let faults = self.faults();
-                if faults.dead {
-                    None
-                } else {
-                    Some(faults.paused_until.filter(|until| *until > Instant::now()))
-                }
-            };
-            match until {
-                None => pending::<()>().await,
-                Some(None) => return,
-                Some(Some(until)) => sleep_until(until).await,
-            }
-        }
-    }
-
-    async fn simulate_latency(&self, number: u64) {
-        if !self.network.admit_call() {
-            pending::<()>().await;
-        }
-        let latency = self.network.latency(self.rng_key(number));
-        if latency.is_zero() {
-            tokio::task::yield_now().await;
-        } else {
-            sleep(latency).await;
-        }
-        self.memory.advance(self.network.now());
-    }
-
-    /// Applies faults and latency to a call on its way to the broker, and returns the call's sequence number.
-    async fn transmit_call(&self, call: CallKind) -> u64 {
-        let number = self.calls.fetch_add(2, Ordering::Relaxed);
-        let is_append = matches!(call, CallKind::Append);
-        let delay_ms = self.faults().append_delay_ms.take_if(|_| is_append);
-        if let Some(ms) = delay_ms {
-            self.pause(ms);
-        }
-        self.wait_until_running().await;
-        let point = match call {
-            CallKind::Append => Some(CrashSite::BeforeAppend),
-            CallKind::Dispatch => Some(CrashSite::BeforeDispatch),
-            CallKind::Arm => Some(CrashSite::BeforeArm),
-            CallKind::Ack => Some(CrashSite::BeforeAck),
-            CallKind::Other => None,
-        };
-        if point.is_some_and(|point| self.crash_if_armed(point)) {
-            pending::<()>().await;
-        }
-        self.simulate_latency(number).await;
-        number
-    }
-
-    /// Applies faults and latency to a response on its way from the broker.
-    async fn transmit_response(&self, call: CallKind, number: u64) {
-        let point = match call {
-            CallKind::Append => Some(CrashSite::AfterAppend),
-            CallKind::Arm => Some(CrashSite::AfterArm),
-            // `CrashSite::AfterDispatch` is handled in `request`, as soon as the worker has received the request.
-            CallKind::Dispatch | CallKind::Ack | CallKind::Other => None,
-        };
-        if point.is_some_and(|point| self.crash_if_armed(point)) {
-            pending::<()>().await;
-        }
-        self.simulate_latency(number + 1).await;
-        self.wait_until_running().await;
-    }
-
-    /// Fails while the broker is unavailable.
-    fn check_available(&self, operation: &str) -> Result<(), Unavailable> {
-        if self.network.is_in_outage() {
-            return Err(Unavailable::new(operation, "there is no leader"));
-        }
-        Ok(())
-    }
-
-    /// Decides randomly whether a message is stored despite a leader change.
-    fn is_stored_despite_failover(&self, number: u64) -> bool {
-        let [process, start_index, call] = self.rng_key(number);
-        SeededRng::at(self.network.seed, [process, start_index, call, 1]).percent(20)
-    }
-
-    fn should_drop_response(&self) -> bool {
-        let mut faults = self.faults();
-        let should_drop = faults.responses_to_drop > 0;
-        faults.responses_to_drop = faults.responses_to_drop.saturating_sub(1);
-        should_drop
-    }
-
-    fn should_drop_ack(&self) -> bool {
-        if self.network.is_in_outage() {
-            return true;
-        }
-        let mut faults = self.faults();
-        let should_drop = faults.acks_to_drop > 0;
-        faults.acks_to_drop = faults.acks_to_drop.saturating_sub(1);
-        should_drop
+    /// Performs a read that only a stream leader can answer, and that therefore fails during an outage.
+    async fn read_from_leader<T, E: From<Unavailable>>(
+        &self,
+        operation: &str,
+        read: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let number = self.link.transmit_call(CallKind::Other).await;
+        self.link.check_available(operation)?;
+        let result = read.await;
+        self.link.transmit_response(CallKind::Other, number).await;
+        result
     }
 }
 
@@ -451,9 +161,9 @@ impl Aggregates for FaultyJournal {
         }
         let stored = self.memory.append(envelope).await;
         if let Ok(_) | Err(AppendError::Conflict { .. }) = &stored {
-            let aggregate = &envelope.subject.aggregate;
-            let (shared_network, process) = (&self.link.network, self.link.instance);
-            shared_network.record_race(process, aggregate, stored.is_ok());
+            let (link, aggregate) = (&self.link, &envelope.subject.aggregate);
+            link.network
+                .record_race(link.instance, aggregate, stored.is_ok());
         }
         let call = if stored.is_ok() {
             CallKind::Append
@@ -468,11 +178,8 @@ impl Aggregates for FaultyJournal {
     }
 
     async fn page(&self, aggregate: &AggregateId, after: Option<&Head>) -> Result<Page, LoadError> {
-        let number = self.link.transmit_call(CallKind::Other).await;
-        self.link.check_available("load an aggregate")?;
-        let page = self.memory.page(aggregate, after).await;
-        self.link.transmit_response(CallKind::Other, number).await;
-        page
+        let page = self.memory.page(aggregate, after);
+        self.read_from_leader("load an aggregate", page).await
     }
 
     async fn load(
@@ -490,11 +197,8 @@ impl Aggregates for FaultyJournal {
     }
 
     async fn head(&self, aggregate: &AggregateId) -> Result<Option<(Position, Head)>, LoadError> {
-        let number = self.link.transmit_call(CallKind::Other).await;
-        self.link.check_available("read a head")?;
-        let head = self.memory.head(aggregate).await;
-        self.link.transmit_response(CallKind::Other, number).await;
-        head
+        let head = self.memory.head(aggregate);
+        self.read_from_leader("read a head", head).await
     }
 
     /// Adds no latency, because the request that follows this one already does.
@@ -510,11 +214,8 @@ impl Streams for FaultyJournal {
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
-        let number = self.link.transmit_call(CallKind::Other).await;
-        self.link.check_available("query the last sequence")?;
-        let last = self.memory.last_sequence(stream).await;
-        self.link.transmit_response(CallKind::Other, number).await;
-        last
+        let last = self.memory.last_sequence(stream);
+        self.read_from_leader("query the last sequence", last).await
     }
 
     async fn read(
@@ -534,13 +235,13 @@ impl Streams for FaultyJournal {
         self.link.check_available("follow")?;
         let tail = self.memory.tail(after, scope).await?;
         self.link.transmit_response(CallKind::Other, number).await;
-        Ok(Box::new(FaultyTail::new(tail, self.link())))
+        Ok(Box::new(Pausable::new(tail, &self.link)))
     }
 
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable> {
         self.link.transmit_call(CallKind::Other).await;
         let deliveries = self.memory.consume(spec).await?;
-        Ok(Box::new(FaultyDeliveries::new(deliveries, self.link())))
+        Ok(Box::new(FaultyDeliveries::new(deliveries, &self.link)))
     }
 }
 
@@ -564,11 +265,8 @@ impl Timers for FaultyJournal {
         workspace: &WorkspaceId,
         key: &str,
     ) -> Result<Vec<AggregateId>, Unavailable> {
-        let number = self.link.transmit_call(CallKind::Other).await;
-        self.link.check_available("list timers")?;
-        let armed = self.memory.armed(service, workspace, key).await;
-        self.link.transmit_response(CallKind::Other, number).await;
-        armed
+        let armed = self.memory.armed(service, workspace, key);
+        self.read_from_leader("list timers", armed).await
     }
 }
 
@@ -631,6 +329,6 @@ impl Messaging for FaultyJournal {
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
         let turns = self.memory.turns().await?;
-        Ok(Box::new(FaultyTurns::new(turns, self.link())))
+        Ok(Box::new(Pausable::new(turns, &self.link)))
     }
 }

@@ -5,8 +5,11 @@ use std::{
     fmt,
 };
 
-use contracts::event::EventName;
-use domain::execution::{Execution, ExecutionState, Stage, StepState};
+use contracts::{
+    event::EventName,
+    events::executor::{CompletionOutcome, FailureCode},
+};
+use domain::execution::{Execution, ExecutionState, Run, Stage, StepState};
 use serde_json::{Value, json};
 
 use crate::{
@@ -45,9 +48,7 @@ impl Coverage {
         merge(&mut self.outcomes, &other.outcomes);
         merge(&mut self.pairs, &other.pairs);
     }
-}
 
-impl Coverage {
     fn named_pairs(&self) -> BTreeMap<String, u64> {
         let count = |pair| self.pairs.get(&pair).copied().unwrap_or(0);
         let named = Feature::pairs()
@@ -76,12 +77,7 @@ impl Coverage {
 }
 
 pub fn count(into: &mut BTreeMap<String, u64>, name: &str) {
-    match into.get_mut(name) {
-        Some(count) => *count += 1,
-        None => {
-            into.insert(name.to_owned(), 1);
-        }
-    }
+    *into.entry(name.to_owned()).or_default() += 1;
 }
 
 impl fmt::Display for Coverage {
@@ -148,35 +144,8 @@ pub fn phase(state: &Execution) -> &'static str {
 }
 
 fn known_phase(execution: &ExecutionState) -> &'static str {
-    use contracts::events::executor::{CompletionOutcome, FailureCode};
-    match &execution.stage {
-        Stage::Rejected { .. } => return "rejected",
-        Stage::Completed { outcome, .. } => {
-            return match outcome {
-                CompletionOutcome::Succeeded => "completed",
-                CompletionOutcome::Observed => "observed",
-            };
-        }
-        Stage::Failed { stop, .. } => {
-            return if stop.code == FailureCode::Cancelled {
-                "cancelled"
-            } else {
-                "failed"
-            };
-        }
-        Stage::Received
-        | Stage::AwaitingDraft { .. }
-        | Stage::Drafted { .. }
-        | Stage::DraftRejected { .. }
-        | Stage::Compiled { .. }
-        | Stage::Verified(_)
-        | Stage::Running(_) => {}
-    }
-    if execution.stop.is_some() {
-        let in_flight = execution
-            .run()
-            .is_some_and(domain::execution::Run::in_flight);
-        return if in_flight {
+    if execution.stop.is_some() && !execution.is_finished() {
+        return if execution.run().is_some_and(Run::in_flight) {
             "stopping, in flight"
         } else {
             "stopping"
@@ -219,7 +188,13 @@ fn known_phase(execution: &ExecutionState) -> &'static str {
                 "running, between"
             }
         }
-        Stage::Rejected { .. } | Stage::Completed { .. } | Stage::Failed { .. } => "ended",
+        Stage::Rejected { .. } => "rejected",
+        Stage::Completed { outcome, .. } => match outcome {
+            CompletionOutcome::Succeeded => "completed",
+            CompletionOutcome::Observed => "observed",
+        },
+        Stage::Failed { stop, .. } if stop.code == FailureCode::Cancelled => "cancelled",
+        Stage::Failed { .. } => "failed",
     }
 }
 

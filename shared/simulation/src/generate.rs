@@ -23,9 +23,9 @@ use self::{
 use crate::{
     rng::{SeededRng, hash_label},
     script::{
-        Action, Control, EndingBehavior, ExecutionName, Instance, LatencyProfile, MessageKind,
-        Person, Plan, ReviewedContent, Script, Submit, SubmittedResolution, TimedAction, Vote,
-        When, Workers,
+        Action, CatalogueRequest, Control, EndingBehavior, ExecutionName, ExecutionRequest, Fault,
+        Instance, LatencyProfile, MessageKind, Person, Plan, ReviewedContent, Script, Submit,
+        SubmittedResolution, TimedAction, Vote, When, Workers,
     },
     shop::EXPIRES_MS,
 };
@@ -64,18 +64,18 @@ const PLANS: &[Plan] = &[
 ];
 
 pub fn script(seed: u64) -> Script {
-    let mut rng = SeededRng::at(seed, [hash_label("script")]);
+    let rng_for = |label| SeededRng::at(seed, [hash_label(label)]);
+    let mut rng = rng_for("script");
     // Each feature has its own random number generator, so that adding a feature does not change the rest of a
-    // seed's script.
-    let mut control = SeededRng::at(seed, [hash_label("control")]);
-    let mut drafting_rng = SeededRng::at(seed, [hash_label("seldom")]);
-    let mut compensation_rng = SeededRng::at(seed, [hash_label("undoing")]);
-    let mut message_rng = SeededRng::at(seed, [hash_label("telling")]);
-    let mut choice_rng = SeededRng::at(seed, [hash_label("choosing")]);
+    // seed's script. The labels are hashed into the seed, so they must never be reworded.
+    let mut control = rng_for("control");
+    let mut drafting_rng = rng_for("seldom");
+    let mut compensation_rng = rng_for("undoing");
+    let mut message_rng = rng_for("telling");
+    let mut choice_rng = rng_for("choosing");
     let mut actions: Vec<TimedAction> = Vec::new();
     let executions = rng.between(1, 4);
-    for number in 1..=executions {
-        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
+    for name in (1..=executions).map(execution_name) {
         let special = if control.percent(12) {
             Some(Plan::Later)
         } else if choice_rng.percent(15) {
@@ -100,56 +100,48 @@ pub fn script(seed: u64) -> Script {
         let when = busy_time(&request_times, executions, &mut rng);
         actions.push(operator_change(when, &mut rng));
     }
-    for number in 1..=executions {
-        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
+    for name in (1..=executions).map(execution_name) {
         actions.extend(controls(name, &mut control));
         if drafting_rng.percent(25) {
             actions.push(drafting_request(name, &mut drafting_rng));
         }
     }
-    let mut transient_rng = SeededRng::at(seed, [hash_label("passing states")]);
-    for number in 1..=executions {
-        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
-        let plan = actions
-            .iter()
-            .find_map(|timed| rare::plan_of(name, &timed.action));
-        actions.extend(
-            plan.and_then(|plan| rare::transient_state_request(name, plan, &mut transient_rng)),
-        );
+    let mut transient_rng = rng_for("passing states");
+    for name in (1..=executions).map(execution_name) {
+        let plan = actions.iter().find_map(|it| rare::plan_of(name, it.action));
+        let request = |plan| rare::transient_state_request(name, plan, &mut transient_rng);
+        actions.extend(plan.and_then(request));
     }
-    let mut resolution_rng = SeededRng::at(seed, [hash_label("resolving")]);
-    for number in 1..=executions {
-        let name = ExecutionName(u8::try_from(number).unwrap_or(u8::MAX));
+    let mut resolution_rng = rng_for("resolving");
+    for name in (1..=executions).map(execution_name) {
         actions.extend(resolutions(name, &mut resolution_rng));
     }
-    let mut interruption_rng = SeededRng::at(seed, [hash_label("hurried")]);
+    let mut interruption_rng = rng_for("hurried");
     if interruption_rng.percent(5) {
-        let name = ExecutionName(u8::try_from(executions + 1).unwrap_or(u8::MAX));
+        let name = execution_name(executions + 1);
         actions.extend(interrupted_execution(name, &mut interruption_rng));
     }
-    let mut budget_rng = SeededRng::at(seed, [hash_label("limited")]);
+    let mut budget_rng = rng_for("limited");
     if budget_rng.percent(12) {
         actions.extend(rare::budget_contention(executions + 2, &mut budget_rng));
     }
-    let mut deputies = SeededRng::at(seed, [hash_label("deputies")]);
+    let mut deputies = rng_for("deputies");
     if deputies.percent(6) {
-        let name = ExecutionName(u8::try_from(executions + 7).unwrap_or(u8::MAX));
+        let name = execution_name(executions + 7);
         actions.extend(rare::deputies(name, &mut deputies));
     }
-    let mut hold_rng = SeededRng::at(seed, [hash_label("bad days")]);
+    let mut hold_rng = rng_for("bad days");
     if hold_rng.percent(15) {
         for _ in 0..hold_rng.between(1, 2) {
-            actions.extend(rare::hold(
-                busy_time(&request_times, executions, &mut hold_rng),
-                &mut hold_rng,
-            ));
+            let when = busy_time(&request_times, executions, &mut hold_rng);
+            actions.extend(rare::hold(when, &mut hold_rng));
         }
     }
-    let mut schedule_rng = SeededRng::at(seed, [hash_label("schedules")]);
+    let mut schedule_rng = rng_for("schedules");
     if schedule_rng.percent(12) {
         actions.extend(scheduled(&mut schedule_rng));
     }
-    let mut combined_rng = SeededRng::at(seed, [hash_label("combined")]);
+    let mut combined_rng = rng_for("combined");
     if combined_rng.percent(15) {
         actions.extend(combined::combined(executions + 8, &mut combined_rng));
     }
@@ -172,110 +164,101 @@ fn with_environment(seed: u64, actions: Vec<TimedAction>, rng: &mut SeededRng) -
             Workers::Honest
         },
         ending: if rng.percent(80) {
-            EndingBehavior::Promise
+            EndingBehavior::Responsive
         } else {
             EndingBehavior::Silence
         },
-        streams: rng.pick(&[1, 1, 2, 4], 1),
+        streams: rng.pick(&[1, 1, 2, 4]),
         actions,
     }
 }
 
+fn timed(when: When, action: impl Into<Action>) -> TimedAction {
+    let action = action.into();
+    TimedAction { when, action }
+}
+
+fn execution_name(number: u64) -> ExecutionName {
+    ExecutionName(u8::try_from(number).unwrap_or(u8::MAX))
+}
+
 fn pick_intake(rng: &mut SeededRng) -> u8 {
-    rng.pick(&[1, 2], 1)
+    rng.pick(&[1, 2])
+}
+
+/// Addresses a request about an execution to a random intake.
+fn send(of: ExecutionName, request: ExecutionRequest, rng: &mut SeededRng) -> Action {
+    let via = pick_intake(rng);
+    Action::Execution { of, request, via }
+}
+
+/// Addresses a catalog change to a random intake.
+fn change(request: CatalogueRequest, rng: &mut SeededRng) -> Action {
+    let via = pick_intake(rng);
+    Action::Catalogue { request, via }
+}
+
+/// Returns a submission by Ada that has an idempotency key and no other options.
+fn plain_submission(of: ExecutionName, plan: Plan, rng: &mut SeededRng) -> Action {
+    let submit = Submit {
+        by: Person::Ada,
+        plan,
+        keyed: true,
+        manual_start: false,
+        mode: Mode::Autonomous,
+        deadline_ms: None,
+    };
+    send(of, ExecutionRequest::Submit(submit), rng)
 }
 
 /// Generates the requests for one execution.
 fn execution(name: ExecutionName, special: Option<Plan>, rng: &mut SeededRng) -> Vec<TimedAction> {
-    let drawn = rng.pick(PLANS, Plan::Chain);
+    use Mode::{Assist, Autonomous, Observe};
+    use Person::{Ada, Bob, Bot};
+    let drawn = rng.pick(PLANS);
     let plan = special.unwrap_or(drawn);
-    let is_manual = rng.percent(18);
-    let submitted = rng.below(ACTIVE_PERIOD_MS / 2);
-    let keyed = rng.percent(75);
-    let mut at_ms = submitted;
-    let mut actions = vec![TimedAction {
-        when: When::At(at_ms),
-        action: Action::Submit(Submit {
-            name,
-            by: rng.pick(
-                &[
-                    Person::Ada,
-                    Person::Ada,
-                    Person::Ada,
-                    Person::Bob,
-                    Person::Bot,
-                ],
-                Person::Ada,
-            ),
-            plan,
-            keyed,
-            manual_start: is_manual,
-            mode: rng.pick(
-                &[
-                    Mode::Autonomous,
-                    Mode::Autonomous,
-                    Mode::Autonomous,
-                    Mode::Autonomous,
-                    Mode::Assist,
-                    Mode::Observe,
-                ],
-                Mode::Autonomous,
-            ),
-            deadline_ms: rng.percent(15).then_some(rng.between(100, 25_000)),
-            via: pick_intake(rng),
-        }),
-    }];
-    let needs_draft = plan == Plan::Absent;
-    if needs_draft {
+    let manual_start = rng.percent(18);
+    let mut at_ms = rng.below(ACTIVE_PERIOD_MS / 2);
+    let modes = [
+        Autonomous, Autonomous, Autonomous, Autonomous, Assist, Observe,
+    ];
+    let submit = ExecutionRequest::Submit(Submit {
+        plan,
+        manual_start,
+        keyed: rng.percent(75),
+        by: rng.pick(&[Ada, Ada, Ada, Bob, Bot]),
+        mode: rng.pick(&modes),
+        deadline_ms: rng.percent(15).then_some(rng.between(100, 25_000)),
+    });
+    let mut actions = vec![timed(When::At(at_ms), send(name, submit, rng))];
+    if plan == Plan::Absent {
+        use Plan::{Absent, Broken, Chain, Change, Forbidden};
         for _ in 0..rng.below(4) {
             at_ms += rng.between(30, 3000);
-            actions.push(TimedAction {
-                when: When::At(at_ms),
-                action: Action::OfferDraft {
-                    of: name,
-                    plan: rng.pick(
-                        &[
-                            Plan::Chain,
-                            Plan::Broken,
-                            Plan::Change,
-                            Plan::Absent,
-                            Plan::Forbidden,
-                        ],
-                        Plan::Chain,
-                    ),
-                    via: pick_intake(rng),
-                },
-            });
+            let draft = rng.pick(&[Chain, Broken, Change, Absent, Forbidden]);
+            let offer = send(name, ExecutionRequest::OfferDraft(draft), rng);
+            actions.push(timed(When::At(at_ms), offer));
         }
     }
-    if is_manual && rng.percent(80) {
+    if manual_start && rng.percent(80) {
         at_ms += rng.between(50, 4000);
-        actions.push(TimedAction {
-            when: When::At(at_ms),
-            action: start(name, rng),
-        });
+        actions.push(timed(When::At(at_ms), send(name, start(rng), rng)));
     }
     for _ in 0..rng.below(6) {
         at_ms += rng.between(1, 3500);
-        let action = random_request(name, rng);
+        let action = send(name, random_request(rng), rng);
         let when = if rng.percent(30) {
             time_after_event(name, rng)
         } else {
             When::At(at_ms)
         };
-        actions.push(TimedAction { when, action });
+        actions.push(timed(when, action));
     }
     if rng.percent(12) {
         // Vote shortly before or after the approval request expires.
-        let ms = EXPIRES_MS - 20 + rng.pick(&[0, 10, 19, 20, 21, 40], 20);
-        actions.push(TimedAction {
-            when: When::After {
-                of: name,
-                event: EventName::StepBlocked,
-                ms,
-            },
-            action: Action::Vote(vote(name, rng)),
-        });
+        let ms = EXPIRES_MS - 20 + rng.pick(&[0, 10, 19, 20, 21, 40]);
+        let vote = send(name, ExecutionRequest::Vote(vote(rng)), rng);
+        actions.push(timed(When::after(name, EventName::StepBlocked, ms), vote));
     }
     if rng.percent(5) {
         actions.push(pause_before_dispatch(name, rng));
@@ -285,46 +268,24 @@ fn execution(name: ExecutionName, special: Option<Plan>, rng: &mut SeededRng) ->
 
 /// Generates requests to pause, resume, retry or abort the runs of an execution.
 fn controls(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
+    use Control::{Abort, Again, Pause, Resume, Retry};
     if !rng.percent(40) {
         return Vec::new();
     }
     let mut actions = Vec::new();
     for _ in 0..rng.between(1, 4) {
-        let kind = rng.pick(
-            &[
-                Control::Pause,
-                Control::Pause,
-                Control::Resume,
-                Control::Resume,
-                Control::Retry,
-                Control::Retry,
-                Control::Abort,
-            ],
-            Control::Pause,
-        );
+        let kind = rng.pick(&[Pause, Pause, Resume, Resume, Retry, Retry, Abort]);
         let event = match kind {
-            Control::Resume => EventName::Paused,
-            Control::Retry | Control::Again => EventName::ExecutionFailed,
-            Control::Pause | Control::Abort => rng.pick(TRIGGER_EVENTS, EventName::StepStarted),
+            Resume => EventName::Paused,
+            Retry | Again => EventName::ExecutionFailed,
+            Pause | Abort => rng.pick(TRIGGER_EVENTS),
         };
         let when = match rng.below(10) {
             0..3 => When::At(rng.below(ACTIVE_PERIOD_MS)),
             3..6 => time_after_event(of, rng),
-            _ => When::After {
-                of,
-                event,
-                ms: rng.pick(&[0, 1, 15, 400, 3000], 1),
-            },
+            _ => When::after(of, event, rng.pick(&[0, 1, 15, 400, 3000])),
         };
-        let via = pick_intake(rng);
-        actions.push(TimedAction {
-            when,
-            action: Action::Control {
-                of,
-                what: kind,
-                via,
-            },
-        });
+        actions.push(timed(when, send(of, ExecutionRequest::Control(kind), rng)));
     }
     actions
 }
@@ -332,43 +293,24 @@ fn controls(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
 /// Generates step resolutions, usually after a run has failed. Some contradict each other, and some arrive after a
 /// rejected draft, which is otherwise rare.
 fn resolutions(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
+    use Person::{Ada, Bot, Grace, Heidi, Root};
+    use SubmittedResolution::{Again, Done, Misfit, NotDone};
     if !rng.percent(50) {
         return Vec::new();
     }
     let mut actions = Vec::new();
     for _ in 0..rng.between(1, 3) {
-        let after = |event, ms| When::After { of, event, ms };
-        let ms = rng.pick(&[0, 1, 15, 400, 3000], 1);
+        let ms = rng.pick(&[0, 1, 15, 400, 3000]);
         let when = match rng.below(20) {
             0..2 => When::At(rng.below(ACTIVE_PERIOD_MS)),
             2..7 => time_after_event(of, rng),
-            7 => after(EventName::PlanRejected, rng.below(3)),
-            _ => after(EventName::ExecutionFailed, ms),
+            7 => When::after(of, EventName::PlanRejected, rng.below(3)),
+            _ => When::after(of, EventName::ExecutionFailed, ms),
         };
-        let people = [
-            Person::Root,
-            Person::Root,
-            Person::Grace,
-            Person::Heidi,
-            Person::Ada,
-            Person::Bot,
-        ];
-        let resolutions = [
-            SubmittedResolution::Done,
-            SubmittedResolution::Done,
-            SubmittedResolution::Misfit,
-            SubmittedResolution::NotDone,
-            SubmittedResolution::Again,
-        ];
-        actions.push(TimedAction {
-            when,
-            action: Action::Resolve {
-                of,
-                by: rng.pick(&people, Person::Root),
-                said: rng.pick(&resolutions, SubmittedResolution::Done),
-                via: pick_intake(rng),
-            },
-        });
+        let by = rng.pick(&[Root, Root, Grace, Heidi, Ada, Bot]);
+        let request =
+            ExecutionRequest::Resolve(by, rng.pick(&[Done, Done, Misfit, NotDone, Again]));
+        actions.push(timed(when, send(of, request, rng)));
     }
     actions
 }
@@ -377,31 +319,16 @@ fn resolutions(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
 /// simulations could miss that case.
 fn drafting_request(of: ExecutionName, rng: &mut SeededRng) -> TimedAction {
     let via = pick_intake(rng);
-    let control = |kind| Action::Control {
-        of,
-        what: kind,
-        via,
-    };
-    let action = match rng.below(4) {
-        0 => Action::Repeat {
-            of,
-            other_body: true,
-            via,
-        },
-        1 => control(Control::Pause),
-        2 => control(Control::Abort),
-        _ => Action::AskPlan { of, via },
-    };
+    let request = rng.pick(&[
+        ExecutionRequest::Repeat { other_body: true },
+        ExecutionRequest::Control(Control::Pause),
+        ExecutionRequest::Control(Control::Abort),
+        ExecutionRequest::GetPlan,
+    ]);
     // A draft that does not compile is rejected, and another may follow.
-    let event = rng.pick(
-        &[EventName::PlanRejected, EventName::PlanDrafted],
-        EventName::PlanRejected,
-    );
-    let ms = rng.pick(&[0, 1, 3], 0);
-    TimedAction {
-        when: When::After { of, event, ms },
-        action,
-    }
+    let event = rng.pick(&[EventName::PlanRejected, EventName::PlanDrafted]);
+    let when = When::after(of, event, rng.pick(&[0, 1, 3]));
+    timed(when, Action::Execution { of, request, via })
 }
 
 /// Generates signals, comments and caller reports, mostly for executions that wait for a signal.
@@ -410,121 +337,62 @@ fn signals_and_reports(
     plan: Option<Plan>,
     rng: &mut SeededRng,
 ) -> Vec<TimedAction> {
-    let is_awaited = plan == Some(Plan::Gate);
-    let count = if is_awaited {
+    use MessageKind::{Caller, Comment, Other, Signal};
+    let count = if plan == Some(Plan::Gate) {
         rng.below(4)
     } else {
         u64::from(rng.percent(6))
     };
-    let kinds = [
-        MessageKind::Signal,
-        MessageKind::Signal,
-        MessageKind::Other,
-        MessageKind::Comment,
-        MessageKind::Caller,
-    ];
     let mut actions = correction_and_retry(of, rng);
-    let message = |_| TimedAction {
-        when: When::After {
-            of,
-            event: EventName::IntentReceived,
-            ms: rng.pick(&[0, 0, 5, 400, 3000, 8000], 400),
-        },
-        action: Action::Tell {
-            of,
-            what: rng.pick(&kinds, MessageKind::Signal),
-            via: pick_intake(rng),
-        },
-    };
-    actions.extend((0..count).map(message));
+    for _ in 0..count {
+        let ms = rng.pick(&[0, 0, 5, 400, 3000, 8000]);
+        let when = When::after(of, EventName::IntentReceived, ms);
+        let kind = rng.pick(&[Signal, Signal, Other, Comment, Caller]);
+        actions.push(timed(when, send(of, ExecutionRequest::Message(kind), rng)));
+    }
     actions
 }
 
 /// Generates a correction of a step that is pending approval, and a retry that repeats completed steps.
 fn correction_and_retry(of: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
-    let after = |event, ms| When::After { of, event, ms };
     let mut actions = Vec::new();
     if rng.percent(12) {
-        let (kind, via) = (MessageKind::Correction, pick_intake(rng));
-        let ms = rng.pick(&[0, 5, 60, 900], 5);
-        actions.push(TimedAction {
-            when: after(EventName::StepBlocked, ms),
-            action: Action::Tell {
-                of,
-                what: kind,
-                via,
-            },
-        });
+        let correction = send(of, ExecutionRequest::Message(MessageKind::Correction), rng);
+        let when = When::after(of, EventName::StepBlocked, rng.pick(&[0, 5, 60, 900]));
+        actions.push(timed(when, correction));
     }
     if rng.percent(10) {
-        let (kind, via) = (Control::Again, pick_intake(rng));
-        let ms = rng.pick(&[1, 15, 400, 3000], 1);
-        actions.push(TimedAction {
-            when: after(EventName::ExecutionFailed, ms),
-            action: Action::Control {
-                of,
-                what: kind,
-                via,
-            },
-        });
+        let retry = send(of, ExecutionRequest::Control(Control::Again), rng);
+        let ms = rng.pick(&[1, 15, 400, 3000]);
+        let when = When::after(of, EventName::ExecutionFailed, ms);
+        actions.push(timed(when, retry));
     }
     actions
 }
 
 /// Generates an execution with many fast steps, and a request that cancels or pauses it midway.
-fn interrupted_execution(name: ExecutionName, rng: &mut SeededRng) -> Vec<TimedAction> {
-    let submit = Submit {
-        name,
-        by: Person::Ada,
-        plan: Plan::Quick,
-        keyed: true,
-        manual_start: false,
-        mode: Mode::Autonomous,
-        deadline_ms: None,
-        via: pick_intake(rng),
-    };
+fn interrupted_execution(of: ExecutionName, rng: &mut SeededRng) -> [TimedAction; 2] {
+    let submission = plain_submission(of, Plan::Quick, rng);
     let via = pick_intake(rng);
-    let by = Person::Ada;
-    let action = if rng.percent(50) {
-        Action::Cancel { of: name, by, via }
+    let request = if rng.percent(50) {
+        ExecutionRequest::Cancel(Person::Ada)
     } else {
-        let kind = Control::Pause;
-        Action::Control {
-            of: name,
-            what: kind,
-            via,
-        }
+        ExecutionRequest::Control(Control::Pause)
     };
-    vec![
-        TimedAction {
-            when: When::At(rng.below(ACTIVE_PERIOD_MS / 2)),
-            action: Action::Submit(submit),
-        },
-        TimedAction {
-            when: When::After {
-                of: name,
-                event: EventName::StepCompleted,
-                ms: 0,
-            },
-            action,
-        },
+    let interruption = Action::Execution { of, request, via };
+    [
+        timed(When::At(rng.below(ACTIVE_PERIOD_MS / 2)), submission),
+        timed(When::after(of, EventName::StepCompleted, 0), interruption),
     ]
 }
 
 /// Pauses an executor between storing `step.started` and sending the worker request, long enough for the broker to
 /// redeliver its message to another process.
 fn pause_before_dispatch(of: ExecutionName, rng: &mut SeededRng) -> TimedAction {
-    TimedAction {
-        when: When::After {
-            of,
-            event: EventName::StepStarted,
-            ms: 0,
-        },
-        action: Action::Pause {
-            who: Instance::of(Service::Executor, pick_intake(rng)),
-            ms: rng.pick(&[18_000, 24_000, 33_000], 24_000),
-        },
-    }
+    let when = When::after(of, EventName::StepStarted, 0);
+    let process = Instance::of(Service::Executor, pick_intake(rng));
+    let ms = rng.pick(&[18_000, 24_000, 33_000]);
+    timed(when, Fault::Pause { process, ms })
 }
 
 /// The events that can trigger an action. Most are immediately followed by another event.
@@ -554,93 +422,43 @@ const TRIGGER_EVENTS: &[EventName] = &[
 
 /// Returns a time shortly after an event of an execution.
 fn time_after_event(of: ExecutionName, rng: &mut SeededRng) -> When {
-    When::After {
-        of,
-        event: rng.pick(TRIGGER_EVENTS, EventName::StepStarted),
-        ms: rng.pick(&[0, 0, 0, 1, 3, 15], 0),
-    }
+    When::after(of, rng.pick(TRIGGER_EVENTS), rng.pick(&[0, 0, 0, 1, 3, 15]))
 }
 
-fn start(of: ExecutionName, rng: &mut SeededRng) -> Action {
-    Action::Start {
-        of,
-        mode: rng.pick(
-            &[
-                None,
-                None,
-                Some(Mode::Autonomous),
-                Some(Mode::Assist),
-                Some(Mode::Observe),
-            ],
-            None,
-        ),
-        via: pick_intake(rng),
-    }
+fn start(rng: &mut SeededRng) -> ExecutionRequest {
+    use Mode::{Assist, Autonomous, Observe};
+    ExecutionRequest::Start(rng.pick(&[None, None, Some(Autonomous), Some(Assist), Some(Observe)]))
 }
 
-fn vote(of: ExecutionName, rng: &mut SeededRng) -> Vote {
+fn vote(rng: &mut SeededRng) -> Vote {
+    use Person::{Ada, Bob, Bot, Grace, Heidi};
+    use ReviewedContent::{Everything, Nothing, OtherBlock, OtherInputs, OtherPlan};
     Vote {
-        execution: of,
-        by: rng.pick(
-            &[
-                Person::Grace,
-                Person::Grace,
-                Person::Grace,
-                Person::Heidi,
-                Person::Heidi,
-                Person::Ada,
-                Person::Bob,
-                Person::Bot,
-            ],
-            Person::Grace,
-        ),
+        by: rng.pick(&[Grace, Grace, Grace, Heidi, Heidi, Ada, Bob, Bot]),
         approves: rng.percent(88),
-        delay_ms: rng.pick(&[0, 0, 5, 200, 2500], 0),
-        reviewed: rng.pick(
-            &[
-                ReviewedContent::Everything,
-                ReviewedContent::Everything,
-                ReviewedContent::Everything,
-                ReviewedContent::Everything,
-                ReviewedContent::Nothing,
-                ReviewedContent::OtherPlan,
-                ReviewedContent::OtherInputs,
-                ReviewedContent::OtherBlock,
-            ],
-            ReviewedContent::Everything,
-        ),
-        via: pick_intake(rng),
+        delay_ms: rng.pick(&[0, 0, 5, 200, 2500]),
+        reviewed: match rng.below(8) {
+            0..4 => Everything,
+            4 => Nothing,
+            5 => OtherPlan,
+            6 => OtherInputs,
+            _ => OtherBlock,
+        },
     }
 }
 
 /// Generates a request for an execution.
-fn random_request(of: ExecutionName, rng: &mut SeededRng) -> Action {
+fn random_request(rng: &mut SeededRng) -> ExecutionRequest {
     match rng.below(100) {
-        0..48 => Action::Vote(vote(of, rng)),
-        48..58 => Action::Cancel {
-            of,
-            by: rng.pick(&[Person::Ada, Person::Grace, Person::Root], Person::Ada),
-            via: pick_intake(rng),
-        },
-        58..70 => Action::Repeat {
-            of,
+        0..48 => ExecutionRequest::Vote(vote(rng)),
+        48..58 => ExecutionRequest::Cancel(rng.pick(&[Person::Ada, Person::Grace, Person::Root])),
+        58..70 => ExecutionRequest::Repeat {
             other_body: rng.percent(30),
-            via: pick_intake(rng),
         },
-        70..80 => Action::Verify {
-            of,
-            via: pick_intake(rng),
-        },
-        80..88 => start(of, rng),
-        88..94 => Action::AskPlan {
-            of,
-            via: pick_intake(rng),
-        },
-        _ => Action::OfferDraft {
-            of,
-            plan: rng.pick(&[Plan::Chain, Plan::Broken], Plan::Chain),
-            via: pick_intake(rng),
-        },
+        70..80 => ExecutionRequest::Verify,
+        80..88 => start(rng),
+        88..94 => ExecutionRequest::GetPlan,
+        _ => ExecutionRequest::OfferDraft(rng.pick(&[Plan::Chain, Plan::Broken])),
     }
 }
 
@@ -652,19 +470,15 @@ fn busy_time(request_times: &[When], executions: u64, rng: &mut SeededRng) -> Wh
     }
     if drawn < 45 {
         let number = rng.between(1, executions);
-        return time_after_event(ExecutionName(u8::try_from(number).unwrap_or(u8::MAX)), rng);
+        return time_after_event(execution_name(number), rng);
     }
-    let after = rng.pick(&[0, 1, 3, 10, 40, 150, 400, 1500, 4000], 0) + rng.below(10);
-    delay_by(rng.pick(request_times, When::At(0)), after)
+    let after = rng.pick(&[0, 1, 3, 10, 40, 150, 400, 1500, 4000]) + rng.below(10);
+    delay_by(rng.pick(request_times), after)
 }
 
 fn delay_by(when: When, by_ms: u64) -> When {
     match when {
         When::At(ms) => When::At(ms + by_ms),
-        When::After { of, event, ms } => When::After {
-            of,
-            event,
-            ms: ms + by_ms,
-        },
+        When::After { of, event, ms } => When::after(of, event, ms + by_ms),
     }
 }

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Mutex, MutexGuard, OnceLock, PoisonError,
+        Mutex, MutexGuard, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -17,6 +17,7 @@ use contracts::{
 use tokio::time::{Duration, Instant};
 
 use crate::{
+    lock,
     rng::SeededRng,
     script::{self, Instance, Script},
 };
@@ -97,9 +98,7 @@ impl Network {
     }
 
     fn conditions(&self) -> MutexGuard<'_, NetworkConditions> {
-        self.conditions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        lock(&self.conditions)
     }
 
     /// Returns the true simulation time, which may differ from the clock of a process.
@@ -188,10 +187,7 @@ impl Network {
         if self.latency_ms_max() > 0 || process.service != Service::Intake {
             return;
         }
-        let mut lost = self
-            .lost_races
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut lost = lock(&self.lost_races);
         let key = (process, aggregate.clone());
         if has_won {
             lost.remove(&key);
@@ -218,7 +214,7 @@ impl Network {
     /// Counts a call. Returns false if the number of calls in one millisecond indicates an endless loop.
     pub fn admit_call(&self) -> bool {
         let now = self.elapsed_ms();
-        let mut calls = self.calls.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut calls = lock(&self.calls);
         if calls.1 != now {
             *calls = (0, now);
         }

@@ -5,15 +5,14 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     pin::pin,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicUsize, Ordering},
     },
 };
 
 use contracts::{
-    canonical::Digest,
     event::{Event, EventName},
-    ids::{EventId, ExecutionId, Incarnation, RunId, StepId},
+    ids::{ExecutionId, StepId},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -23,12 +22,13 @@ use serde_json::{Map, Value};
 use tokio::sync::Notify;
 
 use crate::{
-    audit::{Auditor, Confirmation, Dispatch, Pauses, Rule, Violation},
+    audit::{Auditor, Dispatch, Rule, Violation},
     coverage::{Coverage, TAKEOVER, count},
     features::FeatureUsage,
+    lock,
     network::Network,
     oracle::{Effect, Oracle},
-    script::{Action, CrashSite, ExecutionName, Instance, Person},
+    script::{Action, CrashSite, ExecutionName, Fault, Instance, Person},
     shop::SHOP_FIXTURE,
     transcript,
 };
@@ -87,11 +87,10 @@ impl Drop for InFlightGuard {
 }
 
 impl Observer {
-    pub fn new(simulated_network: Arc<Network>, with_transcript: bool) -> Self {
-        let mut auditor = Auditor::new();
-        auditor.set_max_latency(simulated_network.latency_ms_max());
+    pub fn new(network: Arc<Network>, with_transcript: bool) -> Self {
+        let auditor = Auditor::new(network.latency_ms_max());
         Self {
-            network: simulated_network,
+            network,
             records: Mutex::new(Observations {
                 auditor,
                 oracle: Oracle::default(),
@@ -110,7 +109,7 @@ impl Observer {
     }
 
     fn records(&self) -> MutexGuard<'_, Observations> {
-        self.records.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.records)
     }
 
     pub fn now(&self) -> Timestamp {
@@ -138,20 +137,34 @@ impl Observer {
         }
     }
 
+    /// Gives `check` access to the [`Auditor`], together with the current time.
+    pub fn audit<T>(&self, check: impl FnOnce(&mut Auditor, Timestamp) -> T) -> T {
+        check(&mut self.records().auditor, self.now())
+    }
+
+    /// Records a violation that was found outside the auditor, unless there is an earlier one.
+    pub fn report(&self, rule: Rule, execution: Option<ExecutionId>, detail: impl Into<String>) {
+        self.records().violation.get_or_insert(Violation {
+            rule,
+            execution,
+            detail: detail.into(),
+            at: self.now(),
+        });
+    }
+
     pub fn on_stored(&self, entry: &Entry) {
-        let at = self.network.now();
-        let mut observations = self.records();
         let recorded = match &entry.recorded {
             Ok(recorded) => recorded,
             Err(error) => {
                 let detail = format!("{}: {error}", entry.raw.subject);
-                observations.record_violation(Rule::Unreadable, None, detail, at);
-                return;
+                return self.report(Rule::Unreadable, None, detail);
             }
         };
+        let (at, id) = (self.now(), recorded.subject.aggregate.execution_id());
+        let mut observations = self.records();
         observations.auditor.on_stored(at, entry.position, recorded);
         observations.features.observe(recorded);
-        if let Some(id) = recorded.subject.aggregate.execution_id() {
+        if let Some(id) = id {
             observations.seen_events.insert((id, recorded.event.name()));
             self.changed.notify_waiters();
         }
@@ -162,11 +175,7 @@ impl Observer {
                 count(&mut observations.coverage.events, TAKEOVER);
             }
             if self.transcript_enabled {
-                let name = recorded
-                    .subject
-                    .aggregate
-                    .execution_id()
-                    .and_then(|id| observations.name(id));
+                let name = id.and_then(|id| observations.name(id));
                 let description = transcript::describe_event(name, recorded);
                 let line = transcript::format_line(self.network.elapsed_ms(), &description);
                 observations.transcript.push(line);
@@ -174,55 +183,29 @@ impl Observer {
         }
     }
 
-    pub fn on_delivered(&self, to: Incarnation, trigger: EventId) {
-        self.records().auditor.on_delivered(to, trigger);
-    }
-
     /// Checks a request that reached a worker. `at` is the time at which it was sent.
     pub fn on_dispatched(&self, at: Timestamp, dispatch: &Dispatch<'_>) {
-        self.log_line(|| {
-            format!(
-                "the worker is asked for `{}`, attempt {}",
-                dispatch.step, dispatch.attempt
-            )
-        });
+        let (step, attempt) = (dispatch.step, dispatch.attempt);
+        self.log_line(|| format!("the worker receives `{step}`, attempt {attempt}"));
         self.records().auditor.on_dispatched(at, dispatch);
     }
 
-    pub fn on_effect(&self, key: Digest, attempt: u32, execution: ExecutionId, step: &StepId) {
-        let at = self.network.now();
-        self.log_line(|| format!("the worker does `{step}`"));
-        self.records()
-            .auditor
-            .on_effect(at, key, attempt, execution, step);
+    /// Checks an effect against the log, and against the product's guarantees.
+    pub fn on_effect(&self, effect: &Effect, step: &StepId, attempt: u32) {
+        self.log_line(|| format!("the worker performs `{step}`"));
+        self.audit(|it, now| it.on_effect(now, effect.key, attempt, effect.execution, step));
+        if self.network.elapsed_ms() > SAME_DAY_MS {
+            self.with_oracle(Oracle::leave_window);
+        }
+        let checked = self.records().oracle.record_effect(effect);
+        if let Err(failure) = checked {
+            self.report(failure.rule, Some(effect.execution), failure.detail);
+        }
     }
 
     /// Gives `inform` access to the [`Oracle`], for example to record a request that a person sent.
     pub fn with_oracle(&self, inform: impl FnOnce(&mut Oracle)) {
         inform(&mut self.records().oracle);
-    }
-
-    /// Checks an effect against the product's guarantees.
-    pub fn check_effect(&self, effect: &Effect) {
-        let mut observations = self.records();
-        if self.network.elapsed_ms() > SAME_DAY_MS {
-            observations.oracle.leave_window();
-        }
-        if let Err((rule, detail)) = observations.oracle.record_effect(effect) {
-            observations.record_violation(rule, Some(effect.execution), detail, self.network.now());
-        }
-    }
-
-    pub fn on_in_progress(&self, key: &Digest, attempt: u32) {
-        let at = self.network.now();
-        self.records().auditor.on_in_progress(at, *key, attempt);
-    }
-
-    pub fn on_unreadable_request(&self, subject: &str) {
-        let at = self.network.now();
-        let detail = format!("a request on `{subject}` is unreadable");
-        self.records()
-            .record_violation(Rule::Unreadable, None, detail, at);
     }
 
     pub fn count_worker_behavior(&self, behavior: &str) {
@@ -235,51 +218,31 @@ impl Observer {
         self.log_line(|| transcript::describe_crash(instance, at));
     }
 
-    pub fn on_action(&self, action: &Action) {
+    pub fn on_action(&self, action: Action) {
         let text = action.to_string();
         let verb = text.split(' ').next().unwrap_or_default();
         count(&mut self.records().coverage.actions, verb);
-        if !action.is_intake_request() {
-            self.log_line(|| transcript::describe_action(action));
+        let Action::Fault(fault) = action else {
+            return;
+        };
+        self.log_line(|| transcript::describe_fault(fault));
+        if let Fault::StepClock { ms, .. } = fault {
+            self.records().auditor.on_clock_stepped();
+            if ms.unsigned_abs() > SAME_DAY_MS / 8 {
+                self.with_oracle(Oracle::leave_window);
+            }
         }
-        let at = self.network.now();
-        if matches!(action, Action::StepClock { ms, .. } if ms.unsigned_abs() > SAME_DAY_MS / 8) {
-            self.with_oracle(Oracle::leave_window);
+        if let Fault::Redeliver(_) = fault {
+            self.audit(Auditor::on_redelivered);
         }
-        let auditor = &mut self.records().auditor;
-        if matches!(action, Action::StepClock { .. }) {
-            auditor.on_clock_stepped();
+        if matches!(fault, Fault::Jump { ms } if ms >= MISSED_AFTER_MS) {
+            self.records().auditor.allow_missed_runs();
         }
-        if matches!(action, Action::DeliverAgain { .. }) {
-            auditor.on_redelivered(at);
-        }
-        if matches!(action, Action::Jump { ms } if *ms >= MISSED_AFTER_MS) {
-            auditor.allow_missed_runs();
-        }
-    }
-
-    pub fn is_scheduled(&self) -> bool {
-        self.records().auditor.is_scheduled()
-    }
-
-    /// Checks that schedules have run at every scheduled time. The system must be idle.
-    pub fn check_idle_schedules(&self) {
-        let at = self.network.now();
-        self.records().auditor.check_idle_schedules(at);
     }
 
     pub fn count_command(&self, command: &str, phase: &str, response: &str) {
         let cell = (command.to_owned(), phase.to_owned(), response.to_owned());
         *self.records().coverage.commands.entry(cell).or_default() += 1;
-    }
-
-    pub fn pauses(&self, run: RunId) -> Pauses {
-        self.records().auditor.pauses(run)
-    }
-
-    pub fn on_confirmed(&self, confirmation: &Confirmation) {
-        let at = self.network.now();
-        self.records().auditor.on_confirmed(at, confirmation);
     }
 
     pub fn record_submission(
@@ -289,14 +252,10 @@ impl Observer {
         body: Map<String, Value>,
         key: Option<String>,
     ) {
-        let id = key.as_deref().map(|key| {
-            keyed_id(
-                &SHOP_FIXTURE.workspace,
-                SubmissionEndpoint::Http,
-                by.as_str(),
-                key,
-            )
-        });
+        let (workspace, endpoint) = (&SHOP_FIXTURE.workspace, SubmissionEndpoint::Http);
+        let id = key
+            .as_deref()
+            .map(|key| keyed_id(workspace, endpoint, by.as_str(), key));
         if let Some(id) = id {
             self.with_oracle(|it| it.record_submission(id, by));
         }
@@ -334,31 +293,23 @@ impl Observer {
     }
 
     fn has_event(&self, name: ExecutionName, event: EventName) -> bool {
-        let observations = self.records();
-        let id = observations
-            .submissions
-            .get(&name)
-            .and_then(|submission| submission.id);
-        id.is_some_and(|id| observations.seen_events.contains(&(id, event)))
+        self.id(name)
+            .is_some_and(|id| self.records().seen_events.contains(&(id, event)))
     }
 
     /// Records that a body was accepted with a submission's idempotency key. Accepting a different body afterward
     /// is a violation.
     pub fn record_accepted_body(&self, name: ExecutionName, other_body: bool) {
-        let at = self.network.now();
         let mut observations = self.records();
-        let Some(submission) = observations
-            .submissions
-            .get_mut(&name)
-            .filter(|o| o.key.is_some())
-        else {
+        let submission = observations.submissions.get_mut(&name);
+        let Some(submission) = submission.filter(|it| it.key.is_some()) else {
             return;
         };
-        let first_accepted = *submission.accepted_other_body.get_or_insert(other_body);
-        if first_accepted != other_body {
+        if *submission.accepted_other_body.get_or_insert(other_body) != other_body {
             let id = submission.id;
-            let detail = "two different bodies were accepted with one key".to_owned();
-            observations.record_violation(Rule::KeyReused, id, detail, at);
+            drop(observations);
+            let detail = "two different bodies were accepted with one key";
+            self.report(Rule::KeyReused, id, detail);
         }
     }
 
@@ -371,12 +322,8 @@ impl Observer {
     }
 
     pub fn ids(&self) -> Vec<ExecutionId> {
-        let observations = self.records();
-        observations
-            .submissions
-            .values()
-            .filter_map(|submission| submission.id)
-            .collect()
+        let submissions = &self.records().submissions;
+        submissions.values().filter_map(|it| it.id).collect()
     }
 
     pub fn unfinished(&self) -> Vec<AggregateId> {
@@ -385,62 +332,30 @@ impl Observer {
 
     pub fn is_violation_free(&self) -> bool {
         if self.network.is_spinning() {
-            let at = self.network.now();
-            let detail = "processes call the broker in an endless loop while time does not advance"
-                .to_owned();
-            self.records()
-                .record_violation(Rule::Stuck, None, detail, at);
+            let detail = "processes call the broker in an endless loop while time does not advance";
+            self.report(Rule::Stuck, None, detail);
         }
         if let Some((instance, aggregate)) = self.network.starved() {
-            let at = self.network.now();
             let detail = format!("{instance} lost every race at `{aggregate}`");
-            let id = aggregate.execution_id();
-            self.records()
-                .record_violation(Rule::KeptOut, id, detail, at);
+            self.report(Rule::Starved, aggregate.execution_id(), detail);
         }
         let observations = self.records();
         observations.violation.is_none() && observations.auditor.violation().is_none()
     }
 
-    /// Checks that an execution with no pending message has the timers that it needs to resume.
-    pub fn check_idle(&self, aggregate: &AggregateId, timers: &BTreeSet<String>) {
-        if let Some(id) = aggregate.execution_id() {
-            self.records()
-                .auditor
-                .check_idle(self.network.now(), id, timers);
-        }
-    }
-
     pub fn report_stuck(&self, open: &[AggregateId], unacknowledged: &[String]) {
-        let at = self.network.now();
-        let mut observations = self.records();
-        let names: Vec<String> = open
-            .iter()
-            .map(|aggregate| {
-                let name = aggregate
-                    .execution_id()
-                    .and_then(|id| observations.name(id));
-                name.map_or_else(|| aggregate.to_string(), |name| name.to_string())
-            })
-            .collect();
+        let describe = |aggregate: &AggregateId| {
+            let name = aggregate.execution_id().and_then(|id| self.name(id));
+            name.map_or_else(|| aggregate.to_string(), |name| name.to_string())
+        };
+        let names: Vec<String> = open.iter().map(describe).collect();
         let id = open.first().and_then(AggregateId::execution_id);
         let detail = format!(
             "still open: {}; still unacknowledged: {}",
             names.join(", "),
             unacknowledged.join(", ")
         );
-        observations.record_violation(Rule::Stuck, id, detail, at);
-    }
-
-    pub fn report_replay_difference(&self, report: &str) {
-        let at = self.network.now();
-        self.records()
-            .record_violation(Rule::Replay, None, report.to_owned(), at);
-    }
-
-    pub fn finish(&self) {
-        let at = self.network.now();
-        self.records().auditor.finish(at);
+        self.report(Rule::Stuck, id, detail);
     }
 
     pub fn take_results(&self) -> (Option<Violation>, Coverage, Vec<String>) {
@@ -448,13 +363,9 @@ impl Observer {
         for pair in std::mem::take(&mut observations.features).pairs() {
             *observations.coverage.pairs.entry(pair).or_default() += 1;
         }
-        let violation = observations
-            .auditor
-            .violation()
-            .cloned()
-            .or_else(|| observations.violation.take());
+        let violation = observations.auditor.violation().cloned();
         (
-            violation,
+            violation.or_else(|| observations.violation.take()),
             std::mem::take(&mut observations.coverage),
             std::mem::take(&mut observations.transcript),
         )
@@ -463,25 +374,7 @@ impl Observer {
 
 impl Observations {
     fn name(&self, id: ExecutionId) -> Option<ExecutionName> {
-        let named = self
-            .submissions
-            .iter()
-            .find(|(_, submission)| submission.id == Some(id));
-        named.map(|(name, _)| *name)
-    }
-
-    fn record_violation(
-        &mut self,
-        rule: Rule,
-        execution: Option<ExecutionId>,
-        detail: String,
-        at: Timestamp,
-    ) {
-        self.violation.get_or_insert(Violation {
-            rule,
-            execution,
-            detail,
-            at,
-        });
+        let mut submissions = self.submissions.iter();
+        submissions.find_map(|(name, it)| (it.id == Some(id)).then_some(*name))
     }
 }

@@ -11,13 +11,10 @@ use contracts::{canonical::Digest, ids::ExecutionId};
 use serde_json::Value;
 
 use crate::{
-    audit::Rule,
+    audit::{Check, Rule, ensure},
     script::{Bundle, Person},
     shop::{NOTES_MAX, payments::BUDGET_MINOR},
 };
-
-/// A violated guarantee, with a description of the violation.
-pub type GuaranteeViolation = (Rule, String);
 
 /// An effect that a worker performed.
 #[derive(Debug, Clone)]
@@ -100,7 +97,7 @@ impl Oracle {
     }
 
     /// Records an effect, and checks every guarantee that it could violate.
-    pub fn record_effect(&mut self, effect: &Effect) -> Result<(), GuaranteeViolation> {
+    pub fn record_effect(&mut self, effect: &Effect) -> Check {
         self.effects.push(effect.clone());
         self.check_approval(effect)?;
         self.check_budgets()?;
@@ -134,7 +131,7 @@ impl Oracle {
 
     /// Checks that an irreversible effect, or one with corrected inputs, was approved by someone other than the
     /// requester and the author of the correction.
-    fn check_approval(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
+    fn check_approval(&self, effect: &Effect) -> Check {
         let corrections = self.requests_of(effect.execution).filter(
             |(_, request)| matches!(request, Request::Correction { inputs } if *inputs == effect.inputs),
         );
@@ -143,19 +140,16 @@ impl Oracle {
         let approvers = self.approvers(effect);
         let is_approved =
             (approvers.iter()).any(|it| !authors.contains(it) && Some(it) != requester);
-        ensure(
-            is_approved || (authors.is_empty() && effect.action != "erase"),
-            Rule::SeparationOfDuties,
-            || {
-                format!(
-                    "{authors:?} wrote {} and only {approvers:?} approved it",
-                    effect.inputs
-                )
-            },
-        )
+        let is_allowed = is_approved || (authors.is_empty() && effect.action != "erase");
+        ensure(is_allowed, Rule::SeparationOfDuties, || {
+            format!(
+                "{authors:?} wrote {} and only {approvers:?} approved it",
+                effect.inputs
+            )
+        })
     }
 
-    fn check_budgets(&self) -> Result<(), GuaranteeViolation> {
+    fn check_budgets(&self) -> Check {
         if self.has_left_window {
             return Ok(());
         }
@@ -172,7 +166,7 @@ impl Oracle {
                 *minor = payment.minor().min(*minor);
             }
             let paid: i64 = payments.values().sum();
-            return ensure(paid <= BUDGET_MINOR, Rule::OverLimit, || {
+            return ensure(paid <= BUDGET_MINOR, Rule::OverBudget, || {
                 format!(
                     "{:?} were paid against a budget of {BUDGET_MINOR}",
                     payments.values()
@@ -185,12 +179,12 @@ impl Oracle {
             is_limited && is_from_ada && it.action == "note" && self.approvers(it).is_empty()
         });
         let notes = notes.map(|it| it.key).collect::<BTreeSet<_>>().len();
-        ensure(notes <= NOTES_MAX, Rule::OverLimit, || {
+        ensure(notes <= NOTES_MAX, Rule::OverBudget, || {
             format!("{notes} notes ran without approval")
         })
     }
 
-    fn check_compensation(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
+    fn check_compensation(&self, effect: &Effect) -> Check {
         let mut requests = self.requests_of(effect.execution);
         let is_resolved = requests.any(|(_, it)| matches!(it, Request::Resolution));
         if !effect.is_compensation() || is_resolved || !self.approvers(effect).is_empty() {
@@ -204,16 +198,13 @@ impl Oracle {
             .filter(|it| it.step == "charge")
             .map(Effect::minor)
             .max();
-        ensure(
-            effect.minor() <= charged.unwrap_or(0),
-            Rule::RefundedTooMuch,
-            || {
-                format!(
-                    "{charged:?} was charged and {} was refunded",
-                    effect.minor()
-                )
-            },
-        )?;
+        let is_covered = effect.minor() <= charged.unwrap_or(0);
+        ensure(is_covered, Rule::RefundedTooMuch, || {
+            format!(
+                "{charged:?} was charged and {} was refunded",
+                effect.minor()
+            )
+        })?;
         let is_write = |it: &&Effect| !["look", "list", "measure"].contains(&it.action.as_str());
         // A step's outcome counts as known if the worker reported it or if its compensation was performed.
         let is_known = |it: &Effect| {
@@ -224,26 +215,25 @@ impl Oracle {
             })
         };
         let unknown = earlier().filter(is_write).find(|it| !is_known(it));
-        ensure(unknown.is_none(), Rule::CompensatedInDoubt, || {
+        ensure(unknown.is_none(), Rule::CompensatedUnknownOutcome, || {
             format!("`{}` ran while {unknown:?} was unreported", effect.step)
         })
     }
 
     /// Checks that a release is promoted only if fewer than 5% of its requests failed.
-    fn check_condition(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
+    fn check_condition(&self, effect: &Effect) -> Check {
         let rate = |it: &Effect| {
             Some(it.output.get("errors")?.as_f64()? / it.output.get("total")?.as_f64()?)
         };
         let rates: Vec<f64> = self.effects_of(effect.execution).filter_map(rate).collect();
         let is_healthy = rates.iter().any(|rate| *rate < 0.05);
-        ensure(
-            effect.step != "promote" || is_healthy,
-            Rule::ConditionFalse,
-            || format!("the release was promoted at the error rates {rates:?}"),
-        )
+        let is_allowed = effect.step != "promote" || is_healthy;
+        ensure(is_allowed, Rule::ConditionFalse, || {
+            format!("the release was promoted at the error rates {rates:?}")
+        })
     }
 
-    fn check_repetition(&self, effect: &Effect) -> Result<(), GuaranteeViolation> {
+    fn check_repetition(&self, effect: &Effect) -> Check {
         let same_step = self
             .effects_of(effect.execution)
             .filter(|it| it.step == effect.step);
@@ -252,23 +242,11 @@ impl Oracle {
         let repetitions = requests
             .filter(|(_, it)| matches!(it, Request::Repetition))
             .count();
-        ensure(keys <= repetitions + 1, Rule::RepeatedUnasked, || {
+        ensure(keys <= repetitions + 1, Rule::UnrequestedRepeat, || {
             format!(
                 "step `{}` had {keys} effects after {repetitions} retries from a step",
                 effect.step
             )
         })
-    }
-}
-
-fn ensure(
-    holds: bool,
-    rule: Rule,
-    evidence: impl FnOnce() -> String,
-) -> Result<(), GuaranteeViolation> {
-    if holds {
-        Ok(())
-    } else {
-        Err((rule, evidence()))
     }
 }

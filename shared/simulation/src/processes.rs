@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     net::SocketAddr,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicI64, AtomicU64, Ordering},
     },
 };
@@ -15,6 +15,7 @@ use contracts::{event::Service, time::Timestamp};
 use edge::{
     config::{Config, QUEUED_MAX_DEFAULT},
     http::admission::{Authenticator, Limits},
+    serve::Work,
 };
 use host::{clock::Ambient, process::Host};
 use journal::{delivery::ACK_WAIT, jetstream::BrokerTls, memory::MemoryJournal};
@@ -28,6 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     connection::{ExitReason, FaultyJournal, ProcessExit, ProcessLink, Supervisor},
+    lock,
     network::Network,
     observer::Observer,
     rng::{SeededRng, hash_label},
@@ -61,18 +63,18 @@ struct RunningProcess {
 
 impl Processes {
     pub fn new(
-        simulated_network: Arc<Network>,
+        network: Arc<Network>,
         memory: MemoryJournal,
-        policy_evaluator: Arc<PolicyEvaluator>,
-        shared_observer: Arc<Observer>,
+        evaluator: Arc<PolicyEvaluator>,
+        observer: Arc<Observer>,
     ) -> Arc<Self> {
         let (supervisor, exits) = mpsc::unbounded_channel();
         let processes = Arc::new(Self {
-            network: simulated_network,
+            network,
             memory,
-            evaluator: policy_evaluator,
+            evaluator,
             supervisor,
-            observer: shared_observer,
+            observer,
             running: Mutex::new(BTreeMap::new()),
             clocks: INSTANCES
                 .into_iter()
@@ -85,7 +87,7 @@ impl Processes {
     }
 
     fn running(&self) -> MutexGuard<'_, BTreeMap<Instance, RunningProcess>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.running)
     }
 
     pub async fn start_all(&self) {
@@ -95,37 +97,46 @@ impl Processes {
     }
 
     async fn start(&self, process: Instance) {
-        let start_index = self.starts.fetch_add(1, Ordering::Relaxed);
+        let start_number = self.starts.fetch_add(1, Ordering::Relaxed);
         let shutdown = CancellationToken::new();
-        let faulty_journal = FaultyJournal::new(
+        let link = Arc::new(ProcessLink::new(
             process,
-            start_index,
+            start_number,
             Arc::clone(&self.network),
             self.memory.clone(),
             shutdown.clone(),
             self.supervisor.clone(),
-        );
-        let process_link = faulty_journal.link();
-        let offset = self
-            .clocks
-            .get(&process)
-            .map(Arc::clone)
-            .unwrap_or_default();
+        ));
+        let offset = self.clocks.get(&process).cloned().unwrap_or_default();
         let ambient = Arc::new(SimulatedAmbient {
             network: Arc::clone(&self.network),
             offset,
-            rng_key: [hash_label(&process.to_string()), start_index],
+            rng_key: [hash_label(&process.to_string()), start_number],
             draws: AtomicU64::new(0),
         });
         let host = Arc::new(Host::new(
             process.service,
-            Arc::new(faulty_journal),
+            Arc::new(FaultyJournal::new(Arc::clone(&link))),
             ambient,
             ACK_WAIT,
             shutdown.clone(),
         ));
-        process_link.set_incarnation(host.incarnation);
-        let started = match process.service {
+        link.set_incarnation(host.incarnation);
+        // Returns no routes, because only an intake has any.
+        let supervised = |started: anyhow::Result<Work>| {
+            if let Ok(work) = started {
+                let (task, link) = (work.task, Arc::clone(&link));
+                tokio::spawn(async move {
+                    // The process is restarted regardless of how it exited.
+                    let _ = task.await;
+                    link.report_exit(ExitReason::Stopped);
+                });
+            } else {
+                link.report_exit(ExitReason::Stopped);
+            }
+            None
+        };
+        let routes = match process.service {
             Service::Intake => {
                 let principals = Principals::of(SHOP_FIXTURE.principals.clone());
                 let authenticator =
@@ -137,38 +148,20 @@ impl Processes {
                     QUEUED_MAX_DEFAULT,
                 );
                 tokio::spawn(schedules);
-                Ok(StartedService::Intake(routes))
+                Some(routes)
             }
-            Service::Planner => planner::start(host, config()).await.map(StartedService::of),
-            Service::Verifier => verifier::start_with(host, Arc::clone(&self.evaluator))
-                .await
-                .map(StartedService::of),
-            Service::Executor => executor::start(host, config())
-                .await
-                .map(StartedService::of),
+            Service::Planner => supervised(planner::start(host, config()).await),
+            Service::Verifier => {
+                supervised(verifier::start_with(host, Arc::clone(&self.evaluator)).await)
+            }
+            Service::Executor => supervised(executor::start(host, config()).await),
             // These services are not simulated. The projector writes only incidents, and its read model is checked
             // after the simulation. The notifier makes no decisions.
             Service::Projector | Service::Notifier => return,
         };
-        let routes = match started {
-            Ok(StartedService::Intake(routes)) => Some(routes),
-            Ok(StartedService::Engine(task)) => {
-                let process_link = Arc::clone(&process_link);
-                tokio::spawn(async move {
-                    // The process is restarted regardless of how it exited.
-                    let _ = task.await;
-                    process_link.report_exit(ExitReason::Stopped);
-                });
-                None
-            }
-            Err(_) => {
-                process_link.report_exit(ExitReason::Stopped);
-                None
-            }
-        };
         let running = RunningProcess {
-            start_number: start_index,
-            link: process_link,
+            start_number,
+            link,
             shutdown,
             routes,
         };
@@ -185,11 +178,11 @@ impl Processes {
         intake.routes.clone()
     }
 
-    pub fn link(&self, process: Instance) -> Option<Arc<ProcessLink>> {
-        let running = self.running();
-        running
-            .get(&process)
-            .map(|running| Arc::clone(&running.link))
+    /// Injects a fault into the connection of a process, if the process is running.
+    pub fn with_link(&self, process: Instance, inject: impl FnOnce(&ProcessLink)) {
+        if let Some(running) = self.running().get(&process) {
+            inject(&running.link);
+        }
     }
 
     pub fn stop(&self, process: Instance) {
@@ -220,42 +213,29 @@ impl Processes {
     }
 }
 
-enum StartedService {
-    Engine(tokio::task::JoinHandle<anyhow::Result<()>>),
-    Intake(Router),
-}
-
-impl StartedService {
-    fn of(work: edge::serve::Work) -> Self {
-        Self::Engine(work.task)
-    }
-}
-
 async fn supervise(processes: Arc<Processes>, mut exits: mpsc::UnboundedReceiver<ProcessExit>) {
-    while let Some(ProcessExit {
-        instance: process,
-        start_number: start_index,
-        reason: exit_reason,
-    }) = exits.recv().await
-    {
+    while let Some(exit) = exits.recv().await {
+        let (process, start_number, reason) = (exit.instance, exit.start_number, exit.reason);
         let is_current = processes
             .running()
             .get(&process)
-            .is_some_and(|running| running.start_number == start_index);
+            .is_some_and(|running| running.start_number == start_number);
         if !is_current {
             continue;
         }
         if let Some(running) = processes.running().remove(&process) {
             running.shutdown.cancel();
         }
-        if let ExitReason::Killed(at) = exit_reason {
+        if let ExitReason::Killed(at) = reason {
             processes.observer.on_crash(process, at);
         }
         let processes = Arc::clone(&processes);
         tokio::spawn(async move {
-            if let ExitReason::Killed(_) = exit_reason {
-                let mut rng =
-                    SeededRng::at(processes.network.seed, [hash_label("restart"), start_index]);
+            if let ExitReason::Killed(_) = reason {
+                let mut rng = SeededRng::at(
+                    processes.network.seed,
+                    [hash_label("restart"), start_number],
+                );
                 let ms = rng.between(RESTART_MS_MIN, RESTART_MS_MAX);
                 sleep(Duration::from_millis(ms)).await;
             }
@@ -312,8 +292,8 @@ impl Ambient for SimulatedAmbient {
     }
 
     fn random_bytes(&self) -> [u8; 32] {
-        let [process, start_index] = self.rng_key;
+        let [process, start_number] = self.rng_key;
         let draw_index = self.draws.fetch_add(1, Ordering::Relaxed);
-        SeededRng::at(self.network.seed, [process, start_index, draw_index]).bytes()
+        SeededRng::at(self.network.seed, [process, start_number, draw_index]).bytes()
     }
 }

@@ -52,15 +52,15 @@ pub fn check_blocking(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals,
 /// Projects the whole log. The projector crashes at points determined by `seed`, and the rows are compared after
 /// each crash and at the end. Requires a single-threaded runtime whose clock is not paused.
 pub async fn check(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals, Difference> {
-    let mut chance = SeededRng::at(seed, [hash_label("read model")]);
-    let crashes = chance.between(1, CRASHES_MAX);
+    let mut rng = SeededRng::at(seed, [hash_label("read model")]);
+    let crashes = rng.between(1, CRASHES_MAX);
     let mut entries = entries(journal).await?;
     let before = entries.len();
     let (mut files, mut reported_positions) = (DatabaseDir::new()?, Positions::start());
     let mut checked = CheckTotals::default();
     for number in 0..=crashes {
         let crash = if number < crashes {
-            CrashPoint::random(&mut chance, entries.len() as u64)
+            CrashPoint::random(&mut rng, entries.len() as u64)
         } else {
             CrashPoint::Never
         };
@@ -68,7 +68,7 @@ pub async fn check(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals, Di
             journal,
             entries: &entries,
             crash_point: crash,
-            rng: SeededRng::new(chance.next_u64()),
+            rng: SeededRng::new(rng.next_u64()),
         };
         let run_end = projector_run
             .run(&mut files, &mut reported_positions)
@@ -122,11 +122,8 @@ impl ExpectedState<'_> {
         let mut connection = options.connect().await?;
         let found = write::positions(&mut connection, streams).await?;
         if !found.covers(self.reported) {
-            let reported_positions = self.reported.clone();
-            return Err(Difference::Forgotten {
-                told: reported_positions,
-                found,
-            });
+            let reported = self.reported.clone();
+            return Err(Difference::Lost { reported, found });
         }
         let reached = if self.is_caught_up { self.end } else { &found };
         let entries = self.entries.iter();

@@ -41,9 +41,10 @@ impl SeededRng {
         self.below(100) < percent
     }
 
-    pub fn pick<T: Copy>(&mut self, from: &[T], fallback: T) -> T {
-        let at = usize::try_from(self.below(from.len() as u64)).unwrap_or(0);
-        from.get(at).copied().unwrap_or(fallback)
+    /// Returns a random item. The list must not be empty.
+    #[expect(clippy::indexing_slicing, reason = "the index is below the length")]
+    pub fn pick<T: Copy>(&mut self, from: &[T]) -> T {
+        from[usize::try_from(self.below(from.len() as u64)).unwrap_or(0)]
     }
 
     pub fn bytes(&mut self) -> [u8; 32] {

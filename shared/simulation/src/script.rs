@@ -64,7 +64,7 @@ pub enum Workers {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EndingBehavior {
     /// Users respond to every pending request, such as an approval.
-    Promise,
+    Responsive,
     /// Users never respond, so every pending request expires.
     Silence,
 }
@@ -81,152 +81,92 @@ pub struct Instance {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ExecutionName(pub u8);
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    Submit(Submit),
-    /// Sends the same request again, or a different one with the same idempotency key.
-    Repeat {
+    /// A request about an execution, sent to intake process `via`.
+    Execution {
         of: ExecutionName,
-        other_body: bool,
+        request: ExecutionRequest,
         via: u8,
+    },
+    /// A change to the catalog, sent to intake process `via`.
+    Catalogue {
+        request: CatalogueRequest,
+        via: u8,
+    },
+    Fault(Fault),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExecutionRequest {
+    Submit(Submit),
+    /// Sends the same submission again, or a different one with the same idempotency key.
+    Repeat {
+        other_body: bool,
     },
     /// `plan.compile` with a draft.
-    OfferDraft {
-        of: ExecutionName,
-        plan: Plan,
-        via: u8,
-    },
+    OfferDraft(Plan),
     /// `plan.compile` without a draft.
-    AskPlan {
-        of: ExecutionName,
-        via: u8,
-    },
+    GetPlan,
     Vote(Vote),
-    Cancel {
-        of: ExecutionName,
-        by: Person,
-        via: u8,
-    },
-    Start {
-        of: ExecutionName,
-        mode: Option<Mode>,
-        via: u8,
-    },
-    Verify {
-        of: ExecutionName,
-        via: u8,
-    },
+    Cancel(Person),
+    Start(Option<Mode>),
+    Verify,
     /// Pauses, resumes, retries or aborts the active run, or else the last one, by its run ID.
-    Control {
-        of: ExecutionName,
-        what: Control,
-        via: u8,
-    },
+    Control(Control),
     /// Resolves a step that failed or has an unknown outcome.
-    Resolve {
-        of: ExecutionName,
-        by: Person,
-        said: SubmittedResolution,
-        via: u8,
-    },
-    /// Sends a signal, comment, caller report or correction to an execution.
-    Tell {
-        of: ExecutionName,
-        what: MessageKind,
-        via: u8,
-    },
-    Activate {
-        bundle: Bundle,
-        via: u8,
-    },
-    Install {
-        skill: Skill,
-        via: u8,
-    },
-    Disable {
-        skill: Skill,
-        via: u8,
-    },
-    /// Places a hold on the work that [`HoldTarget`] selects.
-    Hold {
-        what: HoldTarget,
-        via: u8,
-    },
-    Lift {
-        what: HoldTarget,
-        via: u8,
-    },
-    /// Creates a schedule that runs every minute.
+    Resolve(Person, SubmittedResolution),
+    /// Sends a signal, comment, caller report or correction.
+    Message(MessageKind),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CatalogueRequest {
+    Activate(Bundle),
+    Install(Skill),
+    Disable(Skill),
+    Hold(HoldTarget),
+    Lift(HoldTarget),
+    /// Creates a schedule that runs every minute. With `skips`, a run is skipped while an earlier one is active.
     Schedule {
         plan: Plan,
-        /// Whether a run is skipped while an earlier one is active.
         skips: bool,
-        via: u8,
     },
-    Unschedule {
-        via: u8,
-    },
+    Unschedule,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fault {
     /// Kills a process, as `kill -9` does.
-    Crash {
-        who: Instance,
-        at: CrashSite,
-    },
+    Crash { process: Instance, at: CrashSite },
     /// Pauses a process, as SIGSTOP and a later SIGCONT do.
-    Pause {
-        who: Instance,
-        ms: u64,
-    },
+    Pause { process: Instance, ms: u64 },
     /// Pauses a process just before its next append.
-    Hesitate {
-        who: Instance,
-        ms: u64,
-    },
+    Hesitate { process: Instance, ms: u64 },
     /// Stops a process, as SIGTERM does, and starts a new one.
-    Restart {
-        who: Instance,
-    },
+    Restart { process: Instance },
     /// Changes the wall clock of one process.
-    StepClock {
-        who: Instance,
-        ms: i64,
-    },
+    StepClock { process: Instance, ms: i64 },
     /// Simulates a broker leader change: no request gets a response, although some appends are still stored.
-    Outage {
-        ms: u64,
-    },
+    Outage { ms: u64 },
     /// The broker is out of storage and rejects all writes.
-    Full {
-        ms: u64,
-    },
+    Full { ms: u64 },
     /// The responses to the next appends of a process are lost.
-    LoseAnswers {
-        who: Instance,
-        count: u32,
-    },
+    LoseResponses { process: Instance, count: u32 },
     /// The next acknowledgments of a process are lost.
-    LoseAcks {
-        who: Instance,
-        count: u32,
-    },
+    LoseAcks { process: Instance, count: u32 },
     /// Messages are redelivered to any process: either the unacknowledged ones, or all of them.
-    DeliverAgain {
-        what: RedeliveryScope,
-    },
+    Redeliver(RedeliveryScope),
     /// Reads from replicas miss this many of the latest events.
-    Lag {
-        events: u32,
-    },
+    Lag { events: u32 },
     /// Every connection is lost and restored.
     Reconnect,
     /// The whole system pauses at once, including the broker.
-    Jump {
-        ms: u64,
-    },
+    Jump { ms: u64 },
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Submit {
-    pub name: ExecutionName,
     pub by: Person,
     pub plan: Plan,
     pub keyed: bool,
@@ -234,18 +174,15 @@ pub struct Submit {
     pub mode: Mode,
     /// The time from the submission to the deadline.
     pub deadline_ms: Option<u64>,
-    pub via: u8,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Vote {
-    pub execution: ExecutionName,
     pub by: Person,
     pub approves: bool,
     /// The delay between reading the approval request and voting.
     pub delay_ms: u64,
     pub reviewed: ReviewedContent,
-    pub via: u8,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -462,42 +399,29 @@ impl Action {
         "reconnect",
         "jump",
     ];
+}
 
-    /// Returns whether the action is a request to an intake. All other actions are injected faults.
-    pub const fn is_intake_request(&self) -> bool {
-        match self {
-            Self::Submit(_)
-            | Self::Repeat { .. }
-            | Self::OfferDraft { .. }
-            | Self::AskPlan { .. }
-            | Self::Vote(_)
-            | Self::Cancel { .. }
-            | Self::Start { .. }
-            | Self::Verify { .. }
-            | Self::Control { .. }
-            | Self::Resolve { .. }
-            | Self::Tell { .. }
-            | Self::Activate { .. }
-            | Self::Install { .. }
-            | Self::Disable { .. }
-            | Self::Hold { .. }
-            | Self::Lift { .. }
-            | Self::Schedule { .. }
-            | Self::Unschedule { .. } => true,
-            Self::Crash { .. }
-            | Self::Pause { .. }
-            | Self::Hesitate { .. }
-            | Self::Restart { .. }
-            | Self::StepClock { .. }
-            | Self::Outage { .. }
-            | Self::Full { .. }
-            | Self::LoseAnswers { .. }
-            | Self::LoseAcks { .. }
-            | Self::DeliverAgain { .. }
-            | Self::Lag { .. }
-            | Self::Reconnect
-            | Self::Jump { .. } => false,
+impl From<Fault> for Action {
+    fn from(fault: Fault) -> Self {
+        Self::Fault(fault)
+    }
+}
+
+impl Vote {
+    /// Returns an immediate approval of the actual plan and inputs.
+    pub const fn approval(by: Person) -> Self {
+        Self {
+            by,
+            approves: true,
+            delay_ms: 0,
+            reviewed: ReviewedContent::Everything,
         }
+    }
+}
+
+impl When {
+    pub const fn after(of: ExecutionName, event: EventName, ms: u64) -> Self {
+        Self::After { of, event, ms }
     }
 }
 

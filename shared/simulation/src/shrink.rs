@@ -14,10 +14,10 @@ use crate::{
 const TRIES_MAX: u32 = 400;
 
 /// Removes every action that is not needed to violate `rule`, and simplifies the environment.
-pub fn shrink(script: &Script, rule: Rule, policy_evaluator: &Arc<PolicyEvaluator>) -> Script {
+pub fn shrink(script: &Script, rule: Rule, evaluator: &Arc<PolicyEvaluator>) -> Script {
     let mut shrinker = Shrinker {
         rule,
-        evaluator: policy_evaluator,
+        evaluator,
         tries: 0,
         best: script.clone(),
     };

@@ -1,92 +1,58 @@
 //! Formats a history as a human-readable transcript.
 
+use std::fmt::Display;
+
 use contracts::{
     event::Event,
     events::{
         executor::{EffectOutcome, StepFailed},
-        intake::ReportedOutcome,
+        intake::{ReportedOutcome, Resolution},
         planner::{PlanSource, RejectionCause},
     },
     facts::Actor,
     record::RecordedEvent,
 };
 
-use crate::script::{Action, CrashSite, ExecutionName, Instance, RedeliveryScope};
+use crate::script::{CrashSite, ExecutionName, Fault, Instance, RedeliveryScope};
 
 /// Formats a line of a transcript, such as `1.250  something happened`.
 pub fn format_line(at_ms: u64, message: &str) -> String {
     format!("{:>5}.{:03}  {message}", at_ms / 1000, at_ms % 1000)
 }
 
-/// Describes an injected fault.
-pub fn describe_action(action: &Action) -> String {
+pub fn describe_fault(fault: Fault) -> String {
     let seconds = |ms: u64| format!("{}.{:03} s", ms / 1000, ms % 1000);
-    match action {
-        Action::Crash { who: process, at } => {
-            if *at == CrashSite::Now {
-                return format!("{process} is to be killed now");
-            }
-            format!("{process} is to be killed {}", describe_crash_site(*at))
+    match fault {
+        Fault::Crash { process, at } => format!("{process} will crash {}", describe_crash_site(at)),
+        Fault::Pause { process, ms } => format!("{process} is paused for {}", seconds(ms)),
+        Fault::Hesitate { process, ms } => {
+            let duration = seconds(ms);
+            format!("{process} will pause for {duration} before its next append")
         }
-        Action::Pause { who: process, ms } => {
-            format!("{process} stands still for {}", seconds(*ms))
+        Fault::Restart { process } => format!("{process} is restarted"),
+        Fault::StepClock { process, ms } => {
+            let direction = if ms < 0 { "back" } else { "forward" };
+            let offset = seconds(ms.unsigned_abs());
+            format!("the clock of {process} is set {direction} by {offset}")
         }
-        Action::Hesitate { who: process, ms } => {
-            format!(
-                "{process} is to stand still before its next append, for {}",
-                seconds(*ms)
-            )
+        Fault::Outage { ms } => format!("the broker has no leader for {}", seconds(ms)),
+        Fault::Full { ms } => format!("the broker's storage is full for {}", seconds(ms)),
+        Fault::LoseResponses { process, count } => {
+            format!("the responses to the next {count} appends of {process} will be lost")
         }
-        Action::Restart { who: process } => format!("{process} is told to stop, and started again"),
-        Action::StepClock { who: process, ms } => {
-            let direction = if *ms < 0 { "back" } else { "forward" };
-            format!(
-                "the clock of {process} is set {direction} by {}",
-                seconds(ms.unsigned_abs())
-            )
+        Fault::LoseAcks { process, count } => {
+            format!("the next {count} acknowledgments of {process} will be lost")
         }
-        Action::Outage { ms } => format!("the broker has no leader for {}", seconds(*ms)),
-        Action::Full { ms } => format!("the broker has no room for {}", seconds(*ms)),
-        Action::LoseAnswers {
-            who: process,
-            count,
-        } => {
-            format!("the answers to the next {count} appends of {process} will be lost")
+        Fault::Redeliver(RedeliveryScope::Held) => {
+            "the broker redelivers unacknowledged messages to any process".to_owned()
         }
-        Action::LoseAcks {
-            who: process,
-            count,
-        } => {
-            format!("the next {count} acknowledgements of {process} will be lost")
+        Fault::Redeliver(RedeliveryScope::Everything) => {
+            "the broker loses all acknowledgments, and redelivers every message".to_owned()
         }
-        Action::DeliverAgain {
-            what: RedeliveryScope::Held,
-        } => "whatever is held is delivered once more, to anyone".to_owned(),
-        Action::DeliverAgain {
-            what: RedeliveryScope::Everything,
-        } => "the broker forgets what was acknowledged, and delivers everything again".to_owned(),
-        Action::Lag { events: 0 } => "replicas have caught up".to_owned(),
-        Action::Lag { events } => format!("replicas lag behind by {events} events"),
-        Action::Reconnect => "every connection is lost, and found again".to_owned(),
-        Action::Jump { ms } => format!("everything stands still for {}", seconds(*ms)),
-        Action::Submit(_)
-        | Action::Repeat { .. }
-        | Action::OfferDraft { .. }
-        | Action::AskPlan { .. }
-        | Action::Vote(_)
-        | Action::Cancel { .. }
-        | Action::Start { .. }
-        | Action::Verify { .. }
-        | Action::Control { .. }
-        | Action::Resolve { .. }
-        | Action::Tell { .. }
-        | Action::Activate { .. }
-        | Action::Install { .. }
-        | Action::Disable { .. }
-        | Action::Hold { .. }
-        | Action::Lift { .. }
-        | Action::Schedule { .. }
-        | Action::Unschedule { .. } => action.to_string(),
+        Fault::Lag { events: 0 } => "replicas have caught up".to_owned(),
+        Fault::Lag { events } => format!("replicas lag by {events} events"),
+        Fault::Reconnect => "every connection is lost and restored".to_owned(),
+        Fault::Jump { ms } => format!("the whole system is paused for {}", seconds(ms)),
     }
 }
 
@@ -96,9 +62,9 @@ fn describe_crash_site(at: CrashSite) -> String {
 
 pub fn describe_crash(process: Instance, at: CrashSite) -> String {
     if at == CrashSite::Now {
-        return format!("{process} dies");
+        return format!("{process} crashes");
     }
-    format!("{process} dies {}", describe_crash_site(at))
+    format!("{process} crashes {}", describe_crash_site(at))
 }
 
 /// Describes an event. `name` is the execution's name in the script.
@@ -115,22 +81,23 @@ pub fn describe_event(name: Option<ExecutionName>, recorded: &RecordedEvent) -> 
     )
 }
 
-fn describe_actor(actor: &Actor) -> String {
+/// Describes what an actor does.
+fn by(actor: &Actor, action: impl Display) -> String {
     match &actor.via {
-        Some(via) => format!("{} (through {via})", actor.id),
-        None => actor.id.to_string(),
+        Some(via) => format!("{} (through {via}) {action}", actor.id),
+        None => format!("{} {action}", actor.id),
     }
 }
 
 fn describe_failure(failure: &StepFailed) -> String {
     let effect = match failure.outcome {
-        EffectOutcome::NotDone => "it was not done",
-        EffectOutcome::Unknown => "nobody knows whether it was done",
+        EffectOutcome::NotDone => "not performed",
+        EffectOutcome::Unknown => "outcome unknown",
     };
     let next = if failure.next_attempt_at.is_some() {
-        "it is tried again"
+        "will be retried"
     } else {
-        "it is not tried again"
+        "will not be retried"
     };
     format!(
         "`{}` fails, attempt {}, with {}: {effect}, {next}",
@@ -138,130 +105,93 @@ fn describe_failure(failure: &StepFailed) -> String {
     )
 }
 
-#[expect(clippy::too_many_lines, reason = "one table, a row per event")]
 fn describe_payload(event: &Event) -> String {
     match event {
-        Event::IntentReceived(e) => format!("{} asks: {}", describe_actor(&e.actor), e.text),
-        Event::DraftRequested(e) => format!("an outside planner is asked, draft {}", e.attempt),
-        Event::PlanDrafted(e) => format!("{} offers a draft", describe_actor(&e.by)),
+        Event::IntentReceived(e) => by(&e.actor, format!("submits: {}", e.text)),
+        Event::DraftRequested(e) => format!("draft {} is requested from a planner", e.attempt),
+        Event::PlanDrafted(e) => by(&e.by, "submits a draft"),
         Event::PlanCompiled(e) => {
             let source = match &e.source {
                 PlanSource::Intent => "the intent's draft",
                 PlanSource::Playbook { .. } => "a playbook",
-                PlanSource::Draft { .. } => "the offered draft",
+                PlanSource::Draft { .. } => "the submitted draft",
             };
             format!("a plan of {} steps is compiled from {source}", e.step_count)
         }
-        Event::PlanVerificationRequested(e) => {
-            format!("{} wants the plan judged again", describe_actor(&e.by))
-        }
-        Event::PlanVerified(e) => format!(
-            "the plan is judged: {:?}, risk {:?}",
-            e.verdict, e.risk_tier
-        ),
+        Event::PlanVerificationRequested(e) => by(&e.by, "requests a new plan verdict"),
+        Event::PlanVerified(e) => format!("plan verdict: {:?}, risk {:?}", e.verdict, e.risk_tier),
         Event::PlanRejected(e) => {
             let cause = match e.cause {
                 RejectionCause::Compile => "it does not compile",
-                RejectionCause::DraftTimeout => "no draft came",
+                RejectionCause::DraftTimeout => "no draft was submitted in time",
                 RejectionCause::Policy => "policy blocks it",
             };
-            let end = if e.is_final { "for good" } else { "for now" };
-            format!("the plan is rejected {end}: {cause}")
+            let rejected = if e.is_final { "plan" } else { "draft" };
+            format!("the {rejected} is rejected: {cause}")
         }
-        Event::ExecutionStartRequested(e) => format!("{} starts it by hand", describe_actor(&e.by)),
-        Event::ExecutionStarted(e) => format!("run {} begins", e.run_id.number),
+        Event::ExecutionStartRequested(e) => by(&e.by, "starts the execution manually"),
+        Event::ExecutionStarted(e) => format!("run {} starts", e.run_id.number),
         Event::ExecutionHeld(e) => {
             let scopes: Vec<_> = e.held.iter().map(|it| it.hold.scope.to_string()).collect();
-            format!("it waits until {} is lifted", scopes.join(", "))
+            format!("the run waits for the hold on {}", scopes.join(", "))
         }
-        Event::StepProposed(e) => format!("`{}` is to be judged again: {:?}", e.step_id, e.reason),
-        Event::StepJudged(e) => format!("`{}` is judged: {:?}", e.step_id, e.verdict.verdict),
-        Event::StepBlocked(e) => format!(
-            "`{}` waits for {} to approve it",
-            e.step_id,
-            if e.approval.quorum == 1 {
-                "someone".to_owned()
-            } else {
-                format!("{} people", e.approval.quorum)
-            }
-        ),
-        Event::ExecutionApproved(e) => {
-            format!("{} approves `{}`", describe_actor(&e.by), e.step_id)
-        }
-        Event::ExecutionRejected(e) => format!("{} rejects `{}`", describe_actor(&e.by), e.step_id),
+        Event::StepProposed(e) => format!("`{}` needs a new verdict: {:?}", e.step_id, e.reason),
+        Event::StepJudged(e) => format!("`{}` is evaluated: {:?}", e.step_id, e.verdict.verdict),
+        Event::StepBlocked(e) => match e.approval.quorum {
+            1 => format!("`{}` waits for approval", e.step_id),
+            quorum => format!("`{}` waits for {quorum} approvals", e.step_id),
+        },
+        Event::ExecutionApproved(e) => by(&e.by, format!("approves `{}`", e.step_id)),
+        Event::ExecutionRejected(e) => by(&e.by, format!("rejects `{}`", e.step_id)),
         Event::StepStarted(e) if e.takeover => {
             format!("`{}` is taken over, attempt {}", e.step_id, e.attempt)
         }
         Event::StepStarted(e) => format!("`{}` starts, attempt {}", e.step_id, e.attempt),
-        Event::StepAccepted(e) => format!("`{}` will be completed later", e.step_id),
+        Event::StepAccepted(e) => format!("`{}` will complete asynchronously", e.step_id),
         Event::StepReported(e) => match e.outcome {
-            ReportedOutcome::Completed => format!("`{}` is reported as done", e.step_id),
+            ReportedOutcome::Completed => format!("`{}` is reported as completed", e.step_id),
             ReportedOutcome::Failed => format!("`{}` is reported as failed", e.step_id),
         },
-        Event::StepCompleted(e) => format!("`{}` is done, attempt {}", e.step_id, e.attempt),
+        Event::StepCompleted(e) => format!("`{}` completes, attempt {}", e.step_id, e.attempt),
         Event::StepFailed(e) => describe_failure(e),
-        Event::ExecutionStopping(e) => format!("it stops: {}", e.code.as_str()),
-        Event::StepSkipped(e) => format!("`{}` is left out: {}", e.step_id, e.reason),
-        Event::StepCompensated(e) => format!("`{}` is undone", e.step_id),
-        Event::StepCorrected(e) => format!("{} corrects `{}`", describe_actor(&e.by), e.step_id),
-        Event::StepReopened(e) => {
-            format!("{} wants `{}` done again", describe_actor(&e.by), e.step_id)
-        }
-        Event::ExecutionSignalled(e) => format!("{} sends `{}`", describe_actor(&e.by), e.name),
-        Event::ExecutionCommented(e) => format!("{} says: {}", describe_actor(&e.by), e.text),
-        Event::CallerReported(e) => format!("{} reports: {:?}", describe_actor(&e.by), e.state),
-        Event::CancelRequested(e) => format!("{} cancels it", describe_actor(&e.by)),
-        Event::Paused(e) => format!("{} pauses it", describe_actor(&e.by)),
-        Event::Resumed(e) => format!("{} lets it go on", describe_actor(&e.by)),
-        Event::RetryRequested(e) => format!("{} wants it tried again", describe_actor(&e.by)),
+        Event::ExecutionStopping(e) => format!("the run is stopping: {}", e.code.as_str()),
+        Event::StepSkipped(e) => format!("`{}` is skipped: {}", e.step_id, e.reason),
+        Event::StepCompensated(e) => format!("`{}` is compensated", e.step_id),
+        Event::StepCorrected(e) => by(&e.by, format!("corrects `{}`", e.step_id)),
+        Event::StepReopened(e) => by(&e.by, format!("reopens `{}`", e.step_id)),
+        Event::ExecutionSignalled(e) => by(&e.by, format!("sends the signal `{}`", e.name)),
+        Event::ExecutionCommented(e) => by(&e.by, format!("comments: {}", e.text)),
+        Event::CallerReported(e) => by(&e.by, format!("reports: {:?}", e.state)),
+        Event::CancelRequested(e) => by(&e.by, "cancels the execution"),
+        Event::Paused(e) => by(&e.by, "pauses the run"),
+        Event::Resumed(e) => by(&e.by, "resumes the run"),
+        Event::RetryRequested(e) => by(&e.by, "requests a retry"),
         Event::StepResolved(e) => {
-            let outcome = e.resolution.told();
-            format!(
-                "{} says that `{}` {outcome}",
-                describe_actor(&e.by),
-                e.step_id
-            )
+            let resolution = match e.resolution {
+                Resolution::Done => "as done",
+                Resolution::NotDone => "as not done",
+                Resolution::Retry => "for a retry",
+            };
+            by(&e.by, format!("resolves `{}` {resolution}", e.step_id))
         }
-        Event::ExecutionCompleted(_) => "it is completed".to_owned(),
-        Event::ExecutionFailed(e) => format!("it has failed: {}", e.error_code.as_str()),
-        Event::SkillInstallRequested(e) => {
-            format!(
-                "{} wants version {} installed",
-                describe_actor(&e.by),
-                e.version
-            )
-        }
+        Event::ExecutionCompleted(_) => "the execution completes".to_owned(),
+        Event::ExecutionFailed(e) => format!("the execution fails: {}", e.error_code.as_str()),
+        Event::SkillInstallRequested(e) => by(&e.by, format!("submits version {}", e.version)),
         Event::SkillInstalled(e) => format!("version {} is installed", e.version),
-        Event::SkillRejected(e) => format!("it is refused: {}", e.reason),
-        Event::SkillDisabled(e) => format!("{} disables it", describe_actor(&e.by)),
-        Event::PolicyActivationRequested(e) => {
-            format!("{} wants another policy", describe_actor(&e.by))
-        }
-        Event::PolicyActivated(_) => "the policy is active".to_owned(),
-        Event::PolicyRefused(_) => "the policy is refused".to_owned(),
-        Event::NoticesSet(e) => format!("{} sets who is told", describe_actor(&e.by)),
-        Event::NoticeTestRequested(e) => {
-            format!("{} tests `{}`", describe_actor(&e.by), e.destination)
-        }
+        Event::SkillRejected(e) => format!("the skill is rejected: {}", e.reason),
+        Event::SkillDisabled(e) => by(&e.by, "disables the skill"),
+        Event::PolicyActivationRequested(e) => by(&e.by, "submits a policy"),
+        Event::PolicyActivated(_) => "the policy is activated".to_owned(),
+        Event::PolicyRefused(_) => "the policy is rejected".to_owned(),
+        Event::NoticesSet(e) => by(&e.by, "configures notifications"),
+        Event::NoticeTestRequested(e) => by(&e.by, format!("tests `{}`", e.destination)),
         Event::NoticesReported(_) => "the notifier reports its destinations".to_owned(),
-        Event::HoldPlaced(e) => format!("{} holds {}", describe_actor(&e.by), e.scope),
-        Event::HoldLifted(e) => format!("{} lifts the hold on {}", describe_actor(&e.by), e.scope),
-        Event::ScheduleCreated(e) => {
-            format!(
-                "{} creates the schedule {}",
-                describe_actor(&e.by),
-                e.schedule_id
-            )
-        }
-        Event::ScheduleDisabled(e) => {
-            format!(
-                "{} disables the schedule {}",
-                describe_actor(&e.by),
-                e.schedule_id
-            )
-        }
-        Event::BudgetUpdated(it) => format!("`{}` counts {}", it.name, it.reserved.count),
+        Event::HoldPlaced(e) => by(&e.by, format!("places a hold on {}", e.scope)),
+        Event::HoldLifted(e) => by(&e.by, format!("lifts the hold on {}", e.scope)),
+        Event::ScheduleCreated(e) => by(&e.by, format!("creates the schedule {}", e.schedule_id)),
+        Event::ScheduleDisabled(e) => by(&e.by, format!("disables the schedule {}", e.schedule_id)),
+        Event::BudgetUpdated(e) => format!("budget `{}`: {} reserved", e.name, e.reserved.count),
         Event::IncidentRaised(e) => format!("{} reports {}: {}", e.service, e.code, e.cause),
-        Event::IncidentResolved(e) => format!("{} has resolved {}", describe_actor(&e.by), e.code),
+        Event::IncidentResolved(e) => by(&e.by, format!("resolves {}", e.code)),
     }
 }

@@ -1,12 +1,10 @@
 //! Simulated users, who send API requests to the intake service and record the responses.
 //!
-//! * [`holds`]: placing and lifting holds
+//! * [`catalogue`]: policies, skills, holds and schedules
 //! * [`interventions`]: corrections and resolutions
-//! * [`schedules`]: creating and disabling schedules
 
-pub mod holds;
+pub mod catalogue;
 mod interventions;
-mod schedules;
 
 use std::sync::Arc;
 
@@ -16,12 +14,12 @@ use axum::{
 };
 use contracts::{
     canonical::Digest,
-    ids::{ExecutionId, RunId, SkillKey, SkillVersion, StepId},
+    ids::{BlockId, ExecutionId, RunId, StepId},
     plan::Mode,
     subject::AggregateId,
 };
 use domain::{
-    execution::{Block, Execution, ExecutionState},
+    execution::{Block, Execution, ExecutionState, intake::intent_id},
     record::review::Review,
 };
 use host::aggregate;
@@ -32,13 +30,14 @@ use tokio::time::{Duration, sleep, timeout};
 use tower::ServiceExt as _;
 
 use crate::{
-    audit::Confirmation,
+    audit::{Confirmation, ExecutionChange},
     coverage::phase,
     observer::Observer,
-    oracle::{self, Oracle},
+    oracle,
     processes::Processes,
     script::{
-        Control, ExecutionName, MessageKind, Person, Plan, ReviewedContent, Skill, Submit, Vote,
+        Control, ExecutionName, ExecutionRequest, MessageKind, Person, Plan, ReviewedContent,
+        Submit, Vote,
     },
     shop::{self, GATE, SHOP_FIXTURE},
 };
@@ -70,30 +69,27 @@ pub struct Report {
     pub retryable: bool,
 }
 
+/// The execution that a command is about, and the intake that receives the command.
+#[derive(Clone, Copy)]
+struct Target {
+    name: ExecutionName,
+    id: ExecutionId,
+    via: u8,
+}
+
 /// The response to a request.
-#[derive(Debug, Clone)]
-pub struct Response {
-    pub status: StatusCode,
-    pub body: Value,
+struct Response {
+    status: StatusCode,
+    body: Value,
 }
 
 impl Response {
-    fn code(&self) -> String {
-        if self.status.is_success() {
-            return self.status.as_u16().to_string();
-        }
-        let code = self.body.get("code").and_then(Value::as_str);
-        code.map_or_else(|| self.status.as_u16().to_string(), str::to_owned)
+    fn is_success(&self) -> bool {
+        self.status.is_success()
     }
 
-    /// Returns a field of the response, if the request succeeded.
     fn field<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
-        let body = self.status.is_success().then_some(&self.body)?;
-        serde_json::from_value(body.get(name)?.clone()).ok()
-    }
-
-    fn skill(&self) -> Option<(SkillKey, SkillVersion)> {
-        Some((self.field("skillKey")?, self.field("version")?))
+        serde_json::from_value(self.body.get(name)?.clone()).ok()
     }
 
     /// Returns whether the outcome of the request is unknown.
@@ -102,13 +98,22 @@ impl Response {
     }
 }
 
+/// Returns the error code of a response, or else its HTTP status.
+fn response_code(response: Option<&Response>) -> String {
+    let Some(response) = response else {
+        return "no answer".to_owned();
+    };
+    let error_code = response.field("code").filter(|_| !response.is_success());
+    error_code.unwrap_or_else(|| response.status.as_u16().to_string())
+}
+
 impl SimulatedUsers {
     async fn call(
         &self,
         by: Person,
         via: u8,
         operation: &str,
-        body: &Map<String, Value>,
+        body: &Value,
         key: Option<&str>,
     ) -> Option<Response> {
         let routes = self.processes.routes(via)?;
@@ -139,7 +144,7 @@ impl SimulatedUsers {
         by: Person,
         via: u8,
         operation: &str,
-        body: &Map<String, Value>,
+        body: &Value,
         key: Option<&str>,
     ) -> Option<Response> {
         let mut last = None;
@@ -154,31 +159,37 @@ impl SimulatedUsers {
         last
     }
 
-    /// Sends a command with retries. For coverage, records its response code together with the execution's state
-    /// before the command.
-    async fn command(
+    /// Sends a command with retries, and returns the response if it succeeded. For coverage, records the response
+    /// code together with the state that the `execution`, if any, had before the command.
+    async fn send_command(
         &self,
-        target: Option<(ExecutionName, ExecutionId)>,
+        execution: Option<(ExecutionName, &'static str)>,
         by: Person,
         via: u8,
-        operation: &'static str,
-        body: Map<String, Value>,
+        operation: &str,
+        body: Value,
     ) -> Option<Response> {
-        let state = match target {
-            Some((_, id)) => self.state(id).await,
-            None => Execution::NeverReceived,
-        };
         let path = operation.split(' ').next().unwrap_or(operation);
         let reply = self.call_with_retries(by, via, path, &body, None).await;
-        let code = reply
-            .as_ref()
-            .map_or_else(|| "no answer".to_owned(), Response::code);
-        let phase = if target.is_some() { phase(&state) } else { "-" };
+        let code = response_code(reply.as_ref());
+        let phase = execution.map_or("-", |(_, phase)| phase);
         self.observer.count_command(operation, phase, &code);
-        let target_label = target.map_or_else(String::new, |(name, _)| format!(" of {name}"));
+        let label = execution.map_or_else(String::new, |(name, _)| format!(" on {name}"));
         self.observer
-            .log_line(|| format!("{by} asks for {operation}{target_label}: {code}"));
-        reply
+            .log_line(|| format!("{by} calls {operation}{label}: {code}"));
+        reply.filter(Response::is_success)
+    }
+
+    async fn command(
+        &self,
+        target: Target,
+        by: Person,
+        operation: &str,
+        body: impl Into<Value>,
+    ) -> Option<Response> {
+        let execution = Some((target.name, phase(&self.state(target.id).await)));
+        self.send_command(execution, by, target.via, operation, body.into())
+            .await
     }
 
     pub async fn state(&self, id: ExecutionId) -> Execution {
@@ -187,8 +198,39 @@ impl SimulatedUsers {
         loaded.unwrap_or(Execution::NeverReceived)
     }
 
-    pub async fn submit(&self, submit: &Submit) {
-        let salt = submit.name.to_string();
+    /// Sends a request about an execution. Commands are dropped while the execution's ID is unknown.
+    pub async fn send(&self, name: ExecutionName, request: ExecutionRequest, via: u8) {
+        use ExecutionRequest as Request;
+        let target = self.observer.id(name).map(|id| Target { name, id, via });
+        let change = match (request, target) {
+            (Request::Submit(submit), _) => return self.submit(name, submit, via).await,
+            (Request::Repeat { other_body }, _) => return self.repeat(name, other_body, via).await,
+            (_, None) => return,
+            (Request::OfferDraft(plan), Some(target)) => {
+                return self.offer_draft(target, plan).await;
+            }
+            (Request::GetPlan, Some(target)) => self.request_plan(target).await,
+            (Request::Vote(vote), Some(target)) => self.vote(target, vote).await,
+            (Request::Cancel(by), Some(target)) => self.cancel(target, by).await,
+            (Request::Start(mode), Some(target)) => self.start(target, mode).await,
+            (Request::Verify, Some(target)) => self.verify(target).await,
+            (Request::Control(kind), Some(target)) => self.control(target, kind).await,
+            (Request::Resolve(by, kind), Some(target)) => self.resolve(target, by, kind).await,
+            (Request::Message(kind), Some(target)) => self.send_message(target, kind).await,
+        };
+        if let Some((target, change)) = target.zip(change) {
+            self.confirm(target.id, change);
+        }
+    }
+
+    fn confirm(&self, id: ExecutionId, change: ExecutionChange) {
+        let confirmation = Confirmation::Execution(id, change);
+        self.observer
+            .audit(|auditor, now| auditor.on_confirmed(now, &confirmation));
+    }
+
+    async fn submit(&self, name: ExecutionName, submit: Submit, via: u8) {
+        let (by, salt) = (submit.by, name.to_string());
         let mut body = shop::intent(&SHOP_FIXTURE.workspace, submit.plan, &salt);
         if submit.manual_start {
             body.insert("start".to_owned(), json!("manual"));
@@ -200,127 +242,82 @@ impl SimulatedUsers {
             let deadline = self.observer.now().plus_ms(ms);
             body.insert("deadlineAt".to_owned(), json!(deadline));
         }
-        let key = submit.keyed.then(|| format!("key-{}", submit.name));
+        let key = submit.keyed.then(|| format!("key-{name}"));
         self.observer
-            .record_submission(submit.name, submit.by, body.clone(), key.clone());
-        let operation = "intent.submit";
+            .record_submission(name, by, body.clone(), key.clone());
+        let (operation, body, key) = ("intent.submit", Value::Object(body), key.as_deref());
         let reply = if key.is_some() {
-            let key = key.as_deref();
-            self.call_with_retries(submit.by, submit.via, operation, &body, key)
-                .await
+            self.call_with_retries(by, via, operation, &body, key).await
         } else {
             // Sent only once, because without an idempotency key a retry would create another execution.
-            self.call(submit.by, submit.via, operation, &body, None)
-                .await
+            self.call(by, via, operation, &body, None).await
         };
-        self.record_submission(submit.name, "nothing", reply);
+        self.record_submission(name, "nothing", reply);
     }
 
-    pub async fn repeat(&self, name: ExecutionName, other_body: bool, via: u8) {
+    async fn repeat(&self, name: ExecutionName, other_body: bool, via: u8) {
         let Some(submitted) = self.observer.submission(name) else {
             return;
         };
-        let mut body = submitted.body;
+        let (by, mut body, key) = (submitted.by, submitted.body, submitted.key.as_deref());
         if other_body {
             body.insert("text".to_owned(), json!("something else"));
         }
-        let state = match self.observer.id(name) {
-            Some(id) => self.state(id).await,
-            None => Execution::NeverReceived,
+        let phase = match submitted.id {
+            Some(id) => phase(&self.state(id).await),
+            None => phase(&Execution::NeverReceived),
         };
-        let key = submitted.key.as_deref();
-        let operation = "intent.submit";
-        if key.is_some() {
-            let reply = self
-                .call_with_retries(submitted.by, via, operation, &body, key)
-                .await;
-            let first = if other_body {
-                "another body"
-            } else {
-                phase(&state)
-            };
-            if other_body {
-                let code = reply
-                    .as_ref()
-                    .map_or_else(|| "no answer".to_owned(), Response::code);
-                self.observer
-                    .count_command("intent.submit (other body)", phase(&state), &code);
-                self.observer.log_line(|| {
-                    format!("{} submits {name} with another body: {code}", submitted.by)
-                });
-                if reply.is_some_and(|reply| reply.status.is_success()) {
-                    self.observer.record_accepted_body(name, true);
-                }
-            } else {
-                self.record_submission(name, first, reply);
-            }
+        if key.is_none() {
+            return;
+        }
+        let (operation, body) = ("intent.submit", Value::Object(body));
+        let reply = self.call_with_retries(by, via, operation, &body, key).await;
+        if !other_body {
+            return self.record_submission(name, phase, reply);
+        }
+        let code = response_code(reply.as_ref());
+        self.observer
+            .count_command("intent.submit (other body)", phase, &code);
+        self.observer
+            .log_line(|| format!("{by} submits {name} with another body: {code}"));
+        if reply.is_some_and(|reply| reply.is_success()) {
+            self.observer.record_accepted_body(name, true);
         }
     }
 
     fn record_submission(&self, name: ExecutionName, phase: &str, reply: Option<Response>) {
-        let code = reply
-            .as_ref()
-            .map_or_else(|| "no answer".to_owned(), Response::code);
+        let code = response_code(reply.as_ref());
         self.observer.count_command("intent.submit", phase, &code);
         self.observer
             .log_line(|| format!("{name} is submitted: {code}"));
-        let Some(reply) = reply.filter(|reply| reply.status.is_success()) else {
-            return;
-        };
-        let id = reply.body.get("executionId").and_then(Value::as_str);
-        if let Some(id) = id.and_then(|id| id.parse::<ExecutionId>().ok()) {
+        let reply = reply.filter(Response::is_success);
+        if let Some(id) = reply.and_then(|reply| reply.field("executionId")) {
             self.observer.bind_name(name, id);
             self.observer.record_accepted_body(name, false);
-            self.observer
-                .on_confirmed(&Confirmation::Submitted { execution: id });
+            self.confirm(id, ExecutionChange::Submitted);
         }
     }
 
-    pub async fn offer_draft(&self, name: ExecutionName, plan: Plan, via: u8) {
-        let Some(id) = self.observer.id(name) else {
-            return;
-        };
-        let intent = domain::execution::intake::intent_id(id);
-        let draft = shop::draft(plan, &name.to_string());
-        let mut body = object(json!({ "executionId": id, "intentId": intent }));
-        body.insert(
-            "draft".to_owned(),
-            draft.unwrap_or_else(|| json!({ "steps": [] })),
-        );
-        self.command(
-            Some((name, id)),
-            Person::Pat,
-            via,
-            "plan.compile (draft)",
-            body,
-        )
-        .await;
-    }
-
-    pub async fn request_plan(&self, name: ExecutionName, via: u8) {
-        let Some(id) = self.observer.id(name) else {
-            return;
-        };
-        let intent = domain::execution::intake::intent_id(id);
-        let body = object(json!({ "executionId": id, "intentId": intent }));
-        let reply = self
-            .command(Some((name, id)), Person::Root, via, "plan.compile", body)
+    async fn offer_draft(&self, target: Target, plan: Plan) {
+        let draft = shop::draft(plan, &target.name.to_string());
+        let draft = draft.unwrap_or_else(|| json!({ "steps": [] }));
+        let body =
+            json!({ "executionId": target.id, "intentId": intent_id(target.id), "draft": draft });
+        self.command(target, Person::Pat, "plan.compile (draft)", body)
             .await;
-        if let Some(plan) = reply.and_then(|reply| reply.field("planId")) {
-            let execution = id;
-            self.observer
-                .on_confirmed(&Confirmation::Planned { execution, plan });
-        }
     }
 
-    pub async fn vote(&self, vote: &Vote) {
-        let Some(id) = self.observer.id(vote.execution) else {
-            return;
-        };
+    async fn request_plan(&self, target: Target) -> Option<ExecutionChange> {
+        let body = json!({ "executionId": target.id, "intentId": intent_id(target.id) });
+        let reply = self.command(target, Person::Root, "plan.compile", body);
+        reply.await?.field("planId").map(ExecutionChange::Planned)
+    }
+
+    async fn vote(&self, target: Target, vote: Vote) -> Option<ExecutionChange> {
+        let id = target.id;
         let state = self.state(id).await;
         let block = open_block(&state);
         sleep(Duration::from_millis(vote.delay_ms)).await;
-        let who = vote.by.as_str();
         let step = block.as_ref().map_or("note", |(step, _)| step.as_str());
         let mut body = object(json!({ "executionId": id, "stepId": step }));
         let (operation, name) = if vote.approves {
@@ -329,168 +326,99 @@ impl SimulatedUsers {
             body.insert("reason".to_owned(), json!("not like this"));
             ("execution.reject", "rejectedBy")
         };
-        body.insert(name.to_owned(), json!(who));
-        if let Some((_, block)) = &block {
-            let other = Digest::of(b"something else");
-            let opened = &block.opened;
-            let (plan, inputs, id) = match vote.reviewed {
-                ReviewedContent::Everything => (opened.plan_hash, opened.inputs_digest, true),
-                ReviewedContent::OtherPlan => (other, opened.inputs_digest, true),
-                ReviewedContent::OtherInputs => (opened.plan_hash, other, true),
-                ReviewedContent::OtherBlock | ReviewedContent::Nothing => {
-                    (opened.plan_hash, opened.inputs_digest, false)
-                }
-            };
-            if vote.reviewed != ReviewedContent::Nothing {
-                body.insert("planHash".to_owned(), json!(plan));
-                body.insert("inputsDigest".to_owned(), json!(inputs));
+        body.insert(name.to_owned(), json!(vote.by.as_str()));
+        let reviewed = block
+            .as_ref()
+            .filter(|_| vote.reviewed != ReviewedContent::Nothing);
+        if let Some((_, Block { opened, .. })) = reviewed {
+            let (mut plan, mut inputs, mut block_id) =
+                (opened.plan_hash, opened.inputs_digest, opened.block_id);
+            match vote.reviewed {
+                ReviewedContent::OtherPlan => plan = Digest::of(b"something else"),
+                ReviewedContent::OtherInputs => inputs = Digest::of(b"something else"),
+                ReviewedContent::OtherBlock => block_id = BlockId::of(uuid::Uuid::from_u128(1)),
+                ReviewedContent::Everything | ReviewedContent::Nothing => {}
             }
-            if vote.reviewed == ReviewedContent::OtherBlock {
-                let other = contracts::ids::BlockId::of(uuid::Uuid::from_u128(1));
-                body.insert("blockId".to_owned(), json!(other));
-            } else if id {
-                body.insert("blockId".to_owned(), json!(opened.block_id));
-            }
+            body.insert("planHash".to_owned(), json!(plan));
+            body.insert("inputsDigest".to_owned(), json!(inputs));
+            body.insert("blockId".to_owned(), json!(block_id));
         }
         if vote.approves {
-            let bound = block
-                .as_ref()
-                .filter(|_| vote.reviewed != ReviewedContent::Nothing);
-            let shown = bound.and_then(|(_, block)| shown_inputs(&state, block));
+            let shown = reviewed.and_then(|(_, block)| shown_inputs(&state, block));
             let step = step.to_owned();
-            self.observer.with_oracle(|it| {
-                it.record_request(id, vote.by, oracle::Request::Approval { step, shown });
-            });
+            self.inform_oracle(id, vote.by, oracle::Request::Approval { step, shown });
         }
-        let reply = self
-            .command(
-                Some((vote.execution, id)),
-                vote.by,
-                vote.via,
-                operation,
-                body,
-            )
-            .await;
-        if reply.is_some_and(|reply| reply.status.is_success()) {
-            let Ok(step) = step.parse() else { return };
-            let confirmation = if vote.approves {
-                Confirmation::Approved {
-                    execution: id,
-                    step,
-                    voter: shop::principal(vote.by),
-                }
-            } else {
-                Confirmation::Rejected {
-                    execution: id,
-                    step,
-                }
-            };
-            self.observer.on_confirmed(&confirmation);
-        }
+        self.command(target, vote.by, operation, body).await?;
+        let step = step.parse().ok()?;
+        Some(if vote.approves {
+            ExecutionChange::Approved(step, shop::principal(vote.by))
+        } else {
+            ExecutionChange::Rejected(step)
+        })
     }
 
-    pub async fn cancel(&self, name: ExecutionName, by: Person, via: u8) {
-        let Some(id) = self.observer.id(name) else {
-            return;
-        };
-        let body = object(json!({ "executionId": id, "cancelledBy": by.as_str() }));
-        let reply = self
-            .command(Some((name, id)), by, via, "execution.cancel", body)
-            .await;
-        if reply.is_some_and(|reply| reply.status.is_success()) {
-            self.observer
-                .on_confirmed(&Confirmation::Cancelled { execution: id });
-        }
+    fn inform_oracle(&self, id: ExecutionId, by: Person, request: oracle::Request) {
+        self.observer
+            .with_oracle(|it| it.record_request(id, by, request));
     }
 
-    pub async fn send_message(&self, name: ExecutionName, kind: MessageKind, via: u8) {
-        let Some(id) = self.observer.id(name) else {
-            return;
-        };
-        if kind == MessageKind::Correction {
-            return self.correct(name, id, via).await;
-        }
-        if kind == MessageKind::Caller {
-            for state in ["disconnected", "collected"] {
-                let body = object(json!({ "executionId": id, "state": state }));
-                let operation = "execution.caller.report";
-                self.command(Some((name, id)), Person::Ada, via, operation, body)
-                    .await;
+    async fn cancel(&self, target: Target, by: Person) -> Option<ExecutionChange> {
+        let body = json!({ "executionId": target.id, "cancelledBy": by.as_str() });
+        self.command(target, by, "execution.cancel", body).await?;
+        Some(ExecutionChange::Cancelled)
+    }
+
+    async fn send_message(&self, target: Target, kind: MessageKind) -> Option<ExecutionChange> {
+        let (id, by) = (target.id, Person::Ada);
+        match kind {
+            MessageKind::Signal => return self.signal(target, json!({ "door": 7 })).await,
+            MessageKind::Other => return self.signal(target, json!("another")).await,
+            MessageKind::Comment => {
+                let body = json!({ "text": "it is for a friend", "executionId": id });
+                self.command(target, by, "execution.comment", body).await;
             }
-            return;
-        }
-        let (operation, body) = match kind {
-            MessageKind::Signal => (
-                "execution.signal",
-                json!({ "name": GATE, "data": { "door": 7 } }),
-            ),
-            MessageKind::Other => (
-                "execution.signal",
-                json!({ "name": GATE, "data": "another" }),
-            ),
-            MessageKind::Comment | MessageKind::Caller | MessageKind::Correction => {
-                ("execution.comment", json!({ "text": "it is for a friend" }))
+            MessageKind::Caller => {
+                for state in ["disconnected", "collected"] {
+                    let body = json!({ "executionId": id, "state": state });
+                    self.command(target, by, "execution.caller.report", body)
+                        .await;
+                }
             }
-        };
-        let mut body = object(body);
-        body.insert("executionId".to_owned(), json!(id));
-        let reply = self
-            .command(Some((name, id)), Person::Ada, via, operation, body)
-            .await;
-        if reply.is_some_and(|reply| reply.status.is_success()) && kind != MessageKind::Comment {
-            self.observer
-                .on_confirmed(&Confirmation::Signalled { execution: id });
+            MessageKind::Correction => self.correct(target).await,
         }
+        None
     }
 
-    pub async fn start(&self, name: ExecutionName, mode: Option<Mode>, via: u8) {
-        let Some(id) = self.observer.id(name) else {
-            return;
-        };
-        let Some(plan) = self.plan_of(id).await else {
-            return;
-        };
-        let mut body = object(json!({ "executionId": id, "planId": plan }));
+    async fn signal(&self, target: Target, data: Value) -> Option<ExecutionChange> {
+        let body = json!({ "name": GATE, "data": data, "executionId": target.id });
+        self.command(target, Person::Ada, "execution.signal", body)
+            .await?;
+        Some(ExecutionChange::Signalled)
+    }
+
+    async fn start(&self, target: Target, mode: Option<Mode>) -> Option<ExecutionChange> {
+        let mut body = self.plan_reference(target.id).await?;
         if let Some(mode) = mode {
             body.insert("mode".to_owned(), json!(mode));
         }
-        let reply = self
-            .command(Some((name, id)), Person::Root, via, "execution.start", body)
-            .await;
-        if reply.is_some_and(|reply| reply.status.is_success()) {
-            self.observer
-                .on_confirmed(&Confirmation::Started { execution: id });
-        }
+        self.command(target, Person::Root, "execution.start", body)
+            .await?;
+        Some(ExecutionChange::Started)
     }
 
-    pub async fn verify(&self, name: ExecutionName, via: u8) {
-        let Some(id) = self.observer.id(name) else {
-            return;
-        };
-        let Some(plan) = self.plan_of(id).await else {
-            return;
-        };
-        let body = object(json!({ "executionId": id, "planId": plan }));
-        let reply = self
-            .command(Some((name, id)), Person::Root, via, "plan.verify", body)
-            .await;
-        if let Some(plan) = reply.and_then(|reply| reply.field("planId")) {
-            let execution = id;
-            self.observer
-                .on_confirmed(&Confirmation::Judged { execution, plan });
-        }
+    async fn verify(&self, target: Target) -> Option<ExecutionChange> {
+        let body = self.plan_reference(target.id).await?;
+        let reply = self.command(target, Person::Root, "plan.verify", body);
+        reply.await?.field("planId").map(ExecutionChange::Evaluated)
     }
 
     /// Pauses, resumes, retries or aborts the active run, or else the last one. If there is no run yet, the request
     /// specifies one that does not exist.
-    pub async fn control(&self, name: ExecutionName, kind: Control, via: u8) {
-        let Some(id) = self.observer.id(name) else {
-            return;
-        };
-        let state = self.state(id).await;
+    async fn control(&self, target: Target, kind: Control) -> Option<ExecutionChange> {
+        let state = self.state(target.id).await;
         let run = state.valid_state().and_then(ExecutionState::run_id);
         let run = run.unwrap_or(RunId {
-            execution: id,
+            execution: target.id,
             number: 1,
         });
         let (operation, by) = match kind {
@@ -499,128 +427,52 @@ impl SimulatedUsers {
             Control::Retry | Control::Again => ("execution.retry", "retriedBy"),
             Control::Abort => ("execution.abort", "abortedBy"),
         };
-        let mut body = object(json!({ "runId": run }));
-        body.insert(by.to_owned(), json!(Person::Root.as_str()));
+        let mut body = object(json!({ "runId": run, by: Person::Root.as_str() }));
         if kind == Control::Again
             && let Some(steps) = state.valid_state().and_then(ExecutionState::steps)
             && let Some(first) = steps.keys().next()
         {
-            self.observer
-                .with_oracle(|it| it.record_request(id, Person::Root, oracle::Request::Repetition));
-            body.insert("from".to_owned(), json!(first));
-            body.insert(
-                "confirm".to_owned(),
-                json!(steps.keys().collect::<Vec<_>>()),
-            );
+            self.inform_oracle(target.id, Person::Root, oracle::Request::Repetition);
+            let all: Vec<_> = steps.keys().collect();
+            body.extend(object(json!({ "from": first, "confirm": all })));
         }
-        let before = self.observer.pauses(run);
-        let reply = self
-            .command(Some((name, id)), Person::Root, via, operation, body)
-            .await;
-        if reply.is_some_and(|reply| reply.status.is_success()) {
-            self.observer.on_confirmed(&match kind {
-                Control::Pause => Confirmation::Paused { run, before },
-                Control::Resume => Confirmation::Resumed { run, before },
-                Control::Retry | Control::Again => Confirmation::Retried { run },
-                Control::Abort => Confirmation::Cancelled { execution: id },
-            });
-        }
+        let before = self.observer.audit(|auditor, _| auditor.pauses(run));
+        self.command(target, Person::Root, operation, body).await?;
+        let run = run.number;
+        Some(match kind {
+            Control::Pause => ExecutionChange::Paused { run, before },
+            Control::Resume => ExecutionChange::Resumed { run, before },
+            Control::Retry | Control::Again => ExecutionChange::Retried { run },
+            Control::Abort => ExecutionChange::Cancelled,
+        })
     }
 
-    /// Reports the result of a call that a worker accepted. Returns false if the report did not succeed.
-    pub async fn report(&self, report: &Report, via: u8) -> bool {
+    /// Reports the result of a call that a worker accepted.
+    pub async fn report(&self, report: &Report, via: u8) {
         let (id, step) = (report.execution, &report.step);
         let Some(name) = self.observer.name(id) else {
-            return false;
+            return;
         };
-        let mut body = object(json!({
-            "executionId": id, "stepId": step, "token": report.token,
-        }));
-        if let Some(output) = &report.output {
-            body.insert("outcome".to_owned(), json!("completed"));
-            body.insert("output".to_owned(), output.clone());
+        let mut body = object(json!({ "executionId": id, "stepId": step, "token": report.token }));
+        body.extend(object(if let Some(output) = &report.output {
+            json!({ "outcome": "completed", "output": output })
         } else {
-            body.insert("outcome".to_owned(), json!("failed"));
-            body.insert("errorCode".to_owned(), json!("NOT_DONE"));
-            body.insert("retryable".to_owned(), json!(report.retryable));
+            json!({ "outcome": "failed", "errorCode": "NOT_DONE", "retryable": report.retryable })
+        }));
+        let target = Target { name, id, via };
+        let reply = self.command(target, Person::Walt, "execution.step.report", body);
+        if reply.await.is_some() {
+            self.confirm(id, ExecutionChange::Reported(step.clone()));
         }
-        let operation = "execution.step.report";
-        let reply = self
-            .command(Some((name, id)), Person::Walt, via, operation, body)
-            .await;
-        let is_accepted = reply.is_some_and(|reply| reply.status.is_success());
-        if is_accepted {
-            let step = step.clone();
-            let execution = id;
-            self.observer
-                .on_confirmed(&Confirmation::Reported { execution, step });
-        }
-        is_accepted
     }
 
-    /// Returns the plan ID, or a nonexistent ID if there is no plan yet.
-    async fn plan_of(&self, id: ExecutionId) -> Option<Value> {
+    /// Returns the request fields that identify the plan. If there is no plan yet, its ID is a nonexistent one.
+    async fn plan_reference(&self, id: ExecutionId) -> Option<Map<String, Value>> {
         let state = self.state(id).await;
-        let execution = state.valid_state()?;
-        let plan = execution.compiled().map(|compiled| json!(compiled.plan_id));
-        Some(plan.unwrap_or_else(|| json!(uuid::Uuid::from_u128(2))))
+        let plan = state.valid_state()?.compiled().map(|it| json!(it.plan_id));
+        let plan = plan.unwrap_or_else(|| json!(uuid::Uuid::from_u128(2)));
+        Some(object(json!({ "executionId": id, "planId": plan })))
     }
-
-    pub async fn activate(&self, bundle: crate::script::Bundle, via: u8) {
-        self.observer
-            .with_oracle(|it| it.record_activation_request(bundle));
-        let body = object(json!({ "bundle": SHOP_FIXTURE.bundle(bundle) }));
-        let reply = self
-            .command(None, Person::Root, via, "policy.activate", body)
-            .await;
-        if let Some(hash) = reply.and_then(|reply| reply.field("hash")) {
-            let workspace = SHOP_FIXTURE.workspace.clone();
-            self.observer
-                .on_confirmed(&Confirmation::Activated { workspace, hash });
-            self.observer.with_oracle(Oracle::confirm_activation);
-        }
-    }
-
-    pub async fn install(&self, skill: Skill, via: u8) {
-        let manifest = SHOP_FIXTURE.manifest(skill);
-        let mut body = skill_version(manifest);
-        let digest = manifest.pointer("/artifact/digest").cloned();
-        body.insert("artifactDigest".to_owned(), digest.unwrap_or_default());
-        body.insert("manifest".to_owned(), manifest.clone());
-        let reply = self
-            .command(None, Person::Root, via, "skill.install", body)
-            .await;
-        if let Some((key, version)) = reply.and_then(|reply| reply.skill()) {
-            let workspace = SHOP_FIXTURE.workspace.clone();
-            self.observer.on_confirmed(&Confirmation::Installed {
-                workspace,
-                key,
-                version,
-            });
-        }
-    }
-
-    pub async fn disable(&self, skill: Skill, via: u8) {
-        let mut body = skill_version(SHOP_FIXTURE.manifest(skill));
-        body.insert("disabledBy".to_owned(), json!(Person::Root.as_str()));
-        let reply = self
-            .command(None, Person::Root, via, "skill.disable", body)
-            .await;
-        if let Some((key, version)) = reply.and_then(|reply| reply.skill()) {
-            let workspace = SHOP_FIXTURE.workspace.clone();
-            self.observer.on_confirmed(&Confirmation::Disabled {
-                workspace,
-                key,
-                version,
-            });
-        }
-    }
-}
-
-/// Returns the request fields that identify a skill version.
-fn skill_version(manifest: &Value) -> Map<String, Value> {
-    let part = |pointer: &str| manifest.pointer(pointer).cloned().unwrap_or_default();
-    object(json!({ "skillKey": part("/skill/key"), "version": part("/skill/version") }))
 }
 
 /// Returns the step inputs that an approver sees in the list of pending approvals.
@@ -631,22 +483,15 @@ fn shown_inputs(state: &Execution, block: &Block) -> Option<Value> {
 /// Returns the first approval request that is waiting for votes, with the ID of its step.
 pub fn open_block(state: &Execution) -> Option<(String, Block)> {
     let execution = state.valid_state()?;
-    let runnable = execution
-        .run()?
-        .steps
-        .iter()
-        .filter(|(_, step)| execution.may_progress(step));
-    runnable.into_iter().find_map(|(id, step)| {
-        let block = step.open_block()?;
-        Some((id.to_string(), block.clone()))
-    })
+    let steps = execution.run()?.steps.iter();
+    let mut runnable = steps.filter(|(_, step)| execution.may_progress(step));
+    runnable.find_map(|(id, step)| Some((id.to_string(), step.open_block()?.clone())))
 }
 
 fn object(value: Value) -> Map<String, Value> {
-    match value {
-        Value::Object(object) => object,
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-            Map::new()
-        }
+    if let Value::Object(object) = value {
+        object
+    } else {
+        Map::new()
     }
 }

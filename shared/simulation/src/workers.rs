@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     pin::pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use contracts::{
@@ -20,8 +20,9 @@ use serde_json::{Value, json};
 use tokio::time::{Duration, sleep};
 
 use crate::{
-    audit::Dispatch,
+    audit::{Dispatch, Rule},
     connection::SendTime,
+    lock,
     observer::Observer,
     oracle::Effect,
     rng::{SeededRng, hash_label},
@@ -74,7 +75,7 @@ enum WorkerBehavior {
 /// The state of an idempotency key, in a worker that deduplicates calls.
 #[derive(Debug, Clone)]
 enum KeyState {
-    AtIt,
+    InProgress,
     /// The worker has accepted the call and will perform the action later.
     Accepted,
     Done(Value),
@@ -88,7 +89,7 @@ const ACCEPTED_MS: u64 = 12_000;
 
 /// Starts the workers for two skills: `shop`, which performs every call, and `mail`, which deduplicates calls by
 /// idempotency key.
-pub async fn serve(memory: &MemoryJournal, script: &Script, simulated_users: &Arc<SimulatedUsers>) {
+pub async fn serve(memory: &MemoryJournal, script: &Script, users: &Arc<SimulatedUsers>) {
     for (name, is_deduplicating) in [(SHOP, false), (MAIL, true)] {
         let subject = format!("cp.skill.sim.{name}");
         let Ok(requests) = memory.serve(&subject, name).await else {
@@ -99,8 +100,8 @@ pub async fn serve(memory: &MemoryJournal, script: &Script, simulated_users: &Ar
             unreliable: script.workers == Workers::Moody,
             deduplicates: is_deduplicating,
             key_states: Mutex::new(BTreeMap::new()),
-            observer: Arc::clone(&simulated_users.observer),
-            users: Arc::clone(simulated_users),
+            observer: Arc::clone(&users.observer),
+            users: Arc::clone(users),
         });
         let memory = memory.clone();
         tokio::spawn(async move { worker.serve_with_disconnects(requests, &memory, name).await });
@@ -159,8 +160,8 @@ impl Worker {
 
     async fn handle_request(self: Arc<Self>, request: Incoming) {
         let Ok(call) = serde_json::from_slice::<CallRequest>(&request.payload) else {
-            self.observer.on_unreadable_request(&request.subject);
-            return;
+            let detail = format!("a request on `{}` is unreadable", request.subject);
+            return self.observer.report(Rule::Unreadable, None, detail);
         };
         let SendTime { at, was_paused } = SendTime::of(&request.headers);
         let dispatch = Dispatch {
@@ -177,22 +178,19 @@ impl Worker {
         self.observer.on_dispatched(at, &dispatch);
         if self.deduplicates {
             let known = {
-                let mut known = self
-                    .key_states
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner);
+                let mut known = lock(&self.key_states);
                 let found = known.get(&call.idempotency_key).cloned();
                 if found.is_none() {
-                    known.insert(call.idempotency_key, KeyState::AtIt);
+                    known.insert(call.idempotency_key, KeyState::InProgress);
                 }
                 found
             };
             match known {
                 None => {}
                 Some(KeyState::Accepted) => return respond(request, &accepted_response()).await,
-                Some(KeyState::AtIt) => {
+                Some(KeyState::InProgress) => {
                     self.observer
-                        .on_in_progress(&call.idempotency_key, call.attempt);
+                        .audit(|it, now| it.on_in_progress(now, dispatch.key, call.attempt));
                     return respond(request, &json!({ "inProgress": {} })).await;
                 }
                 Some(KeyState::Done(output)) => {
@@ -225,11 +223,7 @@ impl Worker {
             }
             WorkerBehavior::FailsForNow => {
                 self.forget_key(call);
-                respond(
-                    request,
-                    &json!({ "error": { "code": "BUSY", "retryable": true } }),
-                )
-                .await;
+                respond(request, &error_response("BUSY", true)).await;
             }
             WorkerBehavior::AwaitsTool(retry_after_ms) => {
                 self.forget_key(call);
@@ -241,11 +235,7 @@ impl Worker {
             }
             WorkerBehavior::FailsForGood => {
                 self.forget_key(call);
-                respond(
-                    request,
-                    &json!({ "error": { "code": "NO_SUCH_THING", "retryable": false } }),
-                )
-                .await;
+                respond(request, &error_response("NO_SUCH_THING", false)).await;
             }
             WorkerBehavior::Garbles => {
                 self.perform_effect(call);
@@ -283,11 +273,7 @@ impl Worker {
     /// Accepts a call, and returns its completion token.
     async fn accept(&self, call: &CallRequest, request: Incoming) -> String {
         if self.deduplicates {
-            let mut known = self
-                .key_states
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            known.insert(call.idempotency_key, KeyState::Accepted);
+            lock(&self.key_states).insert(call.idempotency_key, KeyState::Accepted);
         }
         let token = token(&request);
         respond(request, &accepted_response()).await;
@@ -311,14 +297,8 @@ impl Worker {
     }
 
     fn perform_effect(&self, call: &CallRequest) -> Value {
-        self.observer.on_effect(
-            call.idempotency_key,
-            call.attempt,
-            call.execution_id,
-            &call.step_id,
-        );
         let output = output(call);
-        self.observer.check_effect(&Effect {
+        let effect = Effect {
             execution: call.execution_id,
             step: call.step_id.to_string(),
             key: call.idempotency_key,
@@ -329,23 +309,17 @@ impl Worker {
                 self.behavior(call),
                 WorkerBehavior::DoesInSilence | WorkerBehavior::Garbles | WorkerBehavior::Misfits
             ),
-        });
+        };
+        self.observer
+            .on_effect(&effect, &call.step_id, call.attempt);
         if self.deduplicates {
-            let mut known = self
-                .key_states
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            known.insert(call.idempotency_key, KeyState::Done(output.clone()));
+            lock(&self.key_states).insert(call.idempotency_key, KeyState::Done(output.clone()));
         }
         output
     }
 
     fn forget_key(&self, call: &CallRequest) {
-        let mut known = self
-            .key_states
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        known.remove(&call.idempotency_key);
+        lock(&self.key_states).remove(&call.idempotency_key);
     }
 
     fn behavior(&self, call: &CallRequest) -> WorkerBehavior {
@@ -374,8 +348,8 @@ impl Worker {
         }
         if call.step_id.as_str() == DEFERRED_STEP {
             return match rng.below(10) {
-                0..6 => WorkerBehavior::Accepts(rng.pick(&[0, 300, 4000, 11_900, 14_000], 300)),
-                6..8 => WorkerBehavior::AcceptsInVain(rng.pick(&[0, 300, 4000], 300)),
+                0..6 => WorkerBehavior::Accepts(rng.pick(&[0, 300, 4000, 11_900, 14_000])),
+                6..8 => WorkerBehavior::AcceptsInVain(rng.pick(&[0, 300, 4000])),
                 8 => WorkerBehavior::Forgets,
                 _ => WorkerBehavior::ReportsFirst,
             };
@@ -388,13 +362,17 @@ impl Worker {
             70..78 => WorkerBehavior::Does(rng.between(2800, 7000)),
             78..81 => WorkerBehavior::DoesInSilence,
             81..84 => WorkerBehavior::Ignores,
-            84..87 => WorkerBehavior::AwaitsTool(rng.pick(&[0, 1500, 2500, 3_600_000], 0)),
+            84..87 => WorkerBehavior::AwaitsTool(rng.pick(&[0, 1500, 2500, 3_600_000])),
             87..94 => WorkerBehavior::FailsForNow,
             94..96 => WorkerBehavior::FailsForGood,
             96..98 => WorkerBehavior::Garbles,
             _ => WorkerBehavior::Misfits,
         }
     }
+}
+
+fn error_response(code: &str, retryable: bool) -> Value {
+    json!({ "error": { "code": code, "retryable": retryable } })
 }
 
 fn accepted_response() -> Value {
@@ -434,13 +412,9 @@ async fn respond(request: Incoming, response: &Value) {
 }
 
 async fn respond_bytes(request: Incoming, bytes: Vec<u8>) {
+    let (headers, payload) = (Vec::new(), bytes.into());
     // Ignore errors, because the calling process may have crashed or timed out.
-    let _ = request
-        .respond(Reply {
-            headers: Vec::new(),
-            payload: bytes.into(),
-        })
-        .await;
+    let _ = request.respond(Reply { headers, payload }).await;
 }
 
 /// Drops a request after a minute without responding. If it were dropped immediately, the caller would notice

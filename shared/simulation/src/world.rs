@@ -18,7 +18,7 @@ use tokio::time::{Duration, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    audit::Violation,
+    audit::{Auditor, Rule, Violation},
     coverage::{Coverage, phase},
     generate::MINUTE_ENDS_MS,
     network::{Network, START_TIME},
@@ -26,11 +26,11 @@ use crate::{
     processes::Processes,
     rng::{SeededRng, hash_label},
     script::{
-        Action, Bundle, Control, EndingBehavior, ExecutionName, HoldTarget, LatencyProfile, Person,
-        RedeliveryScope, ReviewedContent, Script, Skill, TimedAction, Vote, When, Workers,
+        Action, Bundle, CatalogueRequest, Control, EndingBehavior, ExecutionName, ExecutionRequest,
+        Fault, LatencyProfile, Person, Plan, RedeliveryScope, Script, Skill, TimedAction, Vote,
+        When, Workers,
     },
-    shop,
-    users::{SimulatedUsers, holds::awaited_hold, open_block},
+    users::{SimulatedUsers, catalogue::awaited_hold, open_block},
     workers,
 };
 
@@ -87,38 +87,26 @@ fn in_paused_time<T>(future: impl Future<Output = T>) -> T {
 
 /// The initial catalog of every simulation: the base bundle is active, and shop and mail are installed.
 static CATALOGUE: LazyLock<Vec<Raw>> = LazyLock::new(|| {
-    let actions = [
-        Action::Activate {
-            bundle: Bundle::Base,
-            via: 1,
-        },
-        Action::Install {
-            skill: Skill::Shop,
-            via: 1,
-        },
-        Action::Install {
-            skill: Skill::Mail,
-            via: 1,
-        },
+    let requests = [
+        CatalogueRequest::Activate(Bundle::Base),
+        CatalogueRequest::Install(Skill::Shop),
+        CatalogueRequest::Install(Skill::Mail),
     ];
-
+    let actions = (0..).zip(requests).map(|(number, request)| TimedAction {
+        when: When::At(number * 500),
+        action: Action::Catalogue { request, via: 1 },
+    });
     let script = Script {
         seed: 0,
         latency: LatencyProfile::Prompt,
         workers: Workers::Honest,
-        ending: EndingBehavior::Promise,
+        ending: EndingBehavior::Responsive,
         streams: 1,
-        actions: (0..)
-            .zip(actions)
-            .map(|(number, action)| TimedAction {
-                when: When::At(number * 500),
-                action,
-            })
-            .collect(),
+        actions: actions.collect(),
     };
     in_paused_time(async {
-        let lived = simulate(&script, &Arc::default(), &[], false).await;
-        let stored = lived.journal.read(StreamId::Catalogue, 0, 100).await;
+        let outcome = simulate(&script, &Arc::default(), &[], false).await;
+        let stored = outcome.journal.read(StreamId::Catalogue, 0, 100).await;
         let stored = stored.unwrap_or_default();
         stored.into_iter().map(|entry| entry.raw).collect()
     })
@@ -137,75 +125,67 @@ async fn simulate(
         // faults are injected.
         start_time = start_time.plus_ms(600_000 - MINUTE_ENDS_MS);
     }
-    let simulated_network = Arc::new(Network::new(script, start_time));
+    let network = Arc::new(Network::new(script, start_time));
     let streams = StreamCount::try_new(script.streams).expect("the stream count is valid");
     let memory = MemoryJournal::new(streams, start_time);
-    let shared_observer = Arc::new(Observer::new(
-        Arc::clone(&simulated_network),
-        with_transcript,
-    ));
+    let observer = Arc::new(Observer::new(Arc::clone(&network), with_transcript));
     let processes = Processes::new(
-        Arc::clone(&simulated_network),
+        Arc::clone(&network),
         memory.clone(),
         Arc::clone(evaluator),
-        Arc::clone(&shared_observer),
+        Arc::clone(&observer),
     );
-    {
-        // Use weak references to avoid a cycle: the journal and the `Network` own these closures, and the
-        // `Observer` owns the `Network`.
-        let (stored, delivered) = (
-            Arc::downgrade(&shared_observer),
-            Arc::downgrade(&shared_observer),
-        );
-        memory.observe(move |entry| {
-            if let Some(shared_observer) = stored.upgrade() {
-                shared_observer.on_stored(entry);
-            }
-        });
-        simulated_network.set_listener(move |who, trigger| {
-            if let Some(shared_observer) = delivered.upgrade() {
-                shared_observer.on_delivered(who, trigger);
-            }
-        });
-    }
+    // Use weak references to avoid a cycle: the journal and the `Network` own these closures, and the `Observer` owns
+    // the `Network`.
+    let (stored, delivered) = (Arc::downgrade(&observer), Arc::downgrade(&observer));
+    memory.observe(move |entry| {
+        if let Some(observer) = stored.upgrade() {
+            observer.on_stored(entry);
+        }
+    });
+    network.set_listener(move |process, trigger| {
+        if let Some(observer) = delivered.upgrade() {
+            observer.audit(|auditor, _| auditor.on_delivered(process, trigger));
+        }
+    });
     for raw in catalogue {
         memory.store_raw(StreamId::Catalogue, raw.clone());
     }
-    shared_observer.on_script_started();
+    observer.on_script_started();
     {
-        let (memory, simulated_network) = (memory.clone(), Arc::clone(&simulated_network));
+        let (memory, network) = (memory.clone(), Arc::clone(&network));
         tokio::spawn(async move {
-            let clock = || simulated_network.now();
-            let until = |at| sleep_until(simulated_network.instant_of(at));
+            let clock = || network.now();
+            let until = |at| sleep_until(network.instant_of(at));
             memory.sync_time(clock, until).await;
         });
     }
-    let simulated_users = Arc::new(SimulatedUsers {
+    let users = Arc::new(SimulatedUsers {
         processes: Arc::clone(&processes),
         memory: memory.clone(),
-        observer: Arc::clone(&shared_observer),
+        observer: Arc::clone(&observer),
     });
-    workers::serve(&memory, script, &simulated_users).await;
+    workers::serve(&memory, script, &users).await;
     processes.start_all().await;
     // The paused clock advances only when every process is idle, so after this sleep every durable consumer
     // exists.
     sleep(Duration::from_millis(1)).await;
-    simulated_network.enable_latency();
+    network.enable_latency();
     let world = World {
-        users: simulated_users,
-        network: simulated_network,
+        users,
+        network,
         memory: memory.clone(),
         processes,
-        observer: Arc::clone(&shared_observer),
+        observer: Arc::clone(&observer),
     };
     world.run_script(script).await;
-    if shared_observer.is_violation_free() {
+    if observer.is_violation_free() {
         world.settle(script).await;
     }
-    if shared_observer.is_violation_free() {
+    if observer.is_violation_free() {
         world.replay(evaluator).await;
     }
-    let (violation, mut coverage, transcript) = shared_observer.take_results();
+    let (violation, mut coverage, transcript) = observer.take_results();
     let events = coverage.events.values().sum();
     world.count_outcomes(&mut coverage).await;
     Outcome {
@@ -230,8 +210,8 @@ impl World {
         let script_finished = CancellationToken::new();
         let mut timeline = Vec::new();
         let mut waiting = Vec::new();
-        for TimedAction { when, action } in &script.actions {
-            match *when {
+        for &TimedAction { when, action } in &script.actions {
+            match when {
                 When::At(ms) => timeline.push((ms, action)),
                 When::After { of, event, ms } => {
                     waiting.push(self.perform_after(of, event, ms, action, &script_finished));
@@ -245,7 +225,7 @@ impl World {
             }
             // Wait a little, so that the script's last requests start before the faults stop.
             let mut rng = SeededRng::at(script.seed, [hash_label("afterwards")]);
-            let ms = rng.pick(&[20, 300, 2000, 9000], 300);
+            let ms = rng.pick(&[20, 300, 2000, 9000]);
             sleep(Duration::from_millis(ms)).await;
             script_finished.cancel();
         };
@@ -259,97 +239,71 @@ impl World {
         of: ExecutionName,
         event: EventName,
         ms: u64,
-        action: &Action,
+        action: Action,
         script_finished: &CancellationToken,
     ) {
-        let happened = script_finished.run_until_cancelled(self.observer.wait_for_event(of, event));
-        if happened.await.is_some() {
+        let occurred = script_finished.run_until_cancelled(self.observer.wait_for_event(of, event));
+        if occurred.await.is_some() {
             sleep(Duration::from_millis(ms)).await;
             self.perform_and_check(action).await;
         }
     }
 
-    async fn perform_and_check(&self, action: &Action) {
-        if self.observer.is_violation_free() {
-            self.observer.on_action(action);
-            self.perform(action).await;
-            self.check_wake_ups();
+    async fn perform_and_check(&self, action: Action) {
+        if !self.observer.is_violation_free() {
+            return;
         }
+        self.observer.on_action(action);
+        let users = Arc::clone(&self.users);
+        match action {
+            Action::Execution { of, request, via } => {
+                self.spawn_request(async move { users.send(of, request, via).await });
+            }
+            Action::Catalogue { request, via } => {
+                self.spawn_request(async move { users.change_catalogue(request, via).await });
+            }
+            Action::Fault(fault) => self.inject(fault).await,
+        }
+        self.check_wake_ups();
     }
 
-    async fn perform(&self, action: &Action) {
-        match action {
-            Action::Crash { who, at } => {
-                if let Some(process_link) = self.processes.link(*who) {
-                    process_link.arm_crash(*at);
-                }
+    fn spawn_request(&self, request: impl Future<Output = ()> + Send + 'static) {
+        let in_flight = self.observer.track_request();
+        tokio::spawn(async move {
+            request.await;
+            drop(in_flight);
+        });
+    }
+
+    async fn inject(&self, fault: Fault) {
+        let processes = &self.processes;
+        match fault {
+            Fault::Crash { process, at } => processes.with_link(process, |it| it.arm_crash(at)),
+            Fault::Pause { process, ms } => processes.with_link(process, |it| it.pause(ms)),
+            Fault::Hesitate { process, ms } => {
+                processes.with_link(process, |it| it.delay_next_append(ms));
             }
-            Action::Pause { who, ms } => {
-                if let Some(process_link) = self.processes.link(*who) {
-                    process_link.pause(*ms);
-                }
+            Fault::Restart { process } => processes.stop(process),
+            Fault::StepClock { process, ms } => processes.step_clock(process, ms),
+            Fault::Outage { ms } => self.network.start_outage(ms),
+            Fault::Full { ms } => self.network.fill_storage(ms),
+            Fault::LoseResponses { process, count } => {
+                processes.with_link(process, |it| it.drop_responses(count));
             }
-            Action::Hesitate { who, ms } => {
-                if let Some(process_link) = self.processes.link(*who) {
-                    process_link.delay_next_append(*ms);
-                }
+            Fault::LoseAcks { process, count } => {
+                processes.with_link(process, |it| it.drop_acks(count));
             }
-            Action::Restart { who } => self.processes.stop(*who),
-            Action::StepClock { who, ms } => self.processes.step_clock(*who, *ms),
-            Action::Outage { ms } => self.network.start_outage(*ms),
-            Action::Full { ms } => self.network.fill_storage(*ms),
-            Action::LoseAnswers { who, count } => {
-                if let Some(process_link) = self.processes.link(*who) {
-                    process_link.drop_responses(*count);
-                }
-            }
-            Action::LoseAcks { who, count } => {
-                if let Some(process_link) = self.processes.link(*who) {
-                    process_link.drop_acks(*count);
-                }
-            }
-            Action::DeliverAgain {
-                what: RedeliveryScope::Held,
-            } => {
+            Fault::Redeliver(RedeliveryScope::Held) => {
                 self.memory.redeliver_unacknowledged();
             }
-            Action::DeliverAgain {
-                what: RedeliveryScope::Everything,
-            } => self.memory.redeliver_all(),
-            Action::Lag { events } => self
-                .memory
-                .lag(usize::try_from(*events).unwrap_or(usize::MAX)),
-            Action::Reconnect => self.memory.reconnect(),
-            Action::Jump { ms } => {
+            Fault::Redeliver(RedeliveryScope::Everything) => self.memory.redeliver_all(),
+            Fault::Lag { events } => self.memory.lag(events as usize),
+            Fault::Reconnect => self.memory.reconnect(),
+            Fault::Jump { ms } => {
                 self.network.record_pause();
-                tokio::time::advance(Duration::from_millis(*ms)).await;
+                tokio::time::advance(Duration::from_millis(ms)).await;
                 self.network.record_pause();
                 self.memory.advance(self.network.now());
-            }
-            Action::Submit(_)
-            | Action::Repeat { .. }
-            | Action::OfferDraft { .. }
-            | Action::AskPlan { .. }
-            | Action::Vote(_)
-            | Action::Cancel { .. }
-            | Action::Start { .. }
-            | Action::Verify { .. }
-            | Action::Control { .. }
-            | Action::Resolve { .. }
-            | Action::Tell { .. }
-            | Action::Activate { .. }
-            | Action::Install { .. }
-            | Action::Disable { .. }
-            | Action::Hold { .. }
-            | Action::Lift { .. }
-            | Action::Schedule { .. }
-            | Action::Unschedule { .. } => {
-                let (simulated_users, action) = (Arc::clone(&self.users), action.clone());
-                let in_flight = self.observer.track_request();
-                tokio::spawn(async move {
-                    send_request(&simulated_users, action).await;
-                    drop(in_flight);
-                });
             }
         }
     }
@@ -357,8 +311,11 @@ impl World {
     /// Checks that every unfinished execution has a pending message or a timer that will resume it.
     fn check_wake_ups(&self) {
         for aggregate in self.observer.unfinished() {
-            if let PendingTriggers::Timers(timers) = self.memory.pending_triggers(&aggregate) {
-                self.observer.check_idle(&aggregate, &timers);
+            if let PendingTriggers::Timers(timers) = self.memory.pending_triggers(&aggregate)
+                && let Some(id) = aggregate.execution_id()
+            {
+                self.observer
+                    .audit(|it, now| it.check_idle(now, id, &timers));
             }
         }
     }
@@ -380,13 +337,14 @@ impl World {
             }
             let open = self.observer.unfinished();
             let is_quiet = self.memory.is_idle() && !self.observer.has_requests_in_flight();
-            if self.observer.is_scheduled() && (is_quiet || active_ms > DISABLE_SCHEDULES_AFTER_MS)
-            {
+            let is_scheduled = self.observer.audit(|auditor, _| auditor.is_scheduled());
+            if is_scheduled && (is_quiet || active_ms > DISABLE_SCHEDULES_AFTER_MS) {
                 if is_quiet {
-                    self.observer.check_idle_schedules();
+                    self.observer.audit(Auditor::check_idle_schedules);
                 }
                 // Disable the schedule, or the simulation would never finish.
-                self.users.unschedule(1).await;
+                let request = CatalogueRequest::Unschedule;
+                self.users.change_catalogue(request, 1).await;
                 continue;
             }
             if open.is_empty() && is_quiet {
@@ -418,7 +376,7 @@ impl World {
                 self.memory.advance(self.network.now());
             }
         }
-        self.observer.finish();
+        self.observer.audit(Auditor::finish);
     }
 
     /// Performs the user action that an execution is waiting for. Returns false if there is none.
@@ -426,11 +384,11 @@ impl World {
         let Some(id) = aggregate.execution_id() else {
             return false;
         };
-        let simulated_users = &self.users;
-        let state = simulated_users.state(id).await;
+        let users = &self.users;
+        let state = users.state(id).await;
         // Even with `EndingBehavior::Silence`, users lift holds and resume paused runs, because those never expire.
         if let Some((scope, everywhere)) = awaited_hold(&state)
-            && simulated_users.lift(&scope, everywhere, 2).await
+            && users.lift(&scope, everywhere, 2).await
         {
             return true;
         }
@@ -438,64 +396,37 @@ impl World {
         let Some(name) = self.observer.name(id) else {
             return false;
         };
-        let phase = phase(&state);
-        if phase == "paused" {
-            simulated_users.control(name, Control::Resume, 1).await;
-            return true;
-        }
-        if ending == EndingBehavior::Silence {
-            return false;
-        }
-        match phase {
-            "awaiting a draft" => {
-                let plan = crate::script::Plan::Chain;
-                simulated_users.offer_draft(name, plan, 1).await;
-                true
-            }
-            "verified, by hand" => {
-                simulated_users.start(name, None, 2).await;
-                true
-            }
+        let (request, via) = match phase(&state) {
+            "paused" => (ExecutionRequest::Control(Control::Resume), 1),
+            _ if ending == EndingBehavior::Silence => return false,
+            "awaiting a draft" => (ExecutionRequest::OfferDraft(Plan::Chain), 1),
+            "verified, by hand" => (ExecutionRequest::Start(None), 2),
             _ => match next_approver(&state) {
-                Some(by) => {
-                    let vote = Vote {
-                        execution: name,
-                        by,
-                        approves: true,
-                        delay_ms: 0,
-                        reviewed: ReviewedContent::Everything,
-                        via: 1,
-                    };
-                    simulated_users.vote(&vote).await;
-                    true
-                }
-                None => false,
+                Some(by) => (ExecutionRequest::Vote(Vote::approval(by)), 1),
+                None => return false,
             },
-        }
+        };
+        users.send(name, request, via).await;
+        true
     }
 
     async fn replay(&self, evaluator: &Arc<PolicyEvaluator>) {
         let source = Source::Journal(Arc::new(self.memory.clone()));
-        match replay::run_with(source, &Selection::All, Arc::clone(evaluator)).await {
-            Ok(report) if report.exit_code() == 0 => {}
-            Ok(report) => self.observer.report_replay_difference(&report.to_string()),
-            Err(error) => self
-                .observer
-                .report_replay_difference(&journal::format_error_chain(&error)),
-        }
+        let detail = match replay::run_with(source, &Selection::All, Arc::clone(evaluator)).await {
+            Ok(report) if report.exit_code() == 0 => return,
+            Ok(report) => report.to_string(),
+            Err(error) => journal::format_error_chain(&error),
+        };
+        self.observer.report(Rule::Replay, None, detail);
     }
 
     async fn count_outcomes(&self, coverage: &mut Coverage) {
         for id in self.observer.ids() {
             let state = self.users.state(id).await;
-            let end = match &state {
-                Execution::Valid(execution) => match &execution.stop {
-                    Some(stop) if execution.is_finished() => stop.code.as_str().to_owned(),
-                    Some(_) | None => phase(&state).to_owned(),
-                },
-                Execution::NeverReceived | Execution::Corrupt(_) => phase(&state).to_owned(),
-            };
-            crate::coverage::count(&mut coverage.outcomes, &end);
+            let finished = state.valid_state().filter(|it| it.is_finished());
+            let stop = finished.and_then(|it| it.stop.as_ref());
+            let outcome = stop.map_or(phase(&state), |stop| stop.code.as_str());
+            crate::coverage::count(&mut coverage.outcomes, outcome);
         }
     }
 }
@@ -505,53 +436,8 @@ fn next_approver(state: &Execution) -> Option<Person> {
     let (_, block) = open_block(state)?;
     let excluded = domain::record::approval(state.valid_state()?, &block).excluded;
     let voters = block.votes.keys().chain(excluded.iter().flatten());
-    [Person::Grace, Person::Heidi].into_iter().find(|person| {
-        !voters
-            .clone()
-            .any(|voter| voter.as_str() == person.as_str())
-    })
-}
-
-async fn send_request(simulated_users: &SimulatedUsers, action: Action) {
-    match action {
-        Action::Submit(submit) => simulated_users.submit(&submit).await,
-        Action::Repeat {
-            of,
-            other_body,
-            via,
-        } => simulated_users.repeat(of, other_body, via).await,
-        Action::OfferDraft { of, plan, via } => simulated_users.offer_draft(of, plan, via).await,
-        Action::AskPlan { of, via } => simulated_users.request_plan(of, via).await,
-        Action::Vote(vote) => simulated_users.vote(&vote).await,
-        Action::Cancel { of, by, via } => simulated_users.cancel(of, by, via).await,
-        Action::Start { of, mode, via } => simulated_users.start(of, mode, via).await,
-        Action::Verify { of, via } => simulated_users.verify(of, via).await,
-        Action::Control { of, what, via } => simulated_users.control(of, what, via).await,
-        Action::Resolve { of, by, said, via } => simulated_users.resolve(of, by, said, via).await,
-        Action::Tell { of, what, via } => simulated_users.send_message(of, what, via).await,
-        Action::Activate { bundle, via } => simulated_users.activate(bundle, via).await,
-        Action::Install { skill, via } => simulated_users.install(skill, via).await,
-        Action::Disable { skill, via } => simulated_users.disable(skill, via).await,
-        Action::Hold { what, via } => simulated_users.hold(what, via).await,
-        Action::Lift { what, via } => {
-            simulated_users
-                .lift(&shop::scope(what), what == HoldTarget::Everywhere, via)
-                .await;
-        }
-        Action::Schedule { plan, skips, via } => simulated_users.schedule(plan, skips, via).await,
-        Action::Unschedule { via } => simulated_users.unschedule(via).await,
-        Action::Crash { .. }
-        | Action::Pause { .. }
-        | Action::Hesitate { .. }
-        | Action::Restart { .. }
-        | Action::StepClock { .. }
-        | Action::Outage { .. }
-        | Action::Full { .. }
-        | Action::LoseAnswers { .. }
-        | Action::LoseAcks { .. }
-        | Action::DeliverAgain { .. }
-        | Action::Lag { .. }
-        | Action::Reconnect
-        | Action::Jump { .. } => {}
-    }
+    let is_excluded = |person: &Person| voters.clone().any(|it| it.as_str() == person.as_str());
+    [Person::Grace, Person::Heidi]
+        .into_iter()
+        .find(|it| !is_excluded(it))
 }

@@ -42,10 +42,10 @@ fn a_seed_always_produces_the_same_history() {
     for seed in [3, 17, 4711] {
         let script = generate::script(seed);
         // The `PolicyEvaluator` cache is empty in the first run and warm in the second, which must make no difference.
-        let judge = Arc::new(PolicyEvaluator::default());
-        let first = world::run(&script, &judge, true).transcript;
-        let again = world::run(&script, &judge, true).transcript;
-        assert_eq!(first, again, "seed {seed}");
+        let evaluator = Arc::new(PolicyEvaluator::default());
+        let first = world::run(&script, &evaluator, true).transcript;
+        let second = world::run(&script, &evaluator, true).transcript;
+        assert_eq!(first, second, "seed {seed}");
     }
 }
 
@@ -61,29 +61,32 @@ fn a_script_round_trips_through_its_text_form() {
 #[test]
 fn a_parse_error_reports_the_line_and_the_problem() {
     let world = "world seed=1 wire=prompt workers=honest ending=answered streams=1\n";
-    let said = |line: &str| {
+    let error_of = |line: &str| {
         let script: Result<Script, _> = format!("{world}{line}").parse();
         script.unwrap_err().to_string()
     };
-    assert_eq!(said("0.100 explode"), "line 2: unknown action `explode`");
     assert_eq!(
-        said("0.100 pause executor-3 for=1"),
+        error_of("0.100 explode"),
+        "line 2: unknown action `explode`"
+    );
+    assert_eq!(
+        error_of("0.100 pause executor-3 for=1"),
         "line 2: invalid process `executor-3`: expected a name such as `executor-1`"
     );
     assert_eq!(
-        said("0.100 outage for=long"),
+        error_of("0.100 outage for=long"),
         "line 2: `for=long` is not a number, or is out of range"
     );
     assert_eq!(
-        said("0.1 reconnect"),
+        error_of("0.1 reconnect"),
         "line 2: invalid time `0.1`: expected a value such as `1.250` or `e1/plan.verified+0.250`"
     );
     assert_eq!(
-        said("e1/plan.done+0.100 reconnect"),
+        error_of("e1/plan.done+0.100 reconnect"),
         "line 2: invalid time `e1/plan.done+0.100`: expected a value such as `1.250` or `e1/plan.verified+0.250`"
     );
     assert_eq!(
-        said("0.200 reconnect\n0.100 reconnect"),
+        error_of("0.200 reconnect\n0.100 reconnect"),
         "line 3: the time is earlier than that of the previous line"
     );
 }
@@ -93,12 +96,13 @@ fn a_parse_error_reports_the_line_and_the_problem() {
 #[test]
 fn scenarios_match_their_expected_transcripts() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/worlds/scenarios");
-    let mut told = 0;
+
     let mut paths: Vec<_> = std::fs::read_dir(&directory)
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .filter(|path| path.extension().is_some_and(|end| end == "txt"))
         .collect();
+    assert!(!paths.is_empty(), "no scenarios found");
     paths.sort();
     for path in paths {
         let text = std::fs::read_to_string(&path).unwrap();
@@ -112,13 +116,11 @@ fn scenarios_match_their_expected_transcripts() {
         );
         let comment = text.lines().take_while(|line| line.starts_with('#'));
         let comment: Vec<&str> = comment.collect();
-        let story = format!(
+        let transcript = format!(
             "{}\n\n{}\n",
             comment.join("\n"),
             outcome.transcript.join("\n")
         );
-        expect_file![path.with_extension("story")].assert_eq(&story);
-        told += 1;
+        expect_file![path.with_extension("story")].assert_eq(&transcript);
     }
-    assert!(told > 0, "no scenarios found");
 }

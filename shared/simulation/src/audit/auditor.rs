@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
-    event::{Event, EventName},
+    event::Event,
     ids::{EventId, ExecutionId, Incarnation, StepId},
     position::Position,
     record::RecordedEvent,
@@ -15,11 +15,10 @@ use contracts::{
 use super::{
     catalogue::Catalogue,
     chains::Chains,
-    confirmation::Confirmation,
     dispatches::Dispatch,
     execution::Execution,
     holds::Holds,
-    rule::{Check, CheckFailure, Rule, Violation, ensure, violated},
+    rule::{Check, CheckFailure, Rule, Violation, ensure, require},
     schedules::Schedules,
     shared_state::SharedState,
 };
@@ -29,18 +28,12 @@ pub struct Auditor {
     pub(super) executions: BTreeMap<ExecutionId, Execution>,
     pub(super) shared: SharedState,
     pub(super) message_ms_max: u64,
-    pub(super) events: BTreeMap<EventName, u64>,
     pub(super) first_violation: Option<Violation>,
 }
 
-impl Default for Auditor {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
 impl Auditor {
-    pub fn new() -> Self {
+    /// `message_ms_max` is the maximum message latency.
+    pub fn new(message_ms_max: u64) -> Self {
         Self {
             chains: Chains::default(),
             executions: BTreeMap::new(),
@@ -54,21 +47,14 @@ impl Auditor {
                 clocks_are_accurate: true,
                 redelivered_at: None,
             },
-            message_ms_max: 0,
-            events: BTreeMap::new(),
+            message_ms_max,
             first_violation: None,
         }
-    }
-
-    /// Sets the maximum message latency, in milliseconds.
-    pub fn set_max_latency(&mut self, ms_max: u64) {
-        self.message_ms_max = ms_max;
     }
 
     /// Checks a stored event. Events must arrive in storage order. `at` is the true storage time, not the clock of
     /// a process, and never decreases.
     pub fn on_stored(&mut self, at: Timestamp, position: Position, recorded: &RecordedEvent) {
-        *self.events.entry(recorded.event.name()).or_default() += 1;
         self.shared.now = at;
         let execution_id = recorded.subject.aggregate.execution_id();
         self.check(at, execution_id, |auditor| {
@@ -126,13 +112,6 @@ impl Auditor {
         self.check(at, None, |auditor| auditor.check_in_progress(key, attempt));
     }
 
-    /// Checks a success response to a caller. The log must already contain the change.
-    pub fn on_confirmed(&mut self, at: Timestamp, confirmation: &Confirmation) {
-        self.check(at, confirmation.execution(), |auditor| {
-            auditor.check_confirmation(confirmation)
-        });
-    }
-
     /// Returns the unfinished executions.
     pub fn unfinished(&self) -> Vec<AggregateId> {
         let open = self.executions.values().filter(|it| it.is_unfinished());
@@ -144,48 +123,32 @@ impl Auditor {
         self.first_violation.as_ref()
     }
 
-    /// Returns the number of stored events, by name.
-    pub fn events(&self) -> &BTreeMap<EventName, u64> {
-        &self.events
-    }
-
     /// Runs the final checks, after the faults have stopped and every execution has had time to finish.
     pub fn finish(&mut self, at: Timestamp) {
-        if self.first_violation.is_none()
-            && let Err((execution_id, failure)) = self.check_final_state()
-        {
-            self.record_violation(at, execution_id, failure);
+        for id in self.executions.keys().copied().collect::<Vec<_>>() {
+            self.check(at, Some(id), |auditor| auditor.check_final_state(id));
         }
+        self.check(at, None, |auditor| auditor.check_skipped_runs());
+        self.check(at, None, |auditor| auditor.shared.catalogue.check_decided());
     }
 
     /// Runs a check, unless a rule has already been violated. After the first violation, the model is unreliable.
     pub(super) fn check(
         &mut self,
         at: Timestamp,
-        execution_id: Option<ExecutionId>,
+        execution: Option<ExecutionId>,
         check: impl FnOnce(&mut Self) -> Check,
     ) {
-        if self.first_violation.is_some() {
-            return;
+        if self.first_violation.is_none()
+            && let Err(CheckFailure { rule, detail }) = check(self)
+        {
+            self.first_violation = Some(Violation {
+                rule,
+                execution,
+                detail,
+                at,
+            });
         }
-        if let Err(failure) = check(self) {
-            self.record_violation(at, execution_id, failure);
-        }
-    }
-
-    pub(super) fn record_violation(
-        &mut self,
-        at: Timestamp,
-        execution: Option<ExecutionId>,
-        failure: CheckFailure,
-    ) {
-        let CheckFailure { rule, detail } = failure;
-        self.first_violation = Some(Violation {
-            rule,
-            execution,
-            detail,
-            at,
-        });
     }
 
     fn check_event(&mut self, position: Position, recorded: &RecordedEvent) -> Check {
@@ -211,12 +174,9 @@ impl Auditor {
 
     fn check_execution(&mut self, recorded: &RecordedEvent) -> Check {
         let aggregate = &recorded.subject.aggregate;
-        let Some(id) = aggregate.execution_id() else {
-            return violated(
-                Rule::OutOfTurn,
-                format!("`{aggregate}` has no execution ID"),
-            );
-        };
+        let id = require(aggregate.execution_id(), Rule::WrongState, || {
+            format!("`{aggregate}` has no execution ID")
+        })?;
         if let Some(execution) = self.executions.get_mut(&id) {
             return execution.apply(recorded, &mut self.shared);
         }
@@ -237,10 +197,9 @@ impl Auditor {
             .and_then(|id| self.executions.get(&id))
             .is_some_and(|it| it.steps.values().any(|step| step.compensates.is_some()));
         let is_expected = event.code == "COMPENSATION_FAILED" && has_compensations;
-        ensure(
-            is_expected || self.is_expected_incident(&event.code),
-            Rule::Incident,
-            || format!("{} raised {}: {}", event.service, event.code, event.cause),
-        )
+        let is_allowed = is_expected || self.is_expected_incident(&event.code);
+        ensure(is_allowed, Rule::Incident, || {
+            format!("{} raised {}: {}", event.service, event.code, event.cause)
+        })
     }
 }

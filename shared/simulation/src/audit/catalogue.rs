@@ -14,8 +14,7 @@ use contracts::{
 };
 
 use super::{
-    confirmation::Confirmation,
-    rule::{Check, Rule, ensure},
+    rule::{Check, Rule, ensure, require, violated},
     step::is_builtin,
 };
 
@@ -122,52 +121,29 @@ impl Catalogue {
             let of = (owner.clone(), pin.key.clone(), pin.version.clone());
             self.declared.get(&of)?.get(action)
         });
-        declared.copied().ok_or_else(|| super::rule::CheckFailure {
-            rule: Rule::OtherThanPlanned,
-            detail: format!("no installed skill `{pin}` has the action `{action}`"),
+        require(declared.copied(), Rule::PlanMismatch, || {
+            format!("no installed skill `{pin}` has the action `{action}`")
         })
     }
 
-    /// Returns whether the catalog contains the change that was confirmed to a caller.
-    pub fn has_stored(&self, confirmation: &Confirmation) -> bool {
-        let has_version =
-            |workspace: &WorkspaceId,
-             key: &SkillKey,
-             predicate: &dyn Fn(&SkillVersionState) -> bool| {
-                let versions = self.skills.get(&(workspace.clone(), key.clone()));
-                versions.is_some_and(|versions| versions.iter().any(predicate))
-            };
-        match confirmation {
-            Confirmation::Activated { workspace, hash } => self
-                .policies
-                .get(workspace)
-                .is_some_and(|policies| policies.active.iter().any(|it| it.hash == *hash)),
-            Confirmation::Installed {
-                workspace,
-                key,
-                version,
-            } => has_version(workspace, key, &|it| it.version == *version),
-            Confirmation::Disabled {
-                workspace,
-                key,
-                version,
-            } => has_version(workspace, key, &|it| it.version == *version && !it.enabled),
-            Confirmation::Submitted { .. }
-            | Confirmation::Approved { .. }
-            | Confirmation::Rejected { .. }
-            | Confirmation::Cancelled { .. }
-            | Confirmation::Signalled { .. }
-            | Confirmation::Planned { .. }
-            | Confirmation::Judged { .. }
-            | Confirmation::Started { .. }
-            | Confirmation::Paused { .. }
-            | Confirmation::Resumed { .. }
-            | Confirmation::Retried { .. }
-            | Confirmation::Reported { .. }
-            | Confirmation::Held { .. }
-            | Confirmation::Lifted { .. }
-            | Confirmation::Resolved { .. } => false,
-        }
+    pub fn was_activated(&self, workspace: &WorkspaceId, hash: Digest) -> bool {
+        let policies = self.policies.get(workspace);
+        policies.is_some_and(|policies| policies.active.iter().any(|it| it.hash == hash))
+    }
+
+    /// Returns whether a skill version was enabled after each of its changes. Empty if it was never installed.
+    pub fn enabled_history(
+        &self,
+        workspace: &WorkspaceId,
+        key: &SkillKey,
+        version: &SkillVersion,
+    ) -> Vec<bool> {
+        let states = self.skills.get(&(workspace.clone(), key.clone()));
+        let states = states
+            .into_iter()
+            .flatten()
+            .filter(|it| it.version == *version);
+        states.map(|it| it.enabled).collect()
     }
 
     pub fn facts(&self, workspace: &WorkspaceId, pin: &Pin, sequence: u64) -> Facts {
@@ -198,16 +174,10 @@ impl Catalogue {
         describe: impl FnOnce() -> String,
     ) -> Check {
         let end = self.end();
-        ensure(
-            least <= specified && specified <= end,
-            Rule::StaleFacts,
-            || {
-                format!(
-                    "{} specifies catalog position {specified}, expected {least} to {end}",
-                    describe()
-                )
-            },
-        )
+        ensure((least..=end).contains(&specified), Rule::StaleFacts, || {
+            let event = describe();
+            format!("{event} specifies catalog position {specified}, expected {least} to {end}")
+        })
     }
 
     pub fn check_policy(
@@ -224,19 +194,18 @@ impl Catalogue {
         })
     }
 
-    pub fn describe_pending(&self) -> Option<String> {
-        let installation = self.requested.values().next().map(|requested| {
-            format!(
-                "the installation of `{}` {} is still pending",
-                requested.key, requested.version
-            )
-        });
-        let activation = || {
-            let mut waiting = self.policies.values().flat_map(|it| it.requested.keys());
-            let hash = waiting.next()?;
-            Some(format!("the activation of {hash} is still pending"))
-        };
-        installation.or_else(activation)
+    /// Checks that no installation or activation is still pending.
+    pub fn check_decided(&self) -> Check {
+        if let Some(PendingInstallation { key, version, .. }) = self.requested.values().next() {
+            let detail = format!("the installation of `{key}` {version} is still pending");
+            return violated(Rule::NeverEnded, detail);
+        }
+        let mut pending = self.policies.values().flat_map(|it| it.requested.keys());
+        if let Some(hash) = pending.next() {
+            let detail = format!("the activation of {hash} is still pending");
+            return violated(Rule::NeverEnded, detail);
+        }
+        Ok(())
     }
 
     pub fn apply(&mut self, at: Timestamp, sequence: u64, recorded: &RecordedEvent) -> Check {
@@ -321,18 +290,16 @@ impl Catalogue {
         id: InstallationId,
     ) -> Check<PendingInstallation> {
         let request = self.requested.remove(&(workspace.clone(), id));
-        request.ok_or_else(|| super::rule::CheckFailure {
-            rule: Rule::OutOfTurn,
-            detail: format!("installation {id} was decided without a request"),
+        require(request, Rule::WrongState, || {
+            format!("installation {id} was decided without a request")
         })
     }
 
     fn take_pending_activation(&mut self, workspace: &WorkspaceId, hash: Digest) -> Check<Digest> {
         let policies = self.policies.get_mut(workspace);
         let trust = policies.and_then(|policies| policies.requested.remove(&hash));
-        trust.ok_or_else(|| super::rule::CheckFailure {
-            rule: Rule::OutOfTurn,
-            detail: format!("policy {hash} was decided without a request"),
+        require(trust, Rule::WrongState, || {
+            format!("policy {hash} was decided without a request")
         })
     }
 
@@ -413,7 +380,7 @@ fn check_matches_request(
     version: Option<&SkillVersion>,
 ) -> Check {
     let same = request.key == *key && version.is_none_or(|version| request.version == *version);
-    ensure(same, Rule::OutOfTurn, || {
+    ensure(same, Rule::WrongState, || {
         format!(
             "the decision is for `{key}` {version:?} and the request was for `{}` {}",
             request.key, request.version

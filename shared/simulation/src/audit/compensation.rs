@@ -131,11 +131,10 @@ impl Execution {
             );
         };
         for id in &event.compensations {
-            ensure(
-                self.has_effect_to_reverse(id),
-                Rule::UndoneOutOfOrder,
-                || format!("`{id}` is retried although it has nothing to compensate"),
-            )?;
+            let has_effect = self.has_effect_to_reverse(id);
+            ensure(has_effect, Rule::CompensationOrder, || {
+                format!("`{id}` is retried although it has nothing to compensate")
+            })?;
             self.step(id)?.reset_for_retry(event.confirmed.contains(id));
         }
         self.retries.insert(event.run_id.number);
@@ -188,7 +187,7 @@ impl Execution {
         let mut steps = self.steps.values();
         let compensation = steps.find(|step| step.compensates.as_ref() == Some(id));
         let is_done = compensation.is_some_and(|step| step.state == State::Completed);
-        ensure(is_next && is_done, Rule::UndoneOutOfOrder, || {
+        ensure(is_next && is_done, Rule::CompensationOrder, || {
             format!("step `{id}` is recorded as compensated (next in order: {is_next})")
         })?;
         let step = self.step(id)?;

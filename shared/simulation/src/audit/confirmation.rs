@@ -3,7 +3,7 @@
 use contracts::{
     canonical::Digest,
     hold::HoldScope,
-    ids::{ExecutionId, PlanId, PrincipalId, RunId, SkillKey, SkillVersion, StepId, WorkspaceId},
+    ids::{ExecutionId, PlanId, PrincipalId, SkillKey, SkillVersion, StepId, WorkspaceId},
 };
 
 /// A run's pause state and counters at the time a pause or resume was requested.
@@ -18,102 +18,45 @@ pub struct Pauses {
 /// A request that received a success response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Confirmation {
-    Submitted {
-        execution: ExecutionId,
-    },
-    Approved {
-        execution: ExecutionId,
-        step: StepId,
-        voter: PrincipalId,
-    },
-    /// A rejection was accepted. The caller also gets this response if another approver had already rejected the
-    /// step, because one rejection ends the run.
-    Rejected {
-        execution: ExecutionId,
-        step: StepId,
-    },
-    Cancelled {
-        execution: ExecutionId,
-    },
-    Signalled {
-        execution: ExecutionId,
-    },
-    Planned {
-        execution: ExecutionId,
-        plan: PlanId,
-    },
-    Judged {
-        execution: ExecutionId,
-        plan: PlanId,
-    },
-    Started {
-        execution: ExecutionId,
-    },
+    Execution(ExecutionId, ExecutionChange),
+    Catalogue(WorkspaceId, CatalogueChange),
+}
+
+/// A confirmed change to an execution. `run` is the number of a run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ExecutionChange {
+    Submitted,
+    Approved(StepId, PrincipalId),
+    /// Also confirmed if another approver had already rejected the step, because one rejection ends the run.
+    Rejected(StepId),
+    Cancelled,
+    Signalled,
+    Planned(PlanId),
+    Evaluated(PlanId),
+    Started,
     Paused {
-        run: RunId,
+        run: u32,
         before: Pauses,
     },
     Resumed {
-        run: RunId,
+        run: u32,
         before: Pauses,
     },
     Retried {
-        run: RunId,
+        run: u32,
     },
     Resolved {
-        run: RunId,
+        run: u32,
         step: StepId,
     },
-    Reported {
-        execution: ExecutionId,
-        step: StepId,
-    },
-    Activated {
-        workspace: WorkspaceId,
-        hash: Digest,
-    },
-    Installed {
-        workspace: WorkspaceId,
-        key: SkillKey,
-        version: SkillVersion,
-    },
-    Disabled {
-        workspace: WorkspaceId,
-        key: SkillKey,
-        version: SkillVersion,
-    },
-    Held {
-        workspace: WorkspaceId,
-        scope: HoldScope,
-    },
-    Lifted {
-        workspace: WorkspaceId,
-        scope: HoldScope,
-    },
+    Reported(StepId),
 }
 
-impl Confirmation {
-    /// Returns the execution that the response refers to, or `None` if it refers to the catalog.
-    pub fn execution(&self) -> Option<ExecutionId> {
-        match self {
-            Self::Submitted { execution }
-            | Self::Approved { execution, .. }
-            | Self::Rejected { execution, .. }
-            | Self::Cancelled { execution }
-            | Self::Signalled { execution }
-            | Self::Planned { execution, .. }
-            | Self::Judged { execution, .. }
-            | Self::Started { execution }
-            | Self::Reported { execution, .. } => Some(*execution),
-            Self::Paused { run, .. }
-            | Self::Resumed { run, .. }
-            | Self::Retried { run }
-            | Self::Resolved { run, .. } => Some(run.execution),
-            Self::Activated { .. }
-            | Self::Installed { .. }
-            | Self::Disabled { .. }
-            | Self::Held { .. }
-            | Self::Lifted { .. } => None,
-        }
-    }
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CatalogueChange {
+    Activated(Digest),
+    Installed(SkillKey, SkillVersion),
+    Disabled(SkillKey, SkillVersion),
+    Held(HoldScope),
+    Lifted(HoldScope),
 }

@@ -10,8 +10,7 @@ use serde_json::Value;
 
 use super::{
     auditor::Auditor,
-    execution::Execution,
-    rule::{Check, Rule, ensure, violated},
+    rule::{Check, Rule, ensure, require, violated},
     step::{Attempt, Step},
 };
 
@@ -51,9 +50,11 @@ impl Auditor {
                 "its execution is not in the log",
             );
         };
-        check_matches_plan(execution, dispatch)?;
         let workspace = execution.aggregate.workspace().clone();
-        let step = execution.step(id)?;
+        let Some(step) = execution.steps.get_mut(id) else {
+            return violated(Rule::DispatchWithoutStart, not_in_log(id, number));
+        };
+        check_matches_plan(step, dispatch)?;
         let pin = step.uses.clone();
         let attempt = find_attempt(step, id, number)?;
         let is_repeat = attempt.dispatched > 0;
@@ -61,16 +62,13 @@ impl Auditor {
         if is_repeat {
             // If the worker responds that it is still busy, the sender repeats the request with the same key until
             // the attempt times out. It does not read the log in between.
-            return ensure(
-                attempt.dispatched <= attempt.in_progress + 1,
-                Rule::DispatchedTwice,
-                || {
-                    format!(
-                        "attempt {number} of step `{id}` was sent {} times",
-                        attempt.dispatched
-                    )
-                },
-            );
+            let is_expected = attempt.dispatched <= attempt.in_progress + 1;
+            return ensure(is_expected, Rule::DispatchedTwice, || {
+                format!(
+                    "attempt {number} of step `{id}` was sent {} times",
+                    attempt.dispatched
+                )
+            });
         }
         // `shared/docs/internals/executor.md`, "The executor": a sender stores `step.started` before it
         // dispatches, and no other process receives the trigger message while the sender keeps reporting progress
@@ -105,55 +103,52 @@ impl Auditor {
         }
         let old_after_ms = FACTS_AGE_MS_MAX + MESSAGES_SINCE_FACTS * self.message_ms_max;
         let since = subtract_ms(sent, old_after_ms);
-        let is_current = self.shared.catalogue.is_current_between(
-            &workspace,
-            &pin,
-            attempt.catalogue,
-            (since, sent),
-        );
+        let (catalogue, position) = (&self.shared.catalogue, attempt.catalogue);
+        let is_current = catalogue.is_current_between(&workspace, &pin, position, (since, sent));
         ensure(is_current, Rule::StaleDispatch, || {
-            let decided = self
-                .shared
-                .catalogue
-                .facts(&workspace, &pin, attempt.catalogue);
-            let end = self.shared.catalogue.end();
-            let now = self.shared.catalogue.facts(&workspace, &pin, end);
+            let decided = catalogue.facts(&workspace, &pin, position);
+            let now = catalogue.facts(&workspace, &pin, catalogue.end());
             format!(
-                "attempt {number} of step `{id}` was started at position {} with {decided:?}; since {since} \
-                 the facts are {now:?}",
-                attempt.catalogue
+                "attempt {number} of step `{id}` was started at position {position} with {decided:?}; since {since} \
+                 the facts are {now:?}"
             )
         })
     }
 
     pub(super) fn check_effect(&mut self, id: ExecutionId, step: &StepId, number: u32) -> Check {
         let Some(execution) = self.executions.get_mut(&id) else {
-            return violated(Rule::EffectUnasked, "its execution is not in the log");
+            return violated(Rule::UnrequestedEffect, "its execution is not in the log");
         };
         let step_state = execution.step(step)?;
         let Some(attempt) = step_state.attempts.get_mut(&number) else {
             return violated(
-                Rule::EffectUnasked,
+                Rule::UnrequestedEffect,
                 format!("step `{step}` had no attempt {number}"),
             );
         };
         attempt.effects += 1;
-        ensure(
-            attempt.effects <= attempt.dispatched,
-            Rule::EffectUnasked,
-            || format!("attempt {number} of step `{step}` was not dispatched"),
-        )?;
-        ensure(!attempt.has_unexpected_effect(), Rule::DoneAfterAll, || {
-            format!(
-                "attempt {number} of step `{step}` had already failed with the outcome `not_done`"
-            )
+        let was_dispatched = attempt.effects <= attempt.dispatched;
+        ensure(was_dispatched, Rule::UnrequestedEffect, || {
+            format!("attempt {number} of step `{step}` was not dispatched")
         })?;
+        ensure(
+            !attempt.has_unexpected_effect(),
+            Rule::UnexpectedEffect,
+            || {
+                format!(
+                    "attempt {number} of step `{step}` had already failed with the outcome `not_done`"
+                )
+            },
+        )?;
         check_single_effect(step_state, step)
     }
 
     pub(super) fn check_in_progress(&mut self, key: Digest, number: u32) -> Check {
         let Some((id, step)) = self.shared.step_for_key(key) else {
-            return violated(Rule::EffectUnasked, format!("no step has the key {key}"));
+            return violated(
+                Rule::UnrequestedEffect,
+                format!("no step has the key {key}"),
+            );
         };
         let Some(execution) = self.executions.get_mut(&id) else {
             return Ok(());
@@ -168,21 +163,9 @@ fn subtract_ms(time: Timestamp, ms: u64) -> Timestamp {
     Timestamp::from_millis(time.as_millis().saturating_sub(ms))
 }
 
-fn check_matches_plan(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
+fn check_matches_plan(step: &mut Step, dispatch: &Dispatch<'_>) -> Check {
     let id = dispatch.step;
-    let started = execution
-        .steps
-        .get(id)
-        .and_then(|step| Some((step, step.attempts.get(&dispatch.attempt)?)));
-    let Some((step, attempt)) = started else {
-        return violated(
-            Rule::DispatchWithoutStart,
-            format!(
-                "attempt {} of step `{id}` is not in the log",
-                dispatch.attempt
-            ),
-        );
-    };
+    let expected_inputs = find_attempt(step, id, dispatch.attempt)?.inputs_digest;
     let key_matches = step.key == Some(dispatch.key) || dispatch.attempt <= step.reopened_after;
     ensure(key_matches, Rule::IdempotencyKey, || {
         format!("step `{id}` was sent with key {}", dispatch.key)
@@ -191,16 +174,13 @@ fn check_matches_plan(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
         && step.uses.version == *dispatch.version
         && step.action == *dispatch.action;
     let inputs = value_digest(dispatch.inputs);
-    ensure(
-        same_skill && inputs == attempt.inputs_digest,
-        Rule::OtherThanPlanned,
-        || {
-            format!(
-                "step `{id}` was sent to `{}` {} `{}` with inputs {inputs}",
-                dispatch.skill, dispatch.version, dispatch.action
-            )
-        },
-    )
+    let matches_plan = same_skill && inputs == expected_inputs;
+    ensure(matches_plan, Rule::PlanMismatch, || {
+        format!(
+            "step `{id}` was sent to `{}` {} `{}` with inputs {inputs}",
+            dispatch.skill, dispatch.version, dispatch.action
+        )
+    })
 }
 
 /// Checks that an effect happened only once. Of the attempts that had the effect, only the last may have a known
@@ -228,11 +208,12 @@ fn check_single_effect(step: &Step, id: &StepId) -> Check {
 }
 
 fn find_attempt<'a>(step: &'a mut Step, id: &StepId, number: u32) -> Check<&'a mut Attempt> {
-    match step.attempts.get_mut(&number) {
-        Some(attempt) => Ok(attempt),
-        None => violated(
-            Rule::DispatchWithoutStart,
-            format!("attempt {number} of step `{id}` is not in the log"),
-        ),
-    }
+    let attempt = step.attempts.get_mut(&number);
+    require(attempt, Rule::DispatchWithoutStart, || {
+        not_in_log(id, number)
+    })
+}
+
+fn not_in_log(id: &StepId, number: u32) -> String {
+    format!("attempt {number} of step `{id}` is not in the log")
 }

@@ -2,12 +2,13 @@
 
 use contracts::{
     events::executor::FailureCode,
-    ids::{ExecutionId, RunId},
+    ids::{ExecutionId, RunId, WorkspaceId},
+    time::Timestamp,
 };
 
 use super::{
     auditor::Auditor,
-    confirmation::{Confirmation, Pauses},
+    confirmation::{CatalogueChange, Confirmation, ExecutionChange, Pauses},
     execution::{Execution, ExecutionEnd, Stage},
     rule::{Check, Rule, ensure},
     shared_state::SharedState,
@@ -20,80 +21,77 @@ impl Auditor {
         execution.map_or_else(Pauses::default, |execution| execution.pauses(run.number))
     }
 
-    pub(super) fn check_confirmation(&self, confirmation: &Confirmation) -> Check {
-        let stored = if let Some(id) = confirmation.execution() {
-            let execution = self.executions.get(&id);
-            execution.is_some_and(|execution| is_stored(execution, confirmation))
-        } else {
-            let SharedState {
-                catalogue, holds, ..
-            } = &self.shared;
-            catalogue.has_stored(confirmation) || holds.has_stored(confirmation)
+    /// Checks a success response to a caller. The log must already contain the change.
+    pub fn on_confirmed(&mut self, at: Timestamp, confirmation: &Confirmation) {
+        let (id, stored) = match confirmation {
+            Confirmation::Execution(id, change) => {
+                let execution = self.executions.get(id);
+                (Some(*id), execution.is_some_and(|it| is_stored(it, change)))
+            }
+            Confirmation::Catalogue(workspace, change) => {
+                (None, is_in_catalogue(&self.shared, workspace, change))
+            }
         };
-        ensure(stored, Rule::AnsweredUnstored, || {
-            format!("{confirmation:?} is not in the log")
-        })
+        let detail = || format!("{confirmation:?} is not in the log");
+        self.check(at, id, |_| ensure(stored, Rule::NotStored, detail));
     }
 
-    /// Runs the final checks for every execution and for the catalog.
-    pub(super) fn check_final_state(
-        &self,
-    ) -> Result<(), (Option<ExecutionId>, super::rule::CheckFailure)> {
-        for execution in self.executions.values() {
-            check_finished(execution).map_err(|failure| (Some(execution.id), failure))?;
-            check_reports_recorded(execution).map_err(|failure| (Some(execution.id), failure))?;
-        }
-        self.check_skipped_runs()
-            .map_err(|failure| (None, failure))?;
-        let pending = self.shared.catalogue.describe_pending();
-        ensure(pending.is_none(), Rule::NeverEnded, || {
-            pending.unwrap_or_default()
+    /// Runs the final checks for an execution.
+    pub(super) fn check_final_state(&self, id: ExecutionId) -> Check {
+        self.executions.get(&id).map_or(Ok(()), |execution| {
+            check_finished(execution)?;
+            check_reports_recorded(execution)
         })
-        .map_err(|failure| (None, failure))
     }
 }
 
-fn is_stored(execution: &Execution, confirmation: &Confirmation) -> bool {
+fn is_in_catalogue(
+    shared: &SharedState,
+    workspace: &WorkspaceId,
+    change: &CatalogueChange,
+) -> bool {
+    let (catalogue, holds) = (&shared.catalogue, &shared.holds);
+    let states = |key, version| catalogue.enabled_history(workspace, key, version);
+    match change {
+        CatalogueChange::Activated(hash) => catalogue.was_activated(workspace, *hash),
+        CatalogueChange::Installed(key, version) => !states(key, version).is_empty(),
+        CatalogueChange::Disabled(key, version) => states(key, version).contains(&false),
+        CatalogueChange::Held(scope) => holds.was_placed(workspace, scope),
+        CatalogueChange::Lifted(scope) => holds.was_lifted(workspace, scope),
+    }
+}
+
+fn is_stored(execution: &Execution, change: &ExecutionChange) -> bool {
     let step = |id| execution.steps.get(id);
-    match confirmation {
-        Confirmation::Submitted { .. } => true,
-        Confirmation::Approved {
-            step: id, voter, ..
-        } => step(id).is_some_and(|step| step.voters.contains(voter)),
-        Confirmation::Rejected { step: id, .. } => step(id).is_some_and(|step| step.was_rejected),
-        Confirmation::Cancelled { .. } => execution.cancelled,
-        Confirmation::Signalled { .. } => !execution.signals.is_empty(),
-        Confirmation::Planned { plan, .. } => {
-            execution.plan.as_ref().is_some_and(|it| it.id == *plan)
+    match change {
+        ExecutionChange::Submitted => true,
+        ExecutionChange::Approved(id, by) => step(id).is_some_and(|it| it.voters.contains(by)),
+        ExecutionChange::Rejected(id) => step(id).is_some_and(|step| step.was_rejected),
+        ExecutionChange::Cancelled => execution.cancelled,
+        ExecutionChange::Signalled => !execution.signals.is_empty(),
+        ExecutionChange::Planned(plan) => execution.plan_id() == Some(*plan),
+        ExecutionChange::Evaluated(plan) => {
+            execution.plan_id() == Some(*plan) && execution.verdicts > 0
         }
-        Confirmation::Judged { plan, .. } => {
-            let planned = execution.plan.as_ref().is_some_and(|it| it.id == *plan);
-            planned && execution.verdicts > 0
-        }
-        Confirmation::Started { .. } => {
+        ExecutionChange::Started => {
             // An execution in observe mode finishes without a run.
             let observed = execution.stage == Stage::Ended(ExecutionEnd::Completed);
             execution.next_mode.is_some() || execution.runs > 0 || observed
         }
         // No event is stored if the run is already in the requested state. So accept the response if the run was
         // in that state at any time since the request, which the service's read from the stream leader guarantees.
-        Confirmation::Paused { run, before } => {
-            before.is_paused || execution.pauses(run.number).pauses > before.pauses
+        ExecutionChange::Paused { run, before } => {
+            before.is_paused || execution.pauses(*run).pauses > before.pauses
         }
-        Confirmation::Resumed { run, before } => {
-            let resumes = execution.pauses(run.number).resumes;
+        ExecutionChange::Resumed { run, before } => {
+            let resumes = execution.pauses(*run).resumes;
             resumes > before.resumes || (resumes > 0 && !before.is_paused)
         }
-        Confirmation::Retried { run } => execution.retries.contains(&run.number),
-        Confirmation::Resolved { run, step: id } => {
-            step(id).is_some_and(|step| step.resolved_after.contains(&run.number))
+        ExecutionChange::Retried { run } => execution.retries.contains(run),
+        ExecutionChange::Resolved { run, step: id } => {
+            step(id).is_some_and(|step| step.resolved_after.contains(run))
         }
-        Confirmation::Reported { step: id, .. } => step(id).is_some_and(|step| step.reports > 0),
-        Confirmation::Activated { .. }
-        | Confirmation::Installed { .. }
-        | Confirmation::Disabled { .. }
-        | Confirmation::Held { .. }
-        | Confirmation::Lifted { .. } => false,
+        ExecutionChange::Reported(id) => step(id).is_some_and(|step| step.reports > 0),
     }
 }
 

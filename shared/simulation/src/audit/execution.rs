@@ -6,10 +6,7 @@ use compiler::{binding::StepResult, condition};
 use contracts::{
     canonical::Digest,
     event::Event,
-    events::{
-        executor::{ExecutionStarted, FailureCode},
-        intake::IntentReceived,
-    },
+    events::executor::{ExecutionStarted, FailureCode},
     facts::{Actor, StepVerdict},
     ids::{ExecutionId, PlanId, RunId, SignalName, StepId},
     plan::{Mode, Start, Verdict},
@@ -22,7 +19,7 @@ use serde_json::Value;
 use super::{
     confirmation::Pauses,
     decision_time::DecisionTime,
-    rule::{Check, Rule, ensure, violated},
+    rule::{Check, Rule, ensure, require, violated},
     shared_state::SharedState,
     step::{State, Step},
 };
@@ -70,20 +67,20 @@ pub(super) struct Execution {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// Waiting for the planner. `asked` is the oldest catalog position that the planner may use.
+    /// Waiting for the planner. `min_catalogue` is the oldest catalog position that the planner may use.
     Received {
-        asked: u64,
+        min_catalogue: u64,
     },
     AwaitingDraft {
         expires_at: Timestamp,
     },
     Drafted {
-        asked: u64,
+        min_catalogue: u64,
     },
-    DraftRefused,
-    /// Waiting for the verifier. `asked` is the oldest catalog position that the verifier may use.
+    DraftRejected,
+    /// Waiting for the verifier. `min_catalogue` is the oldest catalog position that the verifier may use.
     Compiled {
-        asked: u64,
+        min_catalogue: u64,
     },
     Verified,
     Running,
@@ -114,19 +111,16 @@ impl Execution {
         let Event::IntentReceived(event) = &recorded.event else {
             let name = recorded.event.name();
             return violated(
-                Rule::OutOfTurn,
+                Rule::WrongState,
                 format!("an execution starts with `{name}`"),
             );
         };
         let aggregate = recorded.subject.aggregate.clone();
-        let IntentReceived {
-            execution_id: id, ..
-        } = *event.as_ref();
-        ensure(
-            aggregate.execution_id() == Some(id),
-            Rule::OutOfTurn,
-            || format!("the intent of {id} is stored under {aggregate}"),
-        )?;
+        let id = event.execution_id;
+        let is_own = aggregate.execution_id() == Some(id);
+        ensure(is_own, Rule::WrongState, || {
+            format!("the intent of {id} is stored under {aggregate}")
+        })?;
         Ok(Self {
             id,
             aggregate,
@@ -135,7 +129,7 @@ impl Execution {
             mode: event.mode,
             deadline: event.deadline_at,
             stage: Stage::Received {
-                asked: shared.min_catalogue(),
+                min_catalogue: shared.min_catalogue(),
             },
             drafts: 0,
             draft: event.draft.clone().unwrap_or_default(),
@@ -288,33 +282,23 @@ impl Execution {
         if stops && !ends && !withdraws {
             self.check_only_compensations(recorded)?;
         }
-        let advances = matches!(
+        let advances_step = matches!(
             event,
-            Event::ExecutionStarted(_)
-                | Event::ExecutionHeld(_)
+            Event::ExecutionHeld(_)
                 | Event::StepStarted(_)
                 | Event::StepProposed(_)
                 | Event::StepBlocked(_)
         );
+        let advances = advances_step || matches!(event, Event::ExecutionStarted(_));
         let in_time = self.deadline.is_none_or(|at| recorded.time() < at);
-        ensure(
-            in_time || !advances || stops,
-            Rule::AfterTheDeadline,
-            || {
-                let (time, deadline) = (recorded.time(), self.deadline);
-                format!("`{name}` at version {version} is stored at {time}, after {deadline:?}")
-            },
-        )?;
+        let may_advance = in_time || !advances || stops;
+        ensure(may_advance, Rule::AfterTheDeadline, || {
+            let (time, deadline) = (recorded.time(), self.deadline);
+            format!("`{name}` at version {version} is stored at {time}, after {deadline:?}")
+        })?;
         if self.paused && !stops {
             let takes_over = matches!(event, Event::StepStarted(event) if event.takeover);
-            let starts_work = matches!(
-                event,
-                Event::ExecutionHeld(_)
-                    | Event::StepStarted(_)
-                    | Event::StepProposed(_)
-                    | Event::StepBlocked(_)
-            ) && !takes_over;
-            ensure(!starts_work, Rule::WhilePaused, || {
+            ensure(!advances_step || takes_over, Rule::WhilePaused, || {
                 format!("`{name}` at version {version} is stored while the execution is paused")
             })?;
         }
@@ -335,11 +319,8 @@ impl Execution {
         let Some(position) = recorded.event.catalogue_position() else {
             return Ok(());
         };
-        let (name, version, last) = (
-            recorded.event.name(),
-            recorded.version(),
-            self.latest_catalogue,
-        );
+        let (name, version) = (recorded.event.name(), recorded.version());
+        let last = self.latest_catalogue;
         ensure(position >= last, Rule::FactsBackwards, || {
             format!("`{name}` at version {version} specifies position {position}, after {last}")
         })?;
@@ -350,7 +331,7 @@ impl Execution {
     pub fn out_of_order<T>(&self, recorded: &RecordedEvent) -> Check<T> {
         let (name, version, stage) = (recorded.event.name(), recorded.version(), self.stage);
         violated(
-            Rule::OutOfTurn,
+            Rule::WrongState,
             format!("`{name}` at version {version} follows {stage:?}"),
         )
     }
@@ -363,26 +344,34 @@ impl Execution {
         }
     }
 
+    pub fn plan_id(&self) -> Option<PlanId> {
+        self.plan.as_ref().map(|plan| plan.id)
+    }
+
+    /// Checks that a decision of the executor is based on a sufficiently recent catalog position.
+    pub fn check_fresh_decision(
+        &self,
+        position: u64,
+        shared: &SharedState,
+        describe: impl FnOnce() -> String,
+    ) -> Check {
+        let since = self.decision_time.facts_since();
+        let least = shared.catalogue.last_sequence_before(since);
+        shared.catalogue.check_fresh(position, least, describe)
+    }
+
     pub fn is_unfinished(&self) -> bool {
         !matches!(self.stage, Stage::Ended(_))
     }
 
     pub fn step(&mut self, id: &StepId) -> Check<&mut Step> {
-        self.steps
-            .get_mut(id)
-            .ok_or_else(|| super::rule::CheckFailure {
-                rule: Rule::OtherThanPlanned,
-                detail: format!("the plan has no step `{id}`"),
-            })
+        require_step(self.steps.get_mut(id), id)
     }
 
     /// Returns the current verdict on a step: the verdict on its last proposal, or else its entry in the plan's
     /// verdict.
     pub fn verdict_on<'a>(&'a self, id: &StepId, step: &'a Step) -> Option<&'a StepVerdict> {
-        let evaluated = step
-            .evaluation
-            .as_ref()
-            .map(|evaluation| &evaluation.verdict);
+        let evaluated = step.evaluation.as_ref().map(|it| &it.verdict);
         evaluated.or_else(|| self.verdict.as_ref()?.steps.get(id))
     }
 
@@ -417,7 +406,7 @@ impl Execution {
         let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
         let permitted = verdict.is_some_and(|verdict| verdict != Verdict::Blocked)
             && self.stage == Stage::Verified
-            && self.plan.as_ref().map(|plan| plan.id) == Some(event.plan_id);
+            && self.plan_id() == Some(event.plan_id);
         ensure(permitted, Rule::StartUnpermitted, || {
             format!(
                 "run {} started with the verdict {verdict:?} in stage {:?}",
@@ -445,7 +434,7 @@ impl Execution {
     }
 
     fn set_paused(&mut self, paused: bool) -> Check {
-        ensure(self.paused != paused, Rule::OutOfTurn, || {
+        ensure(self.paused != paused, Rule::WrongState, || {
             format!("the paused state was already {paused}")
         })?;
         self.paused = paused;
@@ -462,6 +451,13 @@ impl Execution {
     pub fn pauses(&self, run: u32) -> Pauses {
         self.pauses.get(&run).copied().unwrap_or_default()
     }
+}
+
+/// Returns the result of looking up a step, which must be in the plan.
+pub(super) fn require_step<T>(step: Option<T>, id: &StepId) -> Check<T> {
+    require(step, Rule::PlanMismatch, || {
+        format!("the plan has no step `{id}`")
+    })
 }
 
 /// Returns the run that an event refers to, if the event belongs to an active run.

@@ -12,11 +12,9 @@ use contracts::{
 };
 
 use super::{
-    confirmation::Confirmation,
     execution::Execution,
     rule::{Check, Rule, ensure},
     shared_state::SharedState,
-    step::Step,
 };
 
 #[derive(Default)]
@@ -31,6 +29,12 @@ struct PlacedHold {
     /// The catalog positions at which the hold was placed (`from`) and lifted (`until`).
     from: u64,
     until: Option<u64>,
+}
+
+impl PlacedHold {
+    fn is(&self, workspace: &WorkspaceId, scope: &HoldScope) -> bool {
+        self.workspace == *workspace && self.scope == *scope
+    }
 }
 
 impl Holds {
@@ -49,8 +53,7 @@ impl Holds {
             }),
             Event::HoldLifted(event) => {
                 let mut placed = self.placed.iter_mut();
-                let last = placed.rfind(|it| it.workspace == *workspace && it.scope == event.scope);
-                if let Some(last) = last {
+                if let Some(last) = placed.rfind(|it| it.is(workspace, &event.scope)) {
                     last.until.get_or_insert(sequence);
                 }
             }
@@ -62,34 +65,13 @@ impl Holds {
         }
     }
 
-    /// Returns whether a hold was placed or lifted as confirmed to a caller.
-    pub fn has_stored(&self, confirmation: &Confirmation) -> bool {
-        let mut placed = self.placed.iter();
-        match confirmation {
-            Confirmation::Held { workspace, scope } => {
-                placed.any(|it| it.workspace == *workspace && it.scope == *scope)
-            }
-            Confirmation::Lifted { workspace, scope } => {
-                let is_match = |it: &PlacedHold| it.workspace == *workspace && it.scope == *scope;
-                placed.any(|it| is_match(it) && it.until.is_some())
-            }
-            Confirmation::Submitted { .. }
-            | Confirmation::Approved { .. }
-            | Confirmation::Rejected { .. }
-            | Confirmation::Cancelled { .. }
-            | Confirmation::Signalled { .. }
-            | Confirmation::Planned { .. }
-            | Confirmation::Judged { .. }
-            | Confirmation::Started { .. }
-            | Confirmation::Paused { .. }
-            | Confirmation::Resumed { .. }
-            | Confirmation::Retried { .. }
-            | Confirmation::Resolved { .. }
-            | Confirmation::Reported { .. }
-            | Confirmation::Activated { .. }
-            | Confirmation::Installed { .. }
-            | Confirmation::Disabled { .. } => false,
-        }
+    pub fn was_placed(&self, workspace: &WorkspaceId, scope: &HoldScope) -> bool {
+        self.placed.iter().any(|it| it.is(workspace, scope))
+    }
+
+    pub fn was_lifted(&self, workspace: &WorkspaceId, scope: &HoldScope) -> bool {
+        let mut lifted = self.placed.iter().filter(|it| it.until.is_some());
+        lifted.any(|it| it.is(workspace, scope))
     }
 
     /// Returns the scopes of the holds that covered a step at a position.
@@ -120,15 +102,11 @@ impl Holds {
 }
 
 impl Execution {
-    fn holds_on<'a>(
-        &self,
-        step: &Step,
-        sequence: u64,
-        shared: &'a SharedState,
-    ) -> Vec<&'a HoldScope> {
-        let workspace = self.aggregate.workspace();
-        let holds = &shared.holds;
-        holds.covering(workspace, &self.requester, &step.uses, sequence)
+    fn holds_on<'a>(&self, id: &StepId, sequence: u64, holds: &'a Holds) -> Vec<&'a HoldScope> {
+        let (workspace, step) = (self.aggregate.workspace(), self.steps.get(id));
+        let covering =
+            step.map(|it| holds.covering(workspace, &self.requester, &it.uses, sequence));
+        covering.unwrap_or_default()
     }
 
     /// Checks that a step is not proposed, blocked or started while a hold covers it. A running attempt may still
@@ -148,11 +126,7 @@ impl Execution {
             Event::StepStarted(event) if !event.takeover => (&event.step_id, event.catalogue),
             _ => return Ok(()),
         };
-        let holds = self
-            .steps
-            .get(id)
-            .map(|step| self.holds_on(step, sequence, shared));
-        let holds = holds.unwrap_or_default();
+        let holds = self.holds_on(id, sequence, &shared.holds);
         ensure(holds.is_empty(), Rule::WhileHeld, || {
             let (name, scope) = (recorded.event.name(), holds.first());
             format!(
@@ -170,27 +144,16 @@ impl Execution {
         for held in &event.held {
             for id in &held.steps {
                 self.check_can_proceed(id, event.catalogue, shared)?;
-                self.check_waits_for_hold(id, &held.hold.scope, event.catalogue, shared)?;
+                let (scope, sequence) = (&held.hold.scope, event.catalogue);
+                let holds = self.holds_on(id, sequence, &shared.holds);
+                ensure(holds.contains(&scope), Rule::WhileHeld, || {
+                    format!(
+                        "step `{id}` waits for `{scope}`, which does not cover it at {sequence}"
+                    )
+                })?;
                 self.step(id)?.is_held = true;
             }
         }
         Ok(())
-    }
-
-    fn check_waits_for_hold(
-        &mut self,
-        id: &StepId,
-        scope: &HoldScope,
-        sequence: u64,
-        shared: &SharedState,
-    ) -> Check {
-        let holds = self
-            .steps
-            .get(id)
-            .map(|step| self.holds_on(step, sequence, shared));
-        let is_held = holds.is_some_and(|holds| holds.contains(&scope));
-        ensure(is_held, Rule::WhileHeld, || {
-            format!("step `{id}` waits for `{scope}`, which does not cover it at {sequence}")
-        })
     }
 }

@@ -64,7 +64,7 @@ impl Execution {
             // Return no timers, which makes the check fail.
             Stage::Received { .. }
             | Stage::Drafted { .. }
-            | Stage::DraftRefused
+            | Stage::DraftRejected
             | Stage::Compiled { .. }
             | Stage::Verified
             | Stage::Ended(_) => return Ok(required),

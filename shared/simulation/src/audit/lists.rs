@@ -25,11 +25,10 @@ pub(super) fn check(draft: &Value, planned: &[PlanStep]) -> Check {
                 .clone()
                 .filter(|step| step.with.to_string().contains(item));
             let matching: Vec<_> = matching.map(|step| step.id.as_str()).collect();
-            ensure(
-                matching == [format!("{prefix}{index}")],
-                Rule::ItemOnce,
-                || format!("item `{item}` of `{list}` has the steps {matching:?}"),
-            )?;
+            let has_one_step = matching == [format!("{prefix}{index}")];
+            ensure(has_one_step, Rule::ItemOnce, || {
+                format!("item `{item}` of `{list}` has the steps {matching:?}")
+            })?;
         }
     }
     Ok(())

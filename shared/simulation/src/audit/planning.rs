@@ -27,10 +27,10 @@ const DRAFTS_MAX: u32 = 5;
 
 impl Execution {
     pub(super) fn on_draft_requested(&mut self, event: &DraftRequested) -> Check {
-        let awaited = matches!(self.stage, Stage::Received { .. } | Stage::DraftRefused);
+        let awaited = matches!(self.stage, Stage::Received { .. } | Stage::DraftRejected);
         self.drafts += 1;
         let next = event.attempt == self.drafts && self.drafts <= DRAFTS_MAX;
-        ensure(awaited && next, Rule::OutOfTurn, || {
+        ensure(awaited && next, Rule::WrongState, || {
             let (attempt, drafts) = (event.attempt, self.drafts);
             format!(
                 "draft {attempt} was requested in stage {:?}, as number {drafts}",
@@ -54,21 +54,24 @@ impl Execution {
         };
         self.draft = event.draft.clone();
         self.stage = Stage::Drafted {
-            asked: shared.min_catalogue(),
+            min_catalogue: shared.min_catalogue(),
         };
         Ok(())
     }
 
     pub(super) fn on_compiled(&mut self, event: &PlanCompiled, shared: &SharedState) -> Check {
-        let (Stage::Received { asked } | Stage::Drafted { asked }) = self.stage else {
+        let (Stage::Received { min_catalogue } | Stage::Drafted { min_catalogue }) = self.stage
+        else {
             return violated(
-                Rule::OutOfTurn,
+                Rule::WrongState,
                 format!("a plan was compiled in stage {:?}", self.stage),
             );
         };
         shared
             .catalogue
-            .check_fresh(event.catalogue, asked, || "`plan.compiled`".to_owned())?;
+            .check_fresh(event.catalogue, min_catalogue, || {
+                "`plan.compiled`".to_owned()
+            })?;
         let hash = event.deterministic_hash;
         let intact =
             event.plan.hash().ok() == Some(hash) && event.plan_id == PlanId::derive(self.id, &hash);
@@ -78,7 +81,7 @@ impl Execution {
         let pins: BTreeSet<&Pin> = event.plan.steps.iter().map(|step| &step.uses).collect();
         let listed = pins.into_iter().eq(&event.pins)
             && usize::try_from(event.step_count) == Ok(event.plan.steps.len());
-        ensure(listed, Rule::OtherThanPlanned, || {
+        ensure(listed, Rule::PlanMismatch, || {
             format!(
                 "a plan of {} steps lists the pins {:?}",
                 event.step_count, event.pins
@@ -103,7 +106,7 @@ impl Execution {
             hash,
         });
         self.stage = Stage::Compiled {
-            asked: shared.min_catalogue(),
+            min_catalogue: shared.min_catalogue(),
         };
         Ok(())
     }
@@ -116,10 +119,15 @@ impl Execution {
         shared: &SharedState,
     ) -> Check {
         match (self.stage, event.cause) {
-            (Stage::Received { asked } | Stage::Drafted { asked }, RejectionCause::Compile) => {
+            (
+                Stage::Received { min_catalogue } | Stage::Drafted { min_catalogue },
+                RejectionCause::Compile,
+            ) => {
                 let sequence = event.catalogue.unwrap_or(0);
                 let describe = || "`plan.rejected`".to_owned();
-                shared.catalogue.check_fresh(sequence, asked, describe)?;
+                shared
+                    .catalogue
+                    .check_fresh(sequence, min_catalogue, describe)?;
             }
             (Stage::AwaitingDraft { expires_at }, RejectionCause::DraftTimeout) => {
                 let time = recorded.time();
@@ -139,25 +147,27 @@ impl Execution {
         self.stage = if event.is_final {
             Stage::Ended(ExecutionEnd::Rejected)
         } else {
-            Stage::DraftRefused
+            Stage::DraftRejected
         };
         Ok(())
     }
 
     pub(super) fn on_verified(&mut self, event: &PlanVerified, shared: &SharedState) -> Check {
-        let Stage::Compiled { asked } = self.stage else {
+        let Stage::Compiled { min_catalogue } = self.stage else {
             return violated(
-                Rule::OutOfTurn,
+                Rule::WrongState,
                 format!("a verdict was stored in stage {:?}", self.stage),
             );
         };
-        let plan = self.plan.as_ref().map(|plan| plan.id);
-        ensure(plan == Some(event.plan_id), Rule::OutOfTurn, || {
+        let plan = self.plan_id();
+        ensure(plan == Some(event.plan_id), Rule::WrongState, || {
             format!("plan {} was evaluated, expected {plan:?}", event.plan_id)
         })?;
         shared
             .catalogue
-            .check_fresh(event.catalogue, asked, || "`plan.verified`".to_owned())?;
+            .check_fresh(event.catalogue, min_catalogue, || {
+                "`plan.verified`".to_owned()
+            })?;
         shared.catalogue.check_policy(
             self.aggregate.workspace(),
             event.catalogue,
@@ -202,27 +212,24 @@ impl Execution {
         event: &PlanVerificationRequested,
         shared: &SharedState,
     ) -> Check {
-        let plan = self.plan.as_ref().map(|plan| plan.id);
+        let plan = self.plan_id();
         let is_awaiting_start = self.stage == Stage::Verified && self.next_mode.is_none();
-        ensure(
-            is_awaiting_start && plan == Some(event.plan_id),
-            Rule::OutOfTurn,
-            || {
-                format!(
-                    "reevaluation of plan {} was requested in stage {:?}",
-                    event.plan_id, self.stage
-                )
-            },
-        )?;
+        let is_valid = is_awaiting_start && plan == Some(event.plan_id);
+        ensure(is_valid, Rule::WrongState, || {
+            format!(
+                "reevaluation of plan {} was requested in stage {:?}",
+                event.plan_id, self.stage
+            )
+        })?;
         self.verdict = None;
         self.stage = Stage::Compiled {
-            asked: shared.min_catalogue(),
+            min_catalogue: shared.min_catalogue(),
         };
         Ok(())
     }
 
     pub(super) fn on_start_requested(&mut self, event: &ExecutionStartRequested) -> Check {
-        let plan = self.plan.as_ref().map(|plan| plan.id);
+        let plan = self.plan_id();
         let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
         let is_manual_start = self.stage == Stage::Verified
             && self.start == Start::Manual
@@ -230,17 +237,14 @@ impl Execution {
             && self.next_mode.is_none()
             && plan == Some(event.plan_id)
             && verdict != Some(Verdict::Blocked);
-        ensure(
-            is_manual_start && event.mode >= self.mode,
-            Rule::StartUnpermitted,
-            || {
-                format!(
-                    "a start in mode {:?} was accepted in stage {:?}, with the verdict {verdict:?} and the \
+        let is_permitted = is_manual_start && event.mode >= self.mode;
+        ensure(is_permitted, Rule::StartUnpermitted, || {
+            format!(
+                "a start in mode {:?} was accepted in stage {:?}, with the verdict {verdict:?} and the \
                      intent's mode {:?}",
-                    event.mode, self.stage, self.mode
-                )
-            },
-        )?;
+                event.mode, self.stage, self.mode
+            )
+        })?;
         self.next_mode = Some(event.mode);
         Ok(())
     }
@@ -251,7 +255,7 @@ impl Execution {
 pub(super) fn check_minimum_tier(verdict: &StepVerdict, minimum_tier: RiskTier) -> Check {
     let tier = verdict.tier;
     let is_autonomous_high_risk = verdict.verdict == Verdict::Autonomous && tier >= RiskTier::High;
-    ensure(!is_autonomous_high_risk, Rule::HighAlone, || {
+    ensure(!is_autonomous_high_risk, Rule::AutonomousHighRisk, || {
         format!("a step of tier {tier:?} was evaluated as autonomous")
     })?;
     ensure(tier >= minimum_tier, Rule::TierTooLow, || {

@@ -29,16 +29,13 @@ impl Execution {
     ) -> Check {
         self.check_can_proceed(&event.step_id, event.catalogue, shared)?;
         let digest = value_digest(&event.inputs);
-        ensure(
-            digest == event.inputs_digest,
-            Rule::OtherThanPlanned,
-            || {
-                format!(
-                    "the proposed inputs have the digest {digest}, not {}",
-                    event.inputs_digest
-                )
-            },
-        )?;
+        let is_intact = digest == event.inputs_digest;
+        ensure(is_intact, Rule::PlanMismatch, || {
+            format!(
+                "the proposed inputs have the digest {digest}, not {}",
+                event.inputs_digest
+            )
+        })?;
         if let Some(step) = self.steps.get(&event.step_id) {
             self.check_inputs(step, &event.step_id, digest)?;
         }
@@ -58,14 +55,11 @@ impl Execution {
         catalogue: u64,
         shared: &SharedState,
     ) -> Check {
-        let minimum = shared
-            .catalogue
-            .last_sequence_before(self.decision_time.facts_since());
         let describe = || format!("the decision on step `{id}`");
-        shared.catalogue.check_fresh(catalogue, minimum, describe)?;
+        self.check_fresh_decision(catalogue, shared, describe)?;
         let step = self.step(id)?;
         let (is_pending, state) = (step.is_waiting(), step.state);
-        ensure(is_pending, Rule::OutOfTurn, || {
+        ensure(is_pending, Rule::WrongState, || {
             format!("step `{id}` is proposed or blocked while it is not waiting: {state:?}")
         })?;
         let step = self.steps.get(id);
@@ -74,7 +68,7 @@ impl Execution {
             format!("step `{id}` is proposed, blocked or held before its dependencies are done")
         })?;
         let is_skippable = step.is_some_and(|step| self.must_skip(step));
-        ensure(!is_skippable, Rule::StartNeedless, || {
+        ensure(!is_skippable, Rule::NotSkipped, || {
             format!("step `{id}` is proposed, blocked or held")
         })
     }
@@ -84,30 +78,26 @@ impl Execution {
         let id = &event.step_id;
         let step = self.step(id)?;
         let Some(proposal) = step.proposal.take() else {
-            return violated(Rule::JudgedUnasked, format!("step `{id}` was not proposed"));
+            return violated(
+                Rule::UnrequestedVerdict,
+                format!("step `{id}` was not proposed"),
+            );
         };
         let matches_proposal =
             event.answers == proposal.version && event.inputs_digest == proposal.inputs_digest;
-        ensure(matches_proposal, Rule::JudgedUnasked, || {
+        ensure(matches_proposal, Rule::UnrequestedVerdict, || {
             format!(
                 "the verdict answers version {} of step `{id}`, expected {} with inputs {}",
                 event.answers, proposal.version, proposal.inputs_digest
             )
         })?;
-        shared
-            .catalogue
-            .check_fresh(event.catalogue, proposal.min_catalogue, || {
-                format!("`execution.step.judged` on step `{id}`")
-            })?;
-        let policy = event.policy_version;
-        shared
-            .catalogue
-            .check_policy(&workspace, event.catalogue, policy)?;
-        let minimum = shared
-            .catalogue
-            .declared_tier(&workspace, &step.uses, &step.action)?;
+        let (catalogue, policy) = (&shared.catalogue, event.policy_version);
+        catalogue.check_fresh(event.catalogue, proposal.min_catalogue, || {
+            format!("`execution.step.judged` on step `{id}`")
+        })?;
+        catalogue.check_policy(&workspace, event.catalogue, policy)?;
+        let minimum = catalogue.declared_tier(&workspace, &step.uses, &step.action)?;
         check_minimum_tier(&event.verdict, minimum)?;
-        let step = self.step(id)?;
         step.evaluation = Some(StepEvaluation {
             inputs_digest: event.inputs_digest,
             policy,
@@ -120,21 +110,18 @@ impl Execution {
         let id = &event.step_id;
         self.check_can_proceed(id, event.catalogue, shared)?;
         let plan_hash = self.plan.as_ref().map(|plan| plan.hash);
-        ensure(
-            plan_hash == Some(event.plan_hash),
-            Rule::OtherThanPlanned,
-            || {
-                format!(
-                    "step `{id}` is blocked for plan {}, not {plan_hash:?}",
-                    event.plan_hash
-                )
-            },
-        )?;
+        let is_same_plan = plan_hash == Some(event.plan_hash);
+        ensure(is_same_plan, Rule::PlanMismatch, || {
+            format!(
+                "step `{id}` is blocked for plan {}, not {plan_hash:?}",
+                event.plan_hash
+            )
+        })?;
         self.check_evaluated(id, event.inputs_digest, event.catalogue, shared)?;
         let step = self.steps.get(id);
         let Some(verdict) = step.and_then(|step| self.verdict_on(id, step)) else {
             return violated(
-                Rule::Unjudged,
+                Rule::NoVerdict,
                 format!("step `{id}` is blocked without a verdict"),
             );
         };
@@ -145,8 +132,10 @@ impl Execution {
         });
         self.check_approval_request(event, verdict, may_require_approval)?;
         let tier = verdict.tier;
-        self.step(id)?.was_blocked = true;
-        let block = Block {
+        let step = self.step(id)?;
+        step.was_blocked = true;
+        step.state = State::Waiting;
+        step.block = Some(Block {
             id: event.block_id,
             rule: event.approval.clone(),
             plan_hash: event.plan_hash,
@@ -154,10 +143,7 @@ impl Execution {
             tier,
             expires_at: event.expires_at,
             approved: BTreeSet::new(),
-        };
-        let step = self.step(id)?;
-        step.state = State::Waiting;
-        step.block = Some(block);
+        });
         Ok(())
     }
 
@@ -181,19 +167,16 @@ impl Execution {
         let has_required_plan_hash = rule.plan_hash_required || tier < RiskTier::High;
         let has_expected_expiry =
             event.expires_at == event.blocked_at.plus_ms(rule.expires_after_ms);
-        ensure(
-            allows_request
-                && same
-                && has_approvers
-                && has_required_plan_hash
-                && has_expected_expiry,
-            Rule::BlockUnlikeVerdict,
-            || {
-                format!(
-                    "step `{id}`, {:?} at tier {tier:?}, waits until {} for {rule:?}; the verdict requires {:?}",
-                    verdict.verdict, event.expires_at, verdict.approval
-                )
-            },
-        )
+        let matches_verdict = allows_request
+            && same
+            && has_approvers
+            && has_required_plan_hash
+            && has_expected_expiry;
+        ensure(matches_verdict, Rule::BlockUnlikeVerdict, || {
+            format!(
+                "step `{id}`, {:?} at tier {tier:?}, waits until {} for {rule:?}; the verdict requires {:?}",
+                verdict.verdict, event.expires_at, verdict.approval
+            )
+        })
     }
 }

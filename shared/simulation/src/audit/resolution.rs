@@ -100,11 +100,10 @@ impl Execution {
         let step = self.step(id)?;
         let is_pending = !step.is_done() && step.possible_effects.is_empty();
         let is_correctable = has_ended || step.open_block().is_some();
-        ensure(
-            is_pending && is_correctable,
-            Rule::ResolvedUnpermitted,
-            || format!("step `{id}` was corrected in state {:?}", step.state),
-        )?;
+        let is_permitted = is_pending && is_correctable;
+        ensure(is_permitted, Rule::ResolvedUnpermitted, || {
+            format!("step `{id}` was corrected in state {:?}", step.state)
+        })?;
         step.block = None;
         step.keeps_approval = step.was_blocked;
         step.corrected = Some(event.inputs.clone());

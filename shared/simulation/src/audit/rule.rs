@@ -20,7 +20,7 @@ pub enum Rule {
     Writer,
     /// `shared/docs/internals/executions.md`, "The execution state machine": the states of an execution and its steps. At most five drafts are accepted.
     #[error("every event must be valid in the current state")]
-    OutOfTurn,
+    WrongState,
     /// `shared/docs/internals/executions.md`, "The execution state machine": only a retry may follow a final event,
     /// and only for some failure codes. `shared/docs/concepts/failures.md`, "Unknown outcomes": a result that is
     /// reported after the execution has finished is still recorded.
@@ -32,10 +32,10 @@ pub enum Rule {
     AfterAStop,
     /// `shared/docs/internals/executions.md`, "Compensation": steps are compensated one at a time, and only if they were performed.
     #[error("steps must be compensated in reverse order of completion")]
-    UndoneOutOfOrder,
+    CompensationOrder,
     /// `shared/docs/internals/executions.md`, "Compensation": a run finishes when nothing is left to compensate.
     #[error("a run must complete or abandon its compensations before it fails")]
-    NotUndone,
+    NotCompensated,
     /// A paused run starts no steps. Another executor process may still take over a running attempt.
     #[error("a paused run must not start new work")]
     WhilePaused,
@@ -45,7 +45,7 @@ pub enum Rule {
     WhileHeld,
     /// `shared/docs/guides/budgets.md`, "Set budgets".
     #[error("the effects of workers must stay within their budget")]
-    OverLimit,
+    OverBudget,
     #[error(
         "an effect that needs approval must be shown to an approver who neither requested nor wrote it"
     )]
@@ -55,13 +55,13 @@ pub enum Rule {
     #[error(
         "without a person's decision, no step may be compensated while an effect is unreported"
     )]
-    CompensatedInDoubt,
+    CompensatedUnknownOutcome,
     #[error(
         "a conditional step may have an effect only if its condition is true for the measured values"
     )]
     ConditionFalse,
     #[error("a step may have a second effect under a new key only at an operator's request")]
-    RepeatedUnasked,
+    UnrequestedRepeat,
     /// A run has the ID `<executionId>:<n>`, and the events of a step refer to the active run.
     #[error("the events of a step must refer to the active run")]
     OtherRun,
@@ -81,7 +81,7 @@ pub enum Rule {
     /// `shared/docs/internals/executions.md`, "The execution state machine": a step's condition is evaluated before
     /// the step is proposed for evaluation or submitted for approval.
     #[error("a step must be skipped if its condition is false or a step that it needs was skipped")]
-    StartNeedless,
+    NotSkipped,
     /// `shared/docs/internals/executions.md`, "The execution state machine": there are two reasons to skip a step.
     #[error(
         "a step may be skipped only if its condition is false or a step that it needs was skipped"
@@ -93,7 +93,7 @@ pub enum Rule {
     StartEarly,
     /// `shared/docs/internals/executor.md`, "The executor": `step.started` refers to the message that triggered it,
     /// whose redelivery lets another process take over the attempt. Checked only if deliveries are reported to
-    /// [`super::Auditor::delivered`].
+    /// [`super::Auditor::on_delivered`].
     #[error("an attempt must refer to a wake-up that its owner received")]
     StartUncaused,
     /// `shared/docs/internals/executor.md`, "The executor": only a running attempt can be taken over.
@@ -101,7 +101,7 @@ pub enum Rule {
     TakeoverOfNothing,
     /// `shared/docs/internals/executor.md`, "The executor": a process may take over an attempt if it received any
     /// delivery of the triggering message, which the attempt's `causationid` identifies. Checked only if deliveries
-    /// are reported to [`super::Auditor::delivered`].
+    /// are reported to [`super::Auditor::on_delivered`].
     #[error(
         "only a process that received an attempt's wake-up may take it over from another process"
     )]
@@ -115,15 +115,15 @@ pub enum Rule {
     /// `shared/docs/internals/executions.md`, "Plans": each step pins the exact content of a skill. Its inputs are checked against
     /// the plan.
     #[error("started and dispatched steps must match the plan")]
-    OtherThanPlanned,
+    PlanMismatch,
     /// `shared/docs/internals/executions.md`, "The execution state machine": a step is reevaluated before it starts if its inputs depend on outputs, or
     /// if its verdict is based on a different policy.
     #[error("a step may start only with a verdict on its inputs under the active policy")]
-    Unjudged,
+    NoVerdict,
     /// `shared/docs/internals/executions.md`, "The execution state machine": only the verdict on a step's latest
     /// proposal counts.
     #[error("a step's verdict must match its last proposal and that proposal's inputs")]
-    JudgedUnasked,
+    UnrequestedVerdict,
     /// Policy decides whether the step may run automatically, and whether it may run with approval. A step is
     /// blocked if neither is allowed.
     #[error("a step that policy blocks must not start")]
@@ -134,7 +134,7 @@ pub enum Rule {
     StartUnapproved,
     /// `shared/docs/internals/executions.md`, "Plans": this is enforced in code, and no policy can override it.
     #[error("a high-risk step must not be autonomous")]
-    HighAlone,
+    AutonomousHighRisk,
     /// An action's declared effect and risk determine the minimum tier of its step.
     #[error("a step's risk tier must be at least the declared one")]
     TierTooLow,
@@ -147,7 +147,7 @@ pub enum Rule {
     /// `shared/docs/internals/executions.md`, "The execution state machine" defines which votes are valid. Votes
     /// are validated under the optimistic concurrency check, so a race cannot store an invalid vote.
     #[error("only valid votes may be stored")]
-    VoteCannotCount,
+    InvalidVote,
     /// `shared/docs/internals/executions.md`, "The execution state machine": the first success that is stored for a
     /// step's idempotency key counts, and no other result may follow it.
     #[error("a step must complete at most once, and must not fail afterward")]
@@ -158,7 +158,7 @@ pub enum Rule {
     #[error(
         "an irreversible step with an unknown outcome may be repeated only by a person's decision"
     )]
-    RepeatedInDoubt,
+    UnsafeRepeat,
     /// `shared/docs/internals/executions.md`, "The execution state machine": a person resolves a step that failed or has an unknown outcome. The
     /// requester cannot resolve a step that requires approval, and an agent cannot resolve any step.
     #[error(
@@ -168,7 +168,7 @@ pub enum Rule {
     /// `shared/docs/internals/executions.md`, "The execution state machine": after a person resolves a step as
     /// done, the execution continues without calling the worker again.
     #[error("a step that was resolved as done must not run again")]
-    DoneByWord,
+    RanAfterResolution,
     /// `shared/docs/reference/plans.md`, "Signals": a `core.signal` step receives the first signal with the name
     /// that it waits for.
     #[error("a signal must count once, and a step that waits for it must output that signal")]
@@ -197,7 +197,7 @@ pub enum Rule {
     #[error(
         "an execution may finish only when no attempt is running, and complete only when all steps are done"
     )]
-    EndedUnderWay,
+    FinishedInFlight,
     /// `shared/docs/internals/architecture.md`, "The processing loop": the catalog is confirmed to be current after
     /// the triggering message was received, or at most half a second before the decision.
     #[error("decisions must use a fresh catalog")]
@@ -230,7 +230,7 @@ pub enum Rule {
     DispatchedTwice,
     /// `shared/docs/internals/architecture.md`, "Invariants": no effect without a stored event.
     #[error("every effect must follow a dispatch")]
-    EffectUnasked,
+    UnrequestedEffect,
     /// An idempotency key has one effect, unless the outcome of an attempt was unknown.
     #[error(
         "an effect must happen only once, unless the outcome of an earlier attempt was unknown"
@@ -238,13 +238,13 @@ pub enum Rule {
     EffectTwice,
     /// `shared/docs/internals/executions.md`, "The execution state machine": the outcome is `not_done` only if the effect has definitely not happened.
     #[error("an attempt that is recorded as not done must have had no effect")]
-    DoneAfterAll,
+    UnexpectedEffect,
     /// A step is recorded as completed only if its effect has happened.
     #[error("a step that is recorded as completed must have had its effect")]
     CompletedWithoutEffect,
     /// A caller receives a success response only after the corresponding event is stored.
     #[error("every confirmed request must be in the log")]
-    AnsweredUnstored,
+    NotStored,
     /// `shared/docs/internals/executions.md`, "The execution state machine": an accepted cancellation determines the final status.
     #[error("a cancelled execution must finish as cancelled")]
     CancelLost,
@@ -259,7 +259,7 @@ pub enum Rule {
     TakeoverTooLate,
     /// No timeout or expiry takes effect early. Checked only while all clocks are correct.
     #[error("nothing may expire before it is due")]
-    GivenUpEarly,
+    ExpiredEarly,
     /// `shared/docs/internals/architecture.md`, "Invariants": a waiting execution always has a pending message or
     /// timer that will resume it.
     #[error("a waiting execution must have a pending message or the timers that it waits for")]
@@ -267,7 +267,7 @@ pub enum Rule {
     /// `shared/docs/internals/executor.md`, "The executor": the process that runs an execution pauses its writes
     /// while another writer has priority, so that API requests are not starved by write conflicts.
     #[error("a request must get its turn, however fast the execution's steps are")]
-    KeptOut,
+    Starved,
     /// The system must become idle within a time limit, which starts when fault injection stops.
     #[error("the system must become idle in time after the faults have stopped")]
     Stuck,
@@ -279,7 +279,7 @@ pub enum Rule {
     ScheduledOnce,
     /// `shared/docs/guides/schedules.md`: a missed run is caught up or reported in an incident.
     #[error("no scheduled time may be lost")]
-    ScheduleForgets,
+    MissedRun,
     /// `shared/docs/guides/schedules.md`: a run is skipped while an earlier one is active.
     #[error("a schedule that skips overlapping runs must not have two active runs")]
     OneAtATime,
@@ -324,19 +324,28 @@ impl std::fmt::Display for Violation {
 
 /// A violated rule, with details.
 #[derive(Debug)]
-pub(super) struct CheckFailure {
+pub struct CheckFailure {
     pub rule: Rule,
     pub detail: String,
 }
 
-pub(super) type Check<T = ()> = Result<T, CheckFailure>;
+pub type Check<T = ()> = Result<T, CheckFailure>;
 
-pub(super) fn ensure(holds: bool, rule: Rule, detail: impl FnOnce() -> String) -> Check {
+pub fn ensure(holds: bool, rule: Rule, detail: impl FnOnce() -> String) -> Check {
     if holds {
         Ok(())
     } else {
         violated(rule, detail())
     }
+}
+
+/// Returns `value`, whose absence violates `rule`.
+pub(super) fn require<T>(
+    value: Option<T>,
+    rule: Rule,
+    detail: impl FnOnce() -> String,
+) -> Check<T> {
+    value.map_or_else(|| violated(rule, detail()), Ok)
 }
 
 pub(super) fn violated<T>(rule: Rule, detail: impl Into<String>) -> Check<T> {

@@ -177,7 +177,7 @@ impl Auditor {
             let missing = times
                 .find(|time| !it.runs.contains_key(time))
                 .filter(|time| !waits(time));
-            ensure(missing.is_none(), Rule::ScheduleForgets, || {
+            ensure(missing.is_none(), Rule::MissedRun, || {
                 format!("{missing:?} has no run")
             })?;
         }

@@ -44,7 +44,7 @@ impl SharedState {
     /// times, so if all clocks are correct, the simulation's reference time must also have reached `due`.
     pub fn check_due(&self, due: Option<Timestamp>) -> Check {
         let early = due.filter(|due| self.clocks_are_accurate && self.now < *due);
-        ensure(early.is_none(), Rule::GivenUpEarly, || {
+        ensure(early.is_none(), Rule::ExpiredEarly, || {
             format!("it expired at {} although it is due at {early:?}", self.now)
         })
     }

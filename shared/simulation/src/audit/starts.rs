@@ -12,8 +12,8 @@ use contracts::{
 };
 
 use super::{
-    execution::Execution,
-    rule::{Check, Rule, ensure, violated},
+    execution::{Execution, require_step},
+    rule::{Check, Rule, ensure, require, violated},
     shared_state::SharedState,
     step::{Attempt, State, Step},
 };
@@ -25,47 +25,31 @@ impl Execution {
         event: &StepStarted,
         shared: &mut SharedState,
     ) -> Check {
-        let id = &event.step_id;
-        let min_sequence = shared
-            .catalogue
-            .last_sequence_before(self.decision_time.facts_since());
-        let describe = || format!("attempt {} of step `{id}`", event.attempt);
-        shared
-            .catalogue
-            .check_fresh(event.catalogue, min_sequence, describe)?;
-        let Some(step) = self.steps.get(id) else {
-            return violated(
-                Rule::OtherThanPlanned,
-                format!("the plan has no step `{id}`"),
-            );
-        };
-        ensure(!step.is_resolved_as_done, Rule::DoneByWord, || {
-            format!("attempt {} of step `{id}` was started", event.attempt)
+        let (id, number) = (&event.step_id, event.attempt);
+        let describe = || format!("attempt {number} of step `{id}`");
+        self.check_fresh_decision(event.catalogue, shared, describe)?;
+        let step = require_step(self.steps.get(id), id)?;
+        ensure(!step.is_resolved_as_done, Rule::RanAfterResolution, || {
+            format!("attempt {number} of step `{id}` was started")
         })?;
-        let last = step
-            .attempts
-            .last_key_value()
-            .map_or(0, |(number, _)| *number);
+        let last = step.attempts.keys().next_back().copied().unwrap_or(0);
         ensure(event.attempt == last + 1, Rule::AttemptNumbers, || {
-            format!("attempt {} of step `{id}` follows {last}", event.attempt)
+            format!("attempt {number} of step `{id}` follows {last}")
         })?;
-        ensure(event.pin == step.uses, Rule::OtherThanPlanned, || {
+        ensure(event.pin == step.uses, Rule::PlanMismatch, || {
             format!(
                 "step `{id}` was started with `{}`, not `{}`",
                 event.pin, step.uses
             )
         })?;
         let timeout_at = event.started_at.plus_ms(step.timeout_ms);
-        ensure(
-            event.timeout_at == timeout_at,
-            Rule::OtherThanPlanned,
-            || {
-                format!(
-                    "step `{id}` times out at {}, expected {timeout_at}",
-                    event.timeout_at
-                )
-            },
-        )?;
+        let is_as_planned = event.timeout_at == timeout_at;
+        ensure(is_as_planned, Rule::PlanMismatch, || {
+            format!(
+                "step `{id}` times out at {}, expected {timeout_at}",
+                event.timeout_at
+            )
+        })?;
         if event.takeover {
             check_takeover(step, event, shared)?;
         } else {
@@ -74,24 +58,17 @@ impl Execution {
             self.check_permitted(step, event)?;
         }
         let trigger = recorded.attributes.causation;
-        ensure(
-            shared.has_received(event.owner, trigger),
-            Rule::StartUncaused,
-            || {
-                format!(
-                    "attempt {} of step `{id}` refers to {trigger:?}",
-                    event.attempt
-                )
-            },
-        )?;
+        let has_trigger = shared.has_received(event.owner, trigger);
+        ensure(has_trigger, Rule::StartUncaused, || {
+            format!("attempt {number} of step `{id}` refers to {trigger:?}")
+        })?;
         shared.check_unique_key(self.id, event)?;
         let step = self.step(id)?;
-        ensure(
-            step.key.is_none_or(|key| key == event.idempotency_key)
-                && !step.old_keys.contains(&event.idempotency_key),
-            Rule::IdempotencyKey,
-            || format!("attempt {} of step `{id}` has the wrong key", event.attempt),
-        )?;
+        let has_own_key = step.key.is_none_or(|key| key == event.idempotency_key)
+            && !step.old_keys.contains(&event.idempotency_key);
+        ensure(has_own_key, Rule::IdempotencyKey, || {
+            format!("attempt {number} of step `{id}` has the wrong key")
+        })?;
         step.key = Some(event.idempotency_key);
         if let Some(before) = step.attempts.get_mut(&last)
             && event.takeover
@@ -100,27 +77,22 @@ impl Execution {
             step.unknown_outcomes.insert(last);
             step.possible_effects.insert(last);
         }
-        ensure(
-            !step.needs_repeat_decision || step.unknown_outcomes.is_empty(),
-            Rule::RepeatedInDoubt,
-            || {
-                let unknown_attempts = &step.unknown_outcomes;
-                format!(
-                    "attempt {} of step `{id}` follows {unknown_attempts:?} without such a decision",
-                    event.attempt
-                )
-            },
-        )?;
+        let may_repeat = !step.needs_repeat_decision || step.unknown_outcomes.is_empty();
+        ensure(may_repeat, Rule::UnsafeRepeat, || {
+            let unknown_attempts = &step.unknown_outcomes;
+            format!(
+                "attempt {number} of step `{id}` follows {unknown_attempts:?} without such a decision",
+            )
+        })?;
         if !event.takeover {
             step.tries += 1;
         }
         step.state = State::Started(event.attempt);
         let attempt = Attempt::started(event, trigger, shared.now);
         step.attempts.insert(event.attempt, attempt);
-        self.compensating = step
-            .compensates
-            .clone()
-            .or_else(|| self.compensating.take());
+        if let Some(target) = step.compensates.clone() {
+            self.compensating = Some(target);
+        }
         Ok(())
     }
 
@@ -130,7 +102,7 @@ impl Execution {
         ensure(ready, Rule::StartUnready, || {
             format!("step `{id}` was started in state {:?}", step.state)
         })?;
-        ensure(!self.must_skip(step), Rule::StartNeedless, || {
+        ensure(!self.must_skip(step), Rule::NotSkipped, || {
             format!("step `{id}` was started")
         })?;
         let early = step.not_before.filter(|at| event.started_at < *at);
@@ -152,12 +124,7 @@ impl Execution {
         catalogue: u64,
         shared: &SharedState,
     ) -> Check {
-        let Some(step) = self.steps.get(id) else {
-            return violated(
-                Rule::OtherThanPlanned,
-                format!("the plan has no step `{id}`"),
-            );
-        };
+        let step = require_step(self.steps.get(id), id)?;
         let facts = shared
             .catalogue
             .facts(self.aggregate.workspace(), &step.uses, catalogue);
@@ -183,11 +150,11 @@ impl Execution {
                 !step.is_bound && !dynamic && step.corrected.is_none(),
             )
         };
-        ensure(inputs_known, Rule::Unjudged, || {
+        ensure(inputs_known, Rule::NoVerdict, || {
             format!("no verdict on step `{id}` covers the inputs {inputs_digest}")
         })?;
         let active = facts.policy;
-        ensure(policy == active, Rule::Unjudged, || {
+        ensure(policy == active, Rule::NoVerdict, || {
             format!(
                 "step `{id}` was evaluated under {policy:?} while {active:?} was active at position {catalogue}"
             )
@@ -204,17 +171,13 @@ impl Execution {
                 && !it.earlier_outputs.is_empty()
         });
         let result_of = |id: &StepId| match reopened {
-            Some(it) => it
-                .earlier_outputs
-                .get(id)
-                .map(StepResult::Output)
-                .or(fallback),
-            None => self.step_result(id).or(fallback),
+            Some(it) => it.earlier_outputs.get(id).map(StepResult::Output),
+            None => self.step_result(id),
         };
-        let planned = binding::resolve(&step.with, result_of).ok();
+        let planned = binding::resolve(&step.with, |id| result_of(id).or(fallback)).ok();
         let planned = step.corrected.clone().or(planned);
         let planned = planned.map(|inputs| value_digest(&inputs));
-        ensure(planned == Some(found), Rule::OtherThanPlanned, || {
+        ensure(planned == Some(found), Rule::PlanMismatch, || {
             format!("step `{id}` continues with inputs {found}, expected {planned:?}")
         })
     }
@@ -223,7 +186,7 @@ impl Execution {
     fn check_permitted(&self, step: &Step, event: &StepStarted) -> Check {
         let id = &event.step_id;
         let Some(verdict) = self.verdict_on(id, step) else {
-            return violated(Rule::Unjudged, format!("step `{id}` has no verdict"));
+            return violated(Rule::NoVerdict, format!("step `{id}` has no verdict"));
         };
         let is_denied = verdict.verdict == Verdict::Blocked || verdict.tier >= RiskTier::Blocked;
         ensure(!is_denied, Rule::StartBlocked, || {
@@ -241,12 +204,9 @@ impl Execution {
         if !requires_approval {
             return Ok(());
         }
-        let Some(block) = &step.block else {
-            return violated(
-                Rule::StartUnapproved,
-                format!("no approval was requested for step `{id}`"),
-            );
-        };
+        let block = require(step.block.as_ref(), Rule::StartUnapproved, || {
+            format!("no approval was requested for step `{id}`")
+        })?;
         let votes = block.approved.len() as u64;
         let quorum = u64::from(block.rule.quorum.max(1));
         ensure(votes >= quorum, Rule::StartUnapproved, || {
@@ -269,54 +229,35 @@ impl Execution {
 }
 
 fn check_takeover(step: &Step, event: &StepStarted, shared: &SharedState) -> Check {
-    let id = &event.step_id;
-    let before = match step.state {
-        State::Started(number) if !step.is_wait() => step.attempts.get(&number),
-        State::Started(_)
-        | State::Waiting
-        | State::Accepted(_)
-        | State::Completed
-        | State::Failed
-        | State::Skipped => None,
-    };
-    let Some(before) = before else {
-        return violated(
-            Rule::TakeoverOfNothing,
-            format!("step `{id}` was taken over in state {:?}", step.state),
-        );
-    };
-    ensure(
-        before.inputs_digest == event.inputs_digest,
-        Rule::OtherThanPlanned,
-        || format!("the takeover of step `{id}` has different inputs"),
-    )?;
-    ensure(
-        event.started_at < before.timeout_at,
-        Rule::TakeoverTooLate,
-        || {
-            let (at, timeout_at) = (event.started_at, before.timeout_at);
-            format!(
-                "attempt {} of step `{id}` took over at {at}, after the timeout at {timeout_at}",
-                event.attempt
-            )
-        },
-    )?;
+    let (id, number) = (&event.step_id, event.attempt);
+    let running = step
+        .in_flight()
+        .filter(|it| step.state == State::Started(*it) && !step.is_wait());
+    let before = running.and_then(|it| step.attempts.get(&it));
+    let before = require(before, Rule::TakeoverOfNothing, || {
+        format!("step `{id}` was taken over in state {:?}", step.state)
+    })?;
+    let has_same_inputs = before.inputs_digest == event.inputs_digest;
+    ensure(has_same_inputs, Rule::PlanMismatch, || {
+        format!("the takeover of step `{id}` has different inputs")
+    })?;
+    let is_in_time = event.started_at < before.timeout_at;
+    ensure(is_in_time, Rule::TakeoverTooLate, || {
+        let (at, timeout_at) = (event.started_at, before.timeout_at);
+        format!(
+            "attempt {number} of step `{id}` took over at {at}, after the timeout at {timeout_at}",
+        )
+    })?;
     if before.owner == event.owner {
         return ensure(before.dispatched == 0, Rule::TakeoverFromItself, || {
-            format!(
-                "attempt {} of step `{id}` follows one that is still running",
-                event.attempt
-            )
+            format!("attempt {number} of step `{id}` follows one that is still running")
         });
     }
-    ensure(
-        shared.has_received(event.owner, before.wake),
-        Rule::TakeoverByForeignWake,
-        || {
-            format!(
-                "attempt {} of step `{id}` is owned by {}, which never received {:?}",
-                event.attempt, event.owner, before.wake
-            )
-        },
-    )
+    let has_trigger = shared.has_received(event.owner, before.wake);
+    ensure(has_trigger, Rule::TakeoverByForeignWake, || {
+        format!(
+            "attempt {number} of step `{id}` is owned by {}, which never received {:?}",
+            event.owner, before.wake
+        )
+    })
 }

@@ -12,9 +12,9 @@ use serde_json::Value;
 
 use super::{
     execution::Execution,
-    rule::{Check, Rule, ensure, violated},
+    rule::{Check, Rule, ensure, require},
     shared_state::SharedState,
-    step::{AttemptEnd, State, Step},
+    step::{Attempt, AttemptEnd, State, Step},
 };
 
 /// How long a step waits for a worker, and the maximum interval between checks for one.
@@ -26,16 +26,13 @@ impl Execution {
         let id = &event.step_id;
         let step = self.step(id)?;
         let state = step.state;
-        ensure(
-            state == State::Started(event.attempt),
-            Rule::OutOfTurn,
-            || {
-                format!(
-                    "attempt {} of step `{id}` was accepted in state {state:?}",
-                    event.attempt
-                )
-            },
-        )?;
+        let is_running = state == State::Started(event.attempt);
+        ensure(is_running, Rule::WrongState, || {
+            format!(
+                "attempt {} of step `{id}` was accepted in state {state:?}",
+                event.attempt
+            )
+        })?;
         step.state = State::Accepted(event.attempt);
         find_attempt(step, id, event.attempt)?.timeout_at = event.expires_at;
         Ok(())
@@ -46,7 +43,7 @@ impl Execution {
         let step = self.step(id)?;
         let (state, was_started) = (step.state, !step.attempts.is_empty());
         let is_done = matches!(state, State::Completed | State::Skipped);
-        ensure(was_started && !is_done, Rule::OutOfTurn, || {
+        ensure(was_started && !is_done, Rule::WrongState, || {
             format!("step `{id}` was reported in state {state:?}")
         })?;
         step.reports += 1;
@@ -64,7 +61,7 @@ impl Execution {
     pub(super) fn on_step_skipped(&mut self, id: &StepId) -> Check {
         let step = self.step(id)?;
         let state = step.state;
-        ensure(state == State::Waiting, Rule::OutOfTurn, || {
+        ensure(state == State::Waiting, Rule::WrongState, || {
             format!("step `{id}` was skipped in state {state:?}")
         })?;
         let step = self.steps.get(id);
@@ -93,16 +90,13 @@ impl Execution {
             format!("attempt {number} of step `{id}` completed in state {state:?}")
         })?;
         let digest = value_digest(&event.output);
-        ensure(
-            digest == event.output_digest,
-            Rule::OtherThanPlanned,
-            || {
-                format!(
-                    "the output of step `{id}` has the digest {digest}, not {}",
-                    event.output_digest
-                )
-            },
-        )?;
+        let is_intact = digest == event.output_digest;
+        ensure(is_intact, Rule::PlanMismatch, || {
+            format!(
+                "the output of step `{id}` has the digest {digest}, not {}",
+                event.output_digest
+            )
+        })?;
         let done = !step.is_worker_step() || step.attempts.values().any(|it| it.effects > 0);
         find_attempt(step, id, number)?.finish(AttemptEnd::Completed, shared.now);
         ensure(done, Rule::CompletedWithoutEffect, || {
@@ -154,20 +148,21 @@ impl Execution {
             shared.check_due(Some(ended.timeout_at))?;
         }
         ended.finish(AttemptEnd::Failed(event.outcome), shared.now);
-        ensure(!ended.has_unexpected_effect(), Rule::DoneAfterAll, || {
-            format!(
-                "attempt {number} of step `{id}` failed with the outcome `not_done` although a worker performed it"
-            )
-        })?;
         ensure(
-            running_attempt == Some(number),
-            Rule::SupersededFailure,
+            !ended.has_unexpected_effect(),
+            Rule::UnexpectedEffect,
             || {
                 format!(
-                    "attempt {number} of step `{id}` failed while the current attempt is {running_attempt:?}"
+                    "attempt {number} of step `{id}` failed with the outcome `not_done` although a worker performed it"
                 )
             },
         )?;
+        let is_current = running_attempt == Some(number);
+        ensure(is_current, Rule::SupersededFailure, || {
+            format!(
+                "attempt {number} of step `{id}` failed while the current attempt is {running_attempt:?}"
+            )
+        })?;
         let mut is_awaiting_worker = false;
         let pause = event
             .unavailable
@@ -235,16 +230,10 @@ impl Execution {
     }
 }
 
-fn find_attempt<'a>(
-    step: &'a mut Step,
-    id: &StepId,
-    number: u32,
-) -> Check<&'a mut super::step::Attempt> {
-    match step.attempts.get_mut(&number) {
-        Some(attempt) => Ok(attempt),
-        None => violated(
-            Rule::EndWithoutStart,
-            format!("attempt {number} of step `{id}` finished without having started"),
-        ),
-    }
+fn find_attempt<'a>(step: &'a mut Step, id: &StepId, number: u32) -> Check<&'a mut Attempt> {
+    require(
+        step.attempts.get_mut(&number),
+        Rule::EndWithoutStart,
+        || format!("attempt {number} of step `{id}` finished without having started"),
+    )
 }

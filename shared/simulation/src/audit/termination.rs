@@ -40,7 +40,7 @@ impl Execution {
     ) -> Check {
         let is_active_run = self.stage == Stage::Running && event.run_id == Some(self.run());
         let has_cause = self.is_in_flight() || self.next_to_compensate().is_some();
-        ensure(is_active_run && has_cause, Rule::OutOfTurn, || {
+        ensure(is_active_run && has_cause, Rule::WrongState, || {
             format!(
                 "it stopped in stage {:?}, for run {:?}",
                 self.stage, event.run_id
@@ -77,7 +77,7 @@ impl Execution {
         } else {
             self.stage == Stage::Running
         };
-        ensure(permitted, Rule::OutOfTurn, || {
+        ensure(permitted, Rule::WrongState, || {
             format!("run {} completed in stage {:?}", event.run_id, self.stage)
         })?;
         let mut steps = self
@@ -85,7 +85,7 @@ impl Execution {
             .iter()
             .filter(|(_, step)| step.compensates.is_none());
         let open = steps.find(|(_, step)| !step.is_done());
-        ensure(observed || open.is_none(), Rule::EndedUnderWay, || {
+        ensure(observed || open.is_none(), Rule::FinishedInFlight, || {
             let id = open.map(|(id, _)| id.as_str()).unwrap_or_default();
             format!("it completed while step `{id}` is unfinished")
         })?;
@@ -107,15 +107,19 @@ impl Execution {
                 event.run_id
             )
         })?;
-        ensure(!self.is_in_flight(), Rule::EndedUnderWay, || {
+        ensure(!self.is_in_flight(), Rule::FinishedInFlight, || {
             "it failed while an attempt is running".to_owned()
         })?;
-        ensure(self.next_to_compensate().is_none(), Rule::NotUndone, || {
-            format!(
-                "it failed while step `{:?}` needs compensation",
-                self.next_to_compensate()
-            )
-        })?;
+        ensure(
+            self.next_to_compensate().is_none(),
+            Rule::NotCompensated,
+            || {
+                format!(
+                    "it failed while step `{:?}` needs compensation",
+                    self.next_to_compensate()
+                )
+            },
+        )?;
         let code = event.error_code;
         if let Some(stop) = self.stop {
             ensure(code == stop, Rule::Reason, || {
@@ -145,13 +149,8 @@ impl Execution {
     /// Checks that the stored events justify the reason for which the executor stops an execution.
     fn check_stop_reason(&self, reason: &StopReason<'_>, shared: &SharedState) -> Check {
         if let Some(stop_catalogue) = reason.catalogue {
-            let min_sequence = shared
-                .catalogue
-                .last_sequence_before(self.decision_time.facts_since());
             let describe = || format!("a stop with {}", reason.code.as_str());
-            shared
-                .catalogue
-                .check_fresh(stop_catalogue, min_sequence, describe)?;
+            self.check_fresh_decision(stop_catalogue, shared, describe)?;
         }
         let id = reason.step;
         let step = id.and_then(|id| self.steps.get(id));
@@ -161,9 +160,11 @@ impl Execution {
             FailureCode::Cancelled | FailureCode::ApprovalRejected | FailureCode::HistoryFull => {
                 false
             }
-            FailureCode::ApprovalExpired => step
-                .and_then(Step::open_block)
-                .is_some_and(|block| reason.time >= block.expires_at),
+            FailureCode::ApprovalExpired => {
+                let due = step.and_then(Step::open_block).map(|it| it.expires_at);
+                shared.check_due(due)?;
+                due.is_some_and(|due| reason.time >= due)
+            }
             FailureCode::PolicyBlocked => id.zip(step).is_some_and(|(id, step)| {
                 let verdict = self.verdict_on(id, step);
                 verdict.is_none_or(|verdict| verdict.verdict == Verdict::Blocked)
@@ -179,23 +180,11 @@ impl Execution {
             }
             // The deadline must not stop the execution while a reported result is still waiting to be recorded.
             FailureCode::DeadlineExceeded => {
+                shared.check_due(self.deadlines().min())?;
                 let is_reported = self.steps.values().any(|step| step.is_reported);
                 !is_reported && self.deadlines().any(|due| reason.time >= due)
             }
         };
-        let due = match reason.code {
-            FailureCode::ApprovalExpired => step
-                .and_then(Step::open_block)
-                .map(|block| block.expires_at),
-            FailureCode::DeadlineExceeded => self.deadlines().min(),
-            FailureCode::Cancelled
-            | FailureCode::ApprovalRejected
-            | FailureCode::PolicyBlocked
-            | FailureCode::StepFailed
-            | FailureCode::SkillUnavailable
-            | FailureCode::HistoryFull => None,
-        };
-        shared.check_due(due)?;
         ensure(is_justified, Rule::Reason, || {
             let (code, time) = (reason.code.as_str(), reason.time);
             let step = id.map(StepId::as_str).unwrap_or_default();
@@ -222,16 +211,10 @@ impl Execution {
         if !event.compensations.is_empty() {
             return self.on_rollback_resumed(event);
         }
-        let permitted = if let Stage::Ended(ExecutionEnd::Failed(code)) = self.stage {
-            code.may_retry() && self.runs > 0
-        } else {
-            false
-        };
-        let mut compensation_steps = self
-            .steps
-            .values()
-            .filter(|step| step.compensates.is_some());
-        let has_no_rollback = compensation_steps.all(|step| step.attempts.is_empty());
+        let permitted = self.runs > 0
+            && matches!(self.stage, Stage::Ended(ExecutionEnd::Failed(code)) if code.may_retry());
+        let mut compensations = self.steps.values().filter(|it| it.compensates.is_some());
+        let has_no_rollback = compensations.all(|step| step.attempts.is_empty());
         ensure(permitted && has_no_rollback, Rule::AfterTheEnd, || {
             format!("a retry follows {:?} after {} runs", self.stage, self.runs)
         })?;

@@ -45,18 +45,17 @@ impl Execution {
             at: recorded.time(),
         })?;
         let has_required_hash = event.plan_hash.is_some() || !block.rule.plan_hash_required;
-        ensure(has_required_hash, Rule::VoteCannotCount, || {
+        ensure(has_required_hash, Rule::InvalidVote, || {
             format!(
                 "`{}` omitted the plan hash that this block requires",
                 event.by.id
             )
         })?;
         let person = event.by.acting_principal();
-        ensure(
-            !block.approved.contains(person),
-            Rule::VoteCannotCount,
-            || format!("`{person}` had already approved step `{}`", event.step_id),
-        )?;
+        let is_first = !block.approved.contains(person);
+        ensure(is_first, Rule::InvalidVote, || {
+            format!("`{person}` had already approved step `{}`", event.step_id)
+        })?;
         let step = self.step(&event.step_id)?;
         if let Some(block) = &mut step.block {
             block.approved.insert(person.clone());
@@ -96,32 +95,29 @@ impl Execution {
         let open = self.steps.get(vote.step).and_then(|step| step.open_block());
         let Some(block) = open.filter(|block| block.id == vote.block) else {
             return violated(
-                Rule::VoteCannotCount,
+                Rule::InvalidVote,
                 format!("block {} of step `{}` is not open", vote.block, vote.step),
             );
         };
         let (at, due) = (vote.at, block.expires_at);
-        ensure(at < due, Rule::VoteCannotCount, || {
+        ensure(at < due, Rule::InvalidVote, || {
             format!(
                 "`{}` voted at {at}, after the block expired at {due}",
                 vote.by.id
             )
         })?;
-        ensure(
-            self.may_vote(vote.by, block, at),
-            Rule::VoteCannotCount,
-            || {
-                format!(
-                    "`{}` is not eligible to vote on step `{}`",
-                    vote.by.id, vote.step
-                )
-            },
-        )?;
+        let is_eligible = self.may_vote(vote.by, block, at);
+        ensure(is_eligible, Rule::InvalidVote, || {
+            format!(
+                "`{}` is not eligible to vote on step `{}`",
+                vote.by.id, vote.step
+            )
+        })?;
         let same = vote.plan_hash.is_none_or(|hash| hash == block.plan_hash)
             && vote
                 .inputs_digest
                 .is_none_or(|digest| digest == block.inputs_digest);
-        ensure(same, Rule::VoteCannotCount, || {
+        ensure(same, Rule::InvalidVote, || {
             format!(
                 "`{}` reviewed a different plan or different inputs",
                 vote.by.id

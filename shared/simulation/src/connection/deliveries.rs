@@ -23,10 +23,10 @@ pub(super) struct FaultyDeliveries {
 }
 
 impl FaultyDeliveries {
-    pub fn new(inner: Box<dyn Deliveries>, process_link: Arc<ProcessLink>) -> Self {
+    pub fn new(inner: Box<dyn Deliveries>, link: &Arc<ProcessLink>) -> Self {
         Self {
             inner,
-            link: process_link,
+            link: Arc::clone(link),
             waiting: None,
         }
     }
@@ -104,22 +104,21 @@ impl Acknowledge for FaultyAcknowledger {
     }
 }
 
-pub(super) struct FaultyTail {
-    inner: Box<dyn Tail>,
+/// A subscription that delivers nothing while its process is paused or dead.
+pub(super) struct Pausable<T> {
+    inner: T,
     link: Arc<ProcessLink>,
 }
 
-impl FaultyTail {
-    pub fn new(inner: Box<dyn Tail>, process_link: Arc<ProcessLink>) -> Self {
-        Self {
-            inner,
-            link: process_link,
-        }
+impl<T> Pausable<T> {
+    pub fn new(inner: T, link: &Arc<ProcessLink>) -> Self {
+        let link = Arc::clone(link);
+        Self { inner, link }
     }
 }
 
 #[async_trait]
-impl Tail for FaultyTail {
+impl Tail for Pausable<Box<dyn Tail>> {
     async fn next(&mut self) -> Entry {
         self.link.wait_until_running().await;
         self.inner.next().await
@@ -131,22 +130,8 @@ impl Tail for FaultyTail {
     }
 }
 
-pub(super) struct FaultyTurns {
-    inner: Box<dyn Turns>,
-    link: Arc<ProcessLink>,
-}
-
-impl FaultyTurns {
-    pub fn new(inner: Box<dyn Turns>, process_link: Arc<ProcessLink>) -> Self {
-        Self {
-            inner,
-            link: process_link,
-        }
-    }
-}
-
 #[async_trait]
-impl Turns for FaultyTurns {
+impl Turns for Pausable<Box<dyn Turns>> {
     async fn next(&mut self) -> Turn {
         self.link.wait_until_running().await;
         self.inner.next().await

@@ -2,10 +2,10 @@
 
 use contracts::event::Service;
 
-use super::pick_intake;
+use super::{change, pick_intake, timed};
 use crate::{
     rng::SeededRng,
-    script::{Action, CrashSite, Instance, Plan, TimedAction, When},
+    script::{Action, CatalogueRequest, CrashSite, Fault, Instance, Plan, TimedAction, When},
 };
 
 /// The time in the script at which a minute ends, in milliseconds. Every schedule runs at that time.
@@ -25,56 +25,41 @@ const PLANS: &[Plan] = &[
 
 /// Generates a schedule, faults in the processes that submit its runs and, usually, time jumps to later minutes.
 pub fn scheduled(rng: &mut SeededRng) -> Vec<TimedAction> {
-    let mut actions = vec![TimedAction {
-        when: When::At(rng.below(MINUTE_ENDS_MS - 500)),
-        action: schedule(rng),
-    }];
+    let when = When::At(rng.below(MINUTE_ENDS_MS - 500));
+    let mut actions = vec![timed(when, schedule(rng))];
     for _ in 0..rng.below(4) {
         let process = Instance::of(Service::Intake, pick_intake(rng));
-        let action = match rng.below(10) {
-            0..7 => Action::Crash {
-                who: process,
-                at: rng.pick(CrashSite::ALL, CrashSite::AfterAppend),
+        let fault = match rng.below(10) {
+            0..7 => Fault::Crash {
+                process,
+                at: rng.pick(CrashSite::ALL),
             },
-            7 | 8 => Action::Pause {
-                who: process,
-                ms: rng.pick(&[300, 9000, 24_000], 9000),
+            7 | 8 => Fault::Pause {
+                process,
+                ms: rng.pick(&[300, 9000, 24_000]),
             },
-            _ => Action::Restart { who: process },
+            _ => Fault::Restart { process },
         };
-        let ms = MINUTE_ENDS_MS - 10 + rng.pick(&[0, 9, 10, 11, 12, 40, 900], 0);
-        let when = When::At(ms);
-        actions.push(TimedAction { when, action });
+        let ms = MINUTE_ENDS_MS - 10 + rng.pick(&[0, 9, 10, 11, 12, 40, 900]);
+        actions.push(timed(When::At(ms), fault));
     }
     let mut at_ms = MINUTE_ENDS_MS;
     for _ in 0..rng.below(3) {
         at_ms += rng.between(20, 5000);
-        actions.push(TimedAction {
-            when: When::At(at_ms),
-            action: Action::Jump {
-                ms: rng.pick(&[59_000, 60_000, 130_000], 60_000),
-            },
-        });
+        let ms = rng.pick(&[59_000, 60_000, 130_000]);
+        actions.push(timed(When::At(at_ms), Fault::Jump { ms }));
     }
     if rng.percent(35) {
         let when = When::At(rng.below(at_ms + 2000));
-        let action = Action::Unschedule {
-            via: pick_intake(rng),
-        };
-        actions.push(TimedAction { when, action });
+        actions.push(timed(when, change(CatalogueRequest::Unschedule, rng)));
     }
     if rng.percent(35) {
-        let when = When::At(rng.below(at_ms + 2000));
-        let action = schedule(rng);
-        actions.push(TimedAction { when, action });
+        actions.push(timed(When::At(rng.below(at_ms + 2000)), schedule(rng)));
     }
     actions
 }
 
 fn schedule(rng: &mut SeededRng) -> Action {
-    Action::Schedule {
-        plan: rng.pick(PLANS, Plan::Chain),
-        skips: rng.percent(75),
-        via: pick_intake(rng),
-    }
+    let (plan, skips) = (rng.pick(PLANS), rng.percent(75));
+    change(CatalogueRequest::Schedule { plan, skips }, rng)
 }

@@ -57,7 +57,7 @@ impl BatchingJournal {
     pub fn new(
         journal: &MemoryJournal,
         entries: &[Entry],
-        seeded_rng: SeededRng,
+        rng: SeededRng,
         shutdown: CancellationToken,
     ) -> Self {
         let stored = entries
@@ -66,7 +66,7 @@ impl BatchingJournal {
         Self {
             journal: journal.clone(),
             stored: stored.collect(),
-            rng: seeded_rng,
+            rng,
             epoch: watch::Sender::new(0),
             shutdown,
         }
@@ -90,7 +90,7 @@ impl BatchingTail {
         let mut batch = Vec::new();
         while batch.len() < size && !self.unread.is_empty() {
             let streams: Vec<StreamId> = self.unread.keys().copied().collect();
-            let stream = self.rng.pick(&streams, StreamId::Catalogue);
+            let stream = self.rng.pick(&streams);
             let run = usize::try_from(self.rng.between(1, 8)).unwrap_or(1);
             let run = run.min(size - batch.len());
             if let Some(unread) = self.unread.get_mut(&stream) {
@@ -124,7 +124,7 @@ impl Tail for BatchingTail {
         if self.rng.percent(DISCONNECT_PERCENT) {
             self.epoch.send_modify(|epoch| *epoch += 1);
         }
-        let size = usize::try_from(self.rng.pick(&BATCH_SIZES, 1)).unwrap_or(max);
+        let size = usize::try_from(self.rng.pick(&BATCH_SIZES)).unwrap_or(max);
         self.next_batch(size.min(max))
     }
 }

@@ -16,14 +16,14 @@ pub struct DatabaseDir {
 
 impl DatabaseDir {
     pub fn new() -> io::Result<Self> {
-        static PLACES: AtomicU64 = AtomicU64::new(0);
+        static CREATED: AtomicU64 = AtomicU64::new(0);
         let memory = Path::new("/dev/shm");
         let parent = if memory.is_dir() {
             memory.to_owned()
         } else {
             std::env::temp_dir()
         };
-        let number = PLACES.fetch_add(1, Ordering::Relaxed);
+        let number = CREATED.fetch_add(1, Ordering::Relaxed);
         let directory = parent.join(format!("read-model-{}-{number}", std::process::id()));
         // Remove any stale directory that a killed process with the same PID left behind.
         match fs::remove_dir_all(&directory) {

@@ -23,11 +23,14 @@ pub enum Difference {
     #[error("`{table}` is missing {key}")]
     Missing { table: &'static str, key: String },
     #[error("`{table}` has the unexpected row {key}")]
-    Invented { table: &'static str, key: String },
-    #[error("the projector reported `{told}` as stored, but only `{found}` survived its crash")]
-    Forgotten { told: Positions, found: Positions },
+    Unexpected { table: &'static str, key: String },
+    #[error("the projector reported `{reported}` as stored, but only `{found}` survived its crash")]
+    Lost {
+        reported: Positions,
+        found: Positions,
+    },
     #[error("the history of `{0}` is corrupt")]
-    Unsound(AggregateId),
+    Corrupt(AggregateId),
     #[error("the projector raised {incidents} incidents for a valid log")]
     Raised { incidents: u64 },
     #[error("the projector stalled before `{end}`")]
@@ -43,7 +46,7 @@ pub enum Difference {
     #[error(transparent)]
     Positions(#[from] WriteError),
     #[error("cannot create the database files")]
-    Place(#[from] io::Error),
+    Files(#[from] io::Error),
     #[error(transparent)]
     Json(#[from] serde_json::Error),
     #[error(transparent)]

@@ -61,7 +61,7 @@ pub fn expected_rows(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Di
     }
     let mut positions = Rows::empty(&POSITIONS);
     for (stream, sequence) in reached {
-        positions.insert([text(&stream)], vec![integer(sequence).into()]);
+        positions.insert([text(&stream)], [integer(sequence)]);
     }
     let subtrees = subtrees(entries);
     let (mut executions, mut approvals) = (Rows::empty(&EXECUTIONS), Rows::empty(&APPROVALS));
@@ -78,7 +78,7 @@ pub fn expected_rows(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Di
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Schedule
                 if !aggregate.is_valid() =>
             {
-                return Err(Difference::Unsound(id));
+                return Err(Difference::Corrupt(id));
             }
             AggregateKind::Skill => catalogue::add_skill_rows(&id, &aggregate.events, &mut skills),
             AggregateKind::Policy => {
@@ -111,7 +111,7 @@ fn subtrees(entries: &[&Entry]) -> Rows {
             let root = tree::hash_subtree(leaves.to_vec());
             let hash = optional(root, |root| Cell::Blob(root.bytes().to_vec()));
             let key = [text(&stream), integer(8), integer(number)];
-            rows.insert(key, vec![hash.into()]);
+            rows.insert(key, [hash]);
         }
     }
     rows
@@ -172,7 +172,7 @@ fn execution_statuses(entries: &[&Entry]) -> BTreeMap<Position, [ExpectedCell; 2
             Execution::Valid(execution) if valid(id) => [
                 ExpectedCell::Is(text(execution.status().as_str())),
                 if is_approval_event(&recorded.event) {
-                    ExpectedCell::Says(serde_json::json!(execution.intent.actor))
+                    ExpectedCell::Json(serde_json::json!(execution.intent.actor))
                 } else {
                     ExpectedCell::Is(Cell::Null)
                 },
@@ -280,9 +280,7 @@ fn add_execution_rows(aggregate: &Aggregate<'_>, executions: &mut Rows, approval
                 intent.schedule.as_ref().filter(|run| run.after.is_none()),
                 |run| integer(run.at.as_millis()),
             ),
-        ]
-        .map(ExpectedCell::from)
-        .into(),
+        ],
     );
     for (step, row) in open {
         approvals.insert([workspace(), id(), text(&step)], row);
@@ -429,8 +427,8 @@ fn open_blocks(execution: &ExecutionState) -> Vec<(String, Vec<ExpectedCell>)> {
             text(&opened.inputs_digest).into(),
             integer(rule.plan_hash_required).into(),
             integer(rule.quorum).into(),
-            ExpectedCell::Says(votes(block)),
-            ExpectedCell::Says(serde_json::json!(rule.eligible)),
+            ExpectedCell::Json(votes(block)),
+            ExpectedCell::Json(serde_json::json!(rule.eligible)),
             text(&opened.reason).into(),
             integer(opened.blocked_at.as_millis()).into(),
             integer(opened.expires_at.as_millis()).into(),

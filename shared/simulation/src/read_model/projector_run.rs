@@ -44,7 +44,7 @@ pub enum CrashPoint {
     /// Stopped cleanly while a transaction is being stored.
     Stopped(u64),
     /// The process survives. The commit fails, and the batch is stored again on another connection.
-    Refused(u64),
+    CommitFails(u64),
 }
 
 impl CrashPoint {
@@ -57,7 +57,7 @@ impl CrashPoint {
             5 => Self::AfterCommit(commit),
             6 => Self::Stopped(commit + 1),
             // A commit that fails during startup terminates the process. Later commits are retried.
-            _ => Self::Refused(commit + 1),
+            _ => Self::CommitFails(commit + 1),
         }
     }
 }
@@ -104,7 +104,7 @@ impl ProjectorRun<'_> {
         let host = self.host(shutdown);
 
         let (mut position_watch, mut is_clock_paused) = (None, false);
-        let survives = matches!(self.crash_point, CrashPoint::Refused(_));
+        let survives = matches!(self.crash_point, CrashPoint::CommitFails(_));
         let outcome = {
             let mut projection_task = pin!(self.until_caught_up(host, writer, &mut position_watch));
             let (_alarm, mut timed_out) = start_watchdog();
@@ -254,7 +254,7 @@ impl CrashInjector {
             | CrashPoint::BeforeCommit(_)
             | CrashPoint::AfterCommit(_)
             | CrashPoint::Stopped(_)
-            | CrashPoint::Refused(_) => handle.set_commit_hook(move || {
+            | CrashPoint::CommitFails(_) => handle.set_commit_hook(move || {
                 count += 1;
                 self.on_commit(crash_point, count)
             }),
@@ -277,7 +277,7 @@ impl CrashInjector {
                 self.shutdown.cancel();
                 true
             }
-            CrashPoint::Refused(commit) if commit == count => {
+            CrashPoint::CommitFails(commit) if commit == count => {
                 self.crash();
                 false
             }
@@ -286,7 +286,7 @@ impl CrashInjector {
             | CrashPoint::BeforeCommit(_)
             | CrashPoint::AfterCommit(_)
             | CrashPoint::Stopped(_)
-            | CrashPoint::Refused(_) => true,
+            | CrashPoint::CommitFails(_) => true,
         }
     }
 

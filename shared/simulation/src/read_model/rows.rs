@@ -78,7 +78,7 @@ pub enum Cell {
 pub enum ExpectedCell {
     Is(Cell),
     /// Matches JSON text that parses to this value, regardless of formatting and field order.
-    Says(Value),
+    Json(Value),
     /// Matches any value. The state from before a history became corrupt is not checked here.
     Any,
 }
@@ -116,7 +116,7 @@ impl fmt::Display for ExpectedCell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Is(cell) => cell.fmt(f),
-            Self::Says(value) => write!(f, "`{value}`"),
+            Self::Json(value) => write!(f, "`{value}`"),
             Self::Any => f.write_str("anything"),
         }
     }
@@ -133,10 +133,10 @@ impl ExpectedCell {
         match (self, found) {
             (Self::Any, _) => true,
             (Self::Is(expected), found) => expected == found,
-            (Self::Says(expected), Cell::Text(found)) => {
+            (Self::Json(expected), Cell::Text(found)) => {
                 serde_json::from_str::<Value>(found).is_ok_and(|found| found == *expected)
             }
-            (Self::Says(_), Cell::Null | Cell::Integer(_) | Cell::Blob(_)) => false,
+            (Self::Json(_), Cell::Null | Cell::Integer(_) | Cell::Blob(_)) => false,
         }
     }
 }
@@ -155,8 +155,13 @@ impl Rows {
         }
     }
 
-    pub fn insert<const KEY: usize>(&mut self, key: [Cell; KEY], rest: Vec<ExpectedCell>) {
-        self.rows.insert(key.into(), rest);
+    pub fn insert<const KEY: usize>(
+        &mut self,
+        key: [Cell; KEY],
+        rest: impl IntoIterator<Item: Into<ExpectedCell>>,
+    ) {
+        self.rows
+            .insert(key.into(), rest.into_iter().map(Into::into).collect());
     }
 }
 
@@ -194,7 +199,7 @@ fn compare_table(expected: &Rows, found: &[SqliteRow]) -> Result<(), Difference>
             .collect::<Result<Vec<Cell>, _>>()?;
         let rest = key.split_off(table.key);
         let Some(expected) = expected.rows.get(&key) else {
-            return Err(Difference::Invented {
+            return Err(Difference::Unexpected {
                 table: table.name,
                 key: format_key(&key),
             });

@@ -8,9 +8,10 @@ use contracts::{
 };
 
 use super::{
-    Action, Bundle, Control, CrashSite, EndingBehavior, ExecutionName, HoldTarget, INSTANCES,
-    Instance, LatencyProfile, MessageKind, Person, Plan, RedeliveryScope, ReviewedContent, Script,
-    Skill, Submit, SubmittedResolution, TimedAction, Vote, When, Workers,
+    Action, Bundle, CatalogueRequest, Control, CrashSite, EndingBehavior, ExecutionName,
+    ExecutionRequest, Fault, HoldTarget, INSTANCES, Instance, LatencyProfile, MessageKind, Person,
+    Plan, RedeliveryScope, ReviewedContent, Script, Skill, Submit, SubmittedResolution,
+    TimedAction, Vote, When, Workers,
 };
 
 /// A line that cannot be parsed.
@@ -55,7 +56,7 @@ words! {
     LatencyProfile { "prompt" = Prompt, "noisy" = Noisy }
     Workers { "honest" = Honest, "moody" = Moody }
     RedeliveryScope { "held" = Held, "everything" = Everything }
-    EndingBehavior { "answered" = Promise, "silence" = Silence }
+    EndingBehavior { "answered" = Responsive, "silence" = Silence }
     ReviewedContent {
         "everything" = Everything,
         "nothing" = Nothing,
@@ -232,91 +233,90 @@ impl FromStr for When {
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Execution { of, request, via } => write_request(f, of, request, via),
+            Self::Catalogue { request, via } => write!(f, "{request} via={via}"),
+            Self::Fault(fault) => write!(f, "{fault}"),
+        }
+    }
+}
+
+fn write_request(
+    f: &mut fmt::Formatter<'_>,
+    of: ExecutionName,
+    request: ExecutionRequest,
+    via: u8,
+) -> fmt::Result {
+    match request {
+        ExecutionRequest::Submit(submit) => {
+            let Submit { by, plan, mode, .. } = submit;
+            write!(f, "submit {of} plan={plan} by={by} via={via}")?;
+            if submit.keyed {
+                f.write_str(" keyed=yes")?;
+            }
+            if submit.manual_start {
+                f.write_str(" by-hand=yes")?;
+            }
+            if mode != Mode::Autonomous {
+                write!(f, " mode={mode}")?;
+            }
+            if let Some(ms) = submit.deadline_ms {
+                write!(f, " deadline={ms}")?;
+            }
+            return Ok(());
+        }
+        ExecutionRequest::Repeat { other_body: true } => write!(f, "repeat {of} body=other"),
+        ExecutionRequest::Repeat { other_body: false } => write!(f, "repeat {of} body=same"),
+        ExecutionRequest::OfferDraft(plan) => write!(f, "offer-draft {of} plan={plan}"),
+        ExecutionRequest::GetPlan => write!(f, "ask-plan {of}"),
+        ExecutionRequest::Vote(vote) => {
+            let verb = if vote.approves { "approve" } else { "reject" };
+            let (by, delay_ms, reviewed) = (vote.by, vote.delay_ms, vote.reviewed);
+            write!(f, "{verb} {of} by={by} thinks={delay_ms} shows={reviewed}")
+        }
+        ExecutionRequest::Cancel(by) => write!(f, "cancel {of} by={by}"),
+        ExecutionRequest::Start(None) => write!(f, "start {of}"),
+        ExecutionRequest::Start(Some(mode)) => write!(f, "start {of} mode={mode}"),
+        ExecutionRequest::Verify => write!(f, "verify {of}"),
+        ExecutionRequest::Control(kind) => write!(f, "{kind} {of}"),
+        ExecutionRequest::Resolve(by, kind) => write!(f, "resolve {of} by={by} said={kind}"),
+        ExecutionRequest::Message(kind) => write!(f, "tell {of} what={kind}"),
+    }?;
+    write!(f, " via={via}")
+}
+
+impl fmt::Display for CatalogueRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Submit(submit) => {
-                let Submit {
-                    name,
-                    by,
-                    plan,
-                    keyed,
-                    manual_start: is_manual,
-                    mode: requested_mode,
-                    deadline_ms,
-                    via,
-                } = submit;
-                write!(f, "submit {name} plan={plan} by={by} via={via}")?;
-                if *keyed {
-                    f.write_str(" keyed=yes")?;
-                }
-                if *is_manual {
-                    f.write_str(" by-hand=yes")?;
-                }
-                if *requested_mode != Mode::Autonomous {
-                    write!(f, " mode={requested_mode}")?;
-                }
-                if let Some(ms) = deadline_ms {
-                    write!(f, " deadline={ms}")?;
-                }
-                Ok(())
-            }
-            Self::Repeat {
-                of,
-                other_body,
-                via,
-            } => {
-                let body = if *other_body { "other" } else { "same" };
-                write!(f, "repeat {of} body={body} via={via}")
-            }
-            Self::OfferDraft { of, plan, via } => {
-                write!(f, "offer-draft {of} plan={plan} via={via}")
-            }
-            Self::AskPlan { of, via } => write!(f, "ask-plan {of} via={via}"),
-            Self::Vote(vote) => {
-                let verb = if vote.approves { "approve" } else { "reject" };
-                write!(
-                    f,
-                    "{verb} {} by={} thinks={} shows={} via={}",
-                    vote.execution, vote.by, vote.delay_ms, vote.reviewed, vote.via
-                )
-            }
-            Self::Cancel { of, by, via } => write!(f, "cancel {of} by={by} via={via}"),
-            Self::Start {
-                of,
-                mode: requested_mode,
-                via,
-            } => {
-                write!(f, "start {of}")?;
-                if let Some(requested_mode) = requested_mode {
-                    write!(f, " mode={requested_mode}")?;
-                }
-                write!(f, " via={via}")
-            }
-            Self::Verify { of, via } => write!(f, "verify {of} via={via}"),
-            Self::Control { of, what, via } => write!(f, "{what} {of} via={via}"),
-            Self::Resolve { of, by, said, via } => {
-                write!(f, "resolve {of} by={by} said={said} via={via}")
-            }
-            Self::Tell { of, what, via } => write!(f, "tell {of} what={what} via={via}"),
-            Self::Activate { bundle, via } => write!(f, "activate {bundle} via={via}"),
-            Self::Install { skill, via } => write!(f, "install {skill} via={via}"),
-            Self::Disable { skill, via } => write!(f, "disable {skill} via={via}"),
-            Self::Hold { what, via } => write!(f, "hold {what} via={via}"),
-            Self::Lift { what, via } => write!(f, "lift {what} via={via}"),
-            Self::Schedule { plan, skips, via } => {
+            Self::Activate(bundle) => write!(f, "activate {bundle}"),
+            Self::Install(skill) => write!(f, "install {skill}"),
+            Self::Disable(skill) => write!(f, "disable {skill}"),
+            Self::Hold(target) => write!(f, "hold {target}"),
+            Self::Lift(target) => write!(f, "lift {target}"),
+            Self::Schedule { plan, skips } => {
                 let overlap = if *skips { "skip" } else { "allow" };
-                write!(f, "schedule plan={plan} overlap={overlap} via={via}")
+                write!(f, "schedule plan={plan} overlap={overlap}")
             }
-            Self::Unschedule { via } => write!(f, "unschedule via={via}"),
-            Self::Crash { who, at } => write!(f, "crash {who} at={at}"),
-            Self::Pause { who, ms } => write!(f, "pause {who} for={ms}"),
-            Self::Hesitate { who, ms } => write!(f, "hesitate {who} for={ms}"),
-            Self::Restart { who } => write!(f, "restart {who}"),
-            Self::StepClock { who, ms } => write!(f, "step-clock {who} by={ms}"),
+            Self::Unschedule => f.write_str("unschedule"),
+        }
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Crash { process, at } => write!(f, "crash {process} at={at}"),
+            Self::Pause { process, ms } => write!(f, "pause {process} for={ms}"),
+            Self::Hesitate { process, ms } => write!(f, "hesitate {process} for={ms}"),
+            Self::Restart { process } => write!(f, "restart {process}"),
+            Self::StepClock { process, ms } => write!(f, "step-clock {process} by={ms}"),
             Self::Outage { ms } => write!(f, "outage for={ms}"),
             Self::Full { ms } => write!(f, "full for={ms}"),
-            Self::LoseAnswers { who, count } => write!(f, "lose-answers {who} count={count}"),
-            Self::LoseAcks { who, count } => write!(f, "lose-acks {who} count={count}"),
-            Self::DeliverAgain { what } => write!(f, "deliver-again what={what}"),
+            Self::LoseResponses { process, count } => {
+                write!(f, "lose-answers {process} count={count}")
+            }
+            Self::LoseAcks { process, count } => write!(f, "lose-acks {process} count={count}"),
+            Self::Redeliver(scope) => write!(f, "deliver-again what={scope}"),
             Self::Lag { events } => write!(f, "lag events={events}"),
             Self::Reconnect => f.write_str("reconnect"),
             Self::Jump { ms } => write!(f, "jump for={ms}"),
@@ -333,12 +333,7 @@ impl FromStr for Script {
             .zip(text.lines())
             .map(|(line, text)| (line, text.trim()))
             .filter(|(_, text)| !text.is_empty() && !text.starts_with('#'));
-        let at = |line: usize| {
-            move |message: String| InvalidScript {
-                line,
-                reason: message,
-            }
-        };
+        let at = |line: usize| move |reason: String| InvalidScript { line, reason };
         let (line, head) = lines
             .next()
             .ok_or_else(|| at(1)("a script must start with `world …`".to_owned()))?;
@@ -371,29 +366,29 @@ impl<'a> Words<'a> {
     fn parse(text: &'a str) -> Result<Self, String> {
         let mut words = text.split_whitespace();
         let verb = words.next().ok_or("missing action")?;
-        let mut argument = None;
+        let mut object = None;
         let mut named = BTreeMap::new();
         for word in words {
             match word.split_once('=') {
                 Some((name, value)) => {
                     named.insert(name, value);
                 }
-                None if argument.is_none() => argument = Some(word),
+                None if object.is_none() => object = Some(word),
                 None => return Err(format!("unexpected word `{word}`: expected `name=value`")),
             }
         }
         Ok(Self {
             verb,
-            object: argument,
+            object,
             named,
         })
     }
 
     fn object<T: FromStr<Err = String>>(&self) -> Result<T, String> {
-        let argument = self
+        let object = self
             .object
             .ok_or_else(|| format!("`{}` requires an argument", self.verb))?;
-        argument.parse()
+        object.parse()
     }
 
     fn text(&mut self, name: &str) -> Result<&'a str, String> {
@@ -449,146 +444,108 @@ fn parse_timed_action(text: &str) -> Result<TimedAction, String> {
     }
 }
 
-#[expect(clippy::too_many_lines, reason = "one match arm per verb")]
 fn parse_action(words: &mut Words<'_>) -> Result<Action, String> {
-    Ok(match words.verb {
-        "submit" => Action::Submit(Submit {
-            name: words.object()?,
+    if let Some(request) = parse_execution_request(words).transpose() {
+        let (of, request, via) = (words.object()?, request?, words.number("via")?);
+        return Ok(Action::Execution { of, request, via });
+    }
+    if let Some(request) = parse_catalogue_request(words)? {
+        let via = words.number("via")?;
+        return Ok(Action::Catalogue { request, via });
+    }
+    parse_fault(words).map(Action::Fault)
+}
+
+/// Returns `None` if the verb is not that of an [`ExecutionRequest`].
+fn parse_execution_request(words: &mut Words<'_>) -> Result<Option<ExecutionRequest>, String> {
+    let has_deadline = words.named.contains_key("deadline");
+    Ok(Some(match words.verb {
+        "submit" => ExecutionRequest::Submit(Submit {
             by: words.word("by")?,
             plan: words.word("plan")?,
             keyed: words.flag("keyed"),
             manual_start: words.flag("by-hand"),
             mode: words.mode()?.unwrap_or(Mode::Autonomous),
-            deadline_ms: words
-                .named
-                .contains_key("deadline")
-                .then(|| words.number("deadline"))
-                .transpose()?,
-            via: words.number("via")?,
+            deadline_ms: has_deadline.then(|| words.number("deadline")).transpose()?,
         }),
-        "repeat" => Action::Repeat {
-            of: words.object()?,
+        "repeat" => ExecutionRequest::Repeat {
             other_body: words.text("body")? == "other",
-            via: words.number("via")?,
         },
-        "offer-draft" => Action::OfferDraft {
-            of: words.object()?,
-            plan: words.word("plan")?,
-            via: words.number("via")?,
-        },
-        "ask-plan" => Action::AskPlan {
-            of: words.object()?,
-            via: words.number("via")?,
-        },
-        verb @ ("approve" | "reject") => Action::Vote(Vote {
-            execution: words.object()?,
+        "offer-draft" => ExecutionRequest::OfferDraft(words.word("plan")?),
+        "ask-plan" => ExecutionRequest::GetPlan,
+        verb @ ("approve" | "reject") => ExecutionRequest::Vote(Vote {
             approves: verb == "approve",
             by: words.word("by")?,
             delay_ms: words.number("thinks")?,
             reviewed: words.word("shows")?,
-            via: words.number("via")?,
         }),
-        "cancel" => Action::Cancel {
-            of: words.object()?,
-            by: words.word("by")?,
-            via: words.number("via")?,
-        },
-        "tell" => Action::Tell {
-            of: words.object()?,
-            what: words.word("what")?,
-            via: words.number("via")?,
-        },
-        "start" => Action::Start {
-            of: words.object()?,
-            mode: words.mode()?,
-            via: words.number("via")?,
-        },
-        "verify" => Action::Verify {
-            of: words.object()?,
-            via: words.number("via")?,
-        },
-        verb @ ("pause-run" | "resume-run" | "retry-run" | "redo-run" | "abort-run") => {
-            Action::Control {
-                of: words.object()?,
-                what: verb.parse()?,
-                via: words.number("via")?,
-            }
-        }
-        "resolve" => Action::Resolve {
-            of: words.object()?,
-            by: words.word("by")?,
-            said: words.word("said")?,
-            via: words.number("via")?,
-        },
-        "activate" => Action::Activate {
-            bundle: words.object()?,
-            via: words.number("via")?,
-        },
-        "install" => Action::Install {
-            skill: words.object()?,
-            via: words.number("via")?,
-        },
-        "disable" => Action::Disable {
-            skill: words.object()?,
-            via: words.number("via")?,
-        },
-        "hold" => Action::Hold {
-            what: words.object()?,
-            via: words.number("via")?,
-        },
-        "lift" => Action::Lift {
-            what: words.object()?,
-            via: words.number("via")?,
-        },
-        "schedule" => Action::Schedule {
+        "cancel" => ExecutionRequest::Cancel(words.word("by")?),
+        "tell" => ExecutionRequest::Message(words.word("what")?),
+        "start" => ExecutionRequest::Start(words.mode()?),
+        "verify" => ExecutionRequest::Verify,
+        "resolve" => ExecutionRequest::Resolve(words.word("by")?, words.word("said")?),
+        verb => return Ok(verb.parse().ok().map(ExecutionRequest::Control)),
+    }))
+}
+
+/// Returns `None` if the verb is not that of a [`CatalogueRequest`].
+fn parse_catalogue_request(words: &mut Words<'_>) -> Result<Option<CatalogueRequest>, String> {
+    Ok(Some(match words.verb {
+        "activate" => CatalogueRequest::Activate(words.object()?),
+        "install" => CatalogueRequest::Install(words.object()?),
+        "disable" => CatalogueRequest::Disable(words.object()?),
+        "hold" => CatalogueRequest::Hold(words.object()?),
+        "lift" => CatalogueRequest::Lift(words.object()?),
+        "schedule" => CatalogueRequest::Schedule {
             plan: words.word("plan")?,
             skips: words.text("overlap")? == "skip",
-            via: words.number("via")?,
         },
-        "unschedule" => Action::Unschedule {
-            via: words.number("via")?,
-        },
-        "crash" => Action::Crash {
-            who: words.object()?,
+        "unschedule" => CatalogueRequest::Unschedule,
+        _ => return Ok(None),
+    }))
+}
+
+fn parse_fault(words: &mut Words<'_>) -> Result<Fault, String> {
+    Ok(match words.verb {
+        "crash" => Fault::Crash {
+            process: words.object()?,
             at: words.word("at")?,
         },
-        "pause" => Action::Pause {
-            who: words.object()?,
+        "pause" => Fault::Pause {
+            process: words.object()?,
             ms: words.number("for")?,
         },
-        "hesitate" => Action::Hesitate {
-            who: words.object()?,
+        "hesitate" => Fault::Hesitate {
+            process: words.object()?,
             ms: words.number("for")?,
         },
-        "restart" => Action::Restart {
-            who: words.object()?,
+        "restart" => Fault::Restart {
+            process: words.object()?,
         },
-        "step-clock" => Action::StepClock {
-            who: words.object()?,
+        "step-clock" => Fault::StepClock {
+            process: words.object()?,
             ms: words.number("by")?,
         },
-        "outage" => Action::Outage {
+        "outage" => Fault::Outage {
             ms: words.number("for")?,
         },
-        "full" => Action::Full {
+        "full" => Fault::Full {
             ms: words.number("for")?,
         },
-        "lose-answers" => Action::LoseAnswers {
-            who: words.object()?,
+        "lose-answers" => Fault::LoseResponses {
+            process: words.object()?,
             count: words.number("count")?,
         },
-        "lose-acks" => Action::LoseAcks {
-            who: words.object()?,
+        "lose-acks" => Fault::LoseAcks {
+            process: words.object()?,
             count: words.number("count")?,
         },
-        "deliver-again" => Action::DeliverAgain {
-            what: words.word("what")?,
-        },
-        "lag" => Action::Lag {
+        "deliver-again" => Fault::Redeliver(words.word("what")?),
+        "lag" => Fault::Lag {
             events: words.number("events")?,
         },
-        "reconnect" => Action::Reconnect,
-        "jump" => Action::Jump {
+        "reconnect" => Fault::Reconnect,
+        "jump" => Fault::Jump {
             ms: words.number("for")?,
         },
         verb => return Err(format!("unknown action `{verb}`")),

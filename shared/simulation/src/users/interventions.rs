@@ -1,20 +1,21 @@
 //! Approvers who correct steps, and operators who resolve them.
 
-use contracts::ids::{ExecutionId, StepId};
+use contracts::ids::StepId;
 use domain::execution::{Execution, ExecutionState};
 use serde_json::{Value, json};
 
-use super::{SimulatedUsers, object, open_block, shown_inputs};
+use super::{SimulatedUsers, Target, object, open_block, shown_inputs};
 use crate::{
-    audit::Confirmation,
+    audit::ExecutionChange,
     oracle::Request,
-    script::{ExecutionName, Person, SubmittedResolution},
+    script::{Person, SubmittedResolution},
     shop::payments::eur,
 };
 
 impl SimulatedUsers {
     /// Acts as an approver who corrects the text or the amount of the step that is pending approval.
-    pub(super) async fn correct(&self, name: ExecutionName, id: ExecutionId, via: u8) {
+    pub(super) async fn correct(&self, target: Target) {
+        let id = target.id;
         let state = self.state(id).await;
         let Some((step, block)) = open_block(&state) else {
             return;
@@ -25,33 +26,26 @@ impl SimulatedUsers {
         } else {
             json!({ "text": "say it kindly" })
         };
-        let body = object(json!({
+        let body = json!({
             "executionId": id, "stepId": step, "inputs": inputs, "reason": "it was wrong",
-        }));
+        });
         let by = Person::Grace;
-        self.observer
-            .with_oracle(|it| it.record_request(id, by, Request::Correction { inputs }));
-        self.command(Some((name, id)), by, via, "execution.correct", body)
-            .await;
+        self.inform_oracle(id, by, Request::Correction { inputs });
+        self.command(target, by, "execution.correct", body).await;
     }
 
     /// Resolves the first step that can be resolved. If there is none, the request specifies the first step of the
     /// plan.
-    pub async fn resolve(
+    pub(super) async fn resolve(
         &self,
-        name: ExecutionName,
+        target: Target,
         by: Person,
         submitted: SubmittedResolution,
-        via: u8,
-    ) {
-        let Some(id) = self.observer.id(name) else {
-            return;
-        };
+    ) -> Option<ExecutionChange> {
+        let id = target.id;
         let state = self.state(id).await;
         let run = state.valid_state().and_then(ExecutionState::run_id);
-        let Some(step) = first_resolvable_step(&state) else {
-            return;
-        };
+        let step = first_resolvable_step(&state)?;
         let (resolution, output) = match submitted {
             SubmittedResolution::Done => ("done", Some(sample_output())),
             SubmittedResolution::Misfit => ("done", Some(json!({ "text": 7, "ref": 7 }))),
@@ -67,16 +61,10 @@ impl SimulatedUsers {
         if let Some(output) = output {
             body.insert("output".to_owned(), output);
         }
-        self.observer
-            .with_oracle(|it| it.record_request(id, by, Request::Resolution));
-        let operation = "execution.resolve";
-        let response = self
-            .command(Some((name, id)), by, via, operation, body)
-            .await;
-        if let Some(run) = run.filter(|_| response.is_some_and(|it| it.status.is_success())) {
-            self.observer
-                .on_confirmed(&Confirmation::Resolved { run, step });
-        }
+        self.inform_oracle(id, by, Request::Resolution);
+        self.command(target, by, "execution.resolve", body).await?;
+        let run = run?.number;
+        Some(ExecutionChange::Resolved { run, step })
     }
 }
 
@@ -98,18 +86,7 @@ fn first_resolvable_step(state: &Execution) -> Option<StepId> {
     let failed = unknown
         .or_else(compensation)
         .or_else(|| steps().find(|(_, step)| step.may_be_resolved()));
-    let first = || {
-        execution
-            .compiled()?
-            .plan
-            .steps
-            .first()
-            .map(|step| &step.id)
-    };
-    let fallback = || "note".parse().ok();
-    failed
-        .map(|(id, _)| id)
-        .or_else(first)
-        .cloned()
-        .or_else(fallback)
+    let first = || Some(&execution.compiled()?.plan.steps.first()?.id);
+    let step = failed.map(|(id, _)| id).or_else(first);
+    step.cloned().or_else(|| "note".parse().ok())
 }

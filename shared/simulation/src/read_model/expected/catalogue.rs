@@ -33,9 +33,7 @@ pub fn add_builtin_rows(skills: &mut Rows) {
                 text(&skill.provenance),
                 text(&pin.digest),
                 super::Cell::Null,
-            ]
-            .map(ExpectedCell::from)
-            .into(),
+            ],
         );
     }
 }
@@ -141,9 +139,7 @@ pub fn add_skill_rows(id: &AggregateId, events: &[&RecordedEvent], skills: &mut 
                 text(&manifest.publisher.provenance),
                 optional(digest.as_ref(), text),
                 optional(at, |at| integer(at.as_millis())),
-            ]
-            .map(ExpectedCell::from)
-            .into(),
+            ],
         );
     }
 }
@@ -191,8 +187,8 @@ pub fn add_policy_rows(
             vec![
                 text(&request.hash).into(),
                 text(status).into(),
-                ExpectedCell::Says(serde_json::to_value(&request.bundle)?),
-                ExpectedCell::Says(findings),
+                ExpectedCell::Json(serde_json::to_value(&request.bundle)?),
+                ExpectedCell::Json(findings),
                 integer(request.requested_at.as_millis()).into(),
                 text(&request.by.id).into(),
                 optional(decided_at, |at| integer(at.as_millis())).into(),

@@ -10,15 +10,15 @@ pub fn add_schedule_row(id: &AggregateId, events: &[&RecordedEvent], schedules: 
     let mut row = None;
     for recorded in events {
         if let Event::ScheduleCreated(created) = &recorded.event {
-            row = Some([ExpectedCell::Says(json!(created)), Cell::Null.into()]);
+            row = Some([ExpectedCell::Json(json!(created)), Cell::Null.into()]);
         } else if let Event::ScheduleDisabled(disabled) = &recorded.event
             && let Some([_, end]) = &mut row
         {
-            *end = ExpectedCell::Says(json!(disabled));
+            *end = ExpectedCell::Json(json!(disabled));
         }
     }
     let version = ExpectedCell::from(integer(events.len()));
     let row = row.into_iter().flatten();
-    let row = [version].into_iter().chain(row).collect();
+    let row = [version].into_iter().chain(row);
     schedules.insert([text(id.workspace()), text(id.id())], row);
 }

@@ -1,5 +1,5 @@
-# A cancel starts nothing new. The steps that are under way still end, and their ends are recorded
-# before the run ends.
+# No step starts after a cancellation. The running steps still finish, and their results are
+# recorded before the run ends.
 
     0.100  e1 v1: ada asks: wide for e1
     0.100  e1 is submitted: 201
