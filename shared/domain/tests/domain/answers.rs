@@ -1,27 +1,28 @@
 //! Generates and checks the reference of the response to every command in every state.
 //!
-//! * [`asks`]: the commands, in every variant that has distinct responses
+//! * [`requests`]: the commands, in every variant that has distinct responses
 //! * [`rows`]: the states
 //! * [`page`]: `schemas/answers.md` and `schemas/answers.json`
 
 use std::collections::BTreeSet;
 
-use contracts::{event::Service, problem::Code, registry::OperationName};
+use contracts::{
+    problem::Code,
+    registry::{Kind, OperationName},
+    subject::AggregateKind,
+};
 use domain::execution::{Execution, ExecutionState, Stage, StepState};
 use expect_test::expect_file;
-use proptest::{
-    prelude::*,
-    test_runner::{Config, RngSeed},
-};
+use proptest::prelude::*;
 
-use super::kit::{World, life};
+use super::kit::{World, histories};
 
-mod asks;
 mod page;
+mod requests;
 mod rows;
 
-use asks::{Answer, Ask, asks};
 use page::Section;
+use requests::{Request, Response, requests};
 use rows::rows;
 
 /// Returns the states, sorted by stage.
@@ -29,10 +30,10 @@ fn sorted() -> Vec<(&'static str, World)> {
     let mut rows = rows();
     rows.sort_by_key(|(_, world)| match &world.state {
         Execution::NeverReceived => 0,
-        Execution::Valid(known) => {
+        Execution::Valid(execution) => {
             1 + STAGES
                 .iter()
-                .position(|stage| *stage == kinds(known)[0])
+                .position(|stage| *stage == kinds(execution)[0])
                 .unwrap()
         }
         Execution::Corrupt(_) => usize::MAX,
@@ -43,18 +44,18 @@ fn sorted() -> Vec<(&'static str, World)> {
 fn sections() -> Vec<Section> {
     let rows = sorted();
     let mut sections: Vec<Section> = Vec::new();
-    for ask in asks() {
-        if sections.last().map(|section| section.operation) != Some(ask.operation) {
+    for request in requests() {
+        if sections.last().map(|section| section.operation) != Some(request.operation) {
             sections.push(Section {
-                operation: ask.operation,
-                ways: Vec::new(),
+                operation: request.operation,
+                labels: Vec::new(),
                 lines: rows.iter().map(|(name, _)| (*name, Vec::new())).collect(),
             });
         }
         let section = sections.last_mut().unwrap();
-        section.ways.push(ask.how);
-        for ((_, answers), (_, world)) in section.lines.iter_mut().zip(&rows) {
-            answers.push((ask.of)(world));
+        section.labels.push(request.label);
+        for ((_, responses), (_, world)) in section.lines.iter_mut().zip(&rows) {
+            responses.push((request.send)(world));
         }
     }
     sections
@@ -73,26 +74,29 @@ fn generated_tables_match_the_committed_files() {
 
 /// Sends a command, stores the resulting events, and sends it again.
 #[track_caller]
-fn check(name: &str, world: &World, ask: &Ask) {
-    let operation = ask.operation.entry();
-    let what = format!("{name}: {} {}", operation.key, ask.how);
-    match (ask.of)(world) {
-        Answer::Appends(events) => {
-            let mut world = world.clone();
-            for event in events {
+fn check(name: &str, world: &World, request: &Request) {
+    let operation = request.operation.entry();
+    let what = format!("{name}: {} {}", operation.key, request.label);
+    match (request.send)(world) {
+        Response::Appends(events) => {
+            for event in &events {
                 assert!(operation.emits.contains(&event.name()), "{what}");
-                world.store(event, Service::Intake, None);
             }
+            let mut world = world.clone();
+            world.store_all(events);
             if let Execution::Corrupt(corruption) = &world.state {
                 panic!("{what}: {corruption}");
             }
-            let again = (ask.of)(&world);
+            let again = (request.send)(&world);
             assert!(
-                matches!(again, Answer::Same | Answer::Waits(_) | Answer::Refused(_)),
+                matches!(
+                    again,
+                    Response::Same | Response::Waits(_) | Response::Rejected(_)
+                ),
                 "{what}, repeated: {again:?}"
             );
         }
-        Answer::Refused(rejection) => {
+        Response::Rejected(rejection) => {
             let code = page::code(rejection.code());
             let is_declared = operation.all_errors().any(|declared| declared == code);
             assert!(
@@ -100,39 +104,34 @@ fn check(name: &str, world: &World, ask: &Ask) {
                 "{what}: {code} is not a declared error of the operation"
             );
         }
-        Answer::Same | Answer::Waits(_) | Answer::NoSuchThing => {}
+        Response::Same | Response::Waits(_) | Response::Impossible => {}
     }
 }
 
 #[test]
 fn repeating_a_command_appends_only_once() {
     for (name, world) in rows() {
-        for ask in asks() {
-            check(name, &world, &ask);
+        for request in requests() {
+            check(name, &world, &request);
         }
     }
 }
 
 proptest! {
-    #![proptest_config(Config {
-        cases: 100,
-        rng_seed: RngSeed::Fixed(11),
-        failure_persistence: None,
-        ..Config::default()
-    })]
+    #![proptest_config(histories::config(100, 11))]
 
     /// Idempotency must hold in every reachable state, not only in the states of the table.
     #[test]
     fn repeated_commands_append_only_once_in_random_histories(
-        beginning in life::beginning(),
-        happenings in life::happenings(),
+        setup in histories::setup(),
+        stimuli in histories::stimuli(),
     ) {
-        let asks = asks();
-        let mut world = life::begin(&beginning);
-        for happening in &happenings {
-            world = life::happen(world, happening);
-            for ask in &asks {
-                check("a random history", &world, ask);
+        let all = requests();
+        let mut world = histories::begin(&setup);
+        for stimulus in &stimuli {
+            world = histories::apply(world, stimulus);
+            for request in &all {
+                check("a random history", &world, request);
             }
         }
     }
@@ -151,10 +150,10 @@ fn every_error_code_of_a_command_is_in_the_table() {
     let sections = sections();
     let mut missing = Vec::new();
     for section in &sections {
-        let answers = section.lines.iter().flat_map(|(_, answers)| answers);
-        let shown: BTreeSet<Code> = answers
-            .filter_map(|answer| match answer {
-                Answer::Refused(rejection) => Some(page::code(rejection.code())),
+        let responses = section.lines.iter().flat_map(|(_, responses)| responses);
+        let shown: BTreeSet<Code> = responses
+            .filter_map(|response| match response {
+                Response::Rejected(rejection) => Some(page::code(rejection.code())),
                 _ => None,
             })
             .collect();
@@ -172,8 +171,8 @@ fn every_error_code_of_a_command_is_in_the_table() {
 /// the single command does.
 #[test]
 fn every_execution_command_is_in_the_table() {
-    use contracts::{registry::Kind, subject::AggregateKind};
-    let asked: BTreeSet<OperationName> = asks().iter().map(|ask| ask.operation).collect();
+    let covered: BTreeSet<OperationName> =
+        requests().iter().map(|request| request.operation).collect();
     for operation in OperationName::ALL {
         let entry = operation.entry();
         let mut kinds = entry.emits.iter().map(|event| event.aggregate());
@@ -183,7 +182,7 @@ fn every_execution_command_is_in_the_table() {
             continue;
         }
         assert_eq!(
-            asked.contains(&operation),
+            covered.contains(&operation),
             is_to_an_execution,
             "{operation:?}"
         );
@@ -195,25 +194,25 @@ fn every_kind_of_state_has_a_row() {
     let rows = rows();
     let names: BTreeSet<_> = rows.iter().map(|(name, _)| *name).collect();
     assert_eq!(names.len(), rows.len(), "duplicate row names");
-    let met: BTreeSet<&str> = rows
+    let reached: BTreeSet<&str> = rows
         .iter()
         .flat_map(|(_, world)| match &world.state {
             Execution::NeverReceived => vec!["never received"],
             Execution::Corrupt(_) => vec!["corrupt"],
-            Execution::Valid(known) => kinds(known),
+            Execution::Valid(execution) => kinds(execution),
         })
         .collect();
     let mut all = BTreeSet::from(["never received", "corrupt"]);
     all.extend(STAGES);
     all.extend(STEPS);
-    assert_eq!(met, all);
+    assert_eq!(reached, all);
 }
 
 const STAGES: [&str; 10] = [
     "received",
     "awaiting draft",
     "drafted",
-    "draft refused",
+    "draft rejected",
     "compiled",
     "verified",
     "running",
@@ -232,12 +231,12 @@ const STEPS: [&str; 7] = [
     "step failed",
 ];
 
-fn kinds(known: &ExecutionState) -> Vec<&'static str> {
-    let stage = match &known.stage {
+fn kinds(execution: &ExecutionState) -> Vec<&'static str> {
+    let stage = match &execution.stage {
         Stage::Received => "received",
         Stage::AwaitingDraft { .. } => "awaiting draft",
         Stage::Drafted { .. } => "drafted",
-        Stage::DraftRejected { .. } => "draft refused",
+        Stage::DraftRejected { .. } => "draft rejected",
         Stage::Compiled { .. } => "compiled",
         Stage::Verified(_) => "verified",
         Stage::Running(_) => "running",
@@ -245,7 +244,10 @@ fn kinds(known: &ExecutionState) -> Vec<&'static str> {
         Stage::Completed { .. } => "completed",
         Stage::Failed { .. } => "failed",
     };
-    let steps = known.steps().into_iter().flat_map(|steps| steps.values());
+    let steps = execution
+        .steps()
+        .into_iter()
+        .flat_map(|steps| steps.values());
     let steps = steps.map(|step| match &step.state {
         StepState::Pending => "step pending",
         StepState::Proposed { .. } => "step proposed",

@@ -3,10 +3,10 @@
 
 use compiler::skills::EntryPoint;
 use contracts::{
-    event::{Event, Service},
+    event::Event,
     ids::SkillVersion,
     manifest::{VerificationIssue, VerificationReport},
-    record::{Cause, RecordedEvent, seal},
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use domain::{
@@ -15,7 +15,7 @@ use domain::{
     skill::{self, InstallRequest, Rejection, Skill, VerificationResult},
 };
 
-use super::kit::{Shop, at, policy as hash_of, shop, who, workspace};
+use super::kit::{Registry, actor, at, policy as hash_of, registry, sealed, workspace};
 
 #[test]
 fn builtin_skills_need_no_installation() {
@@ -31,61 +31,73 @@ fn builtin_skills_need_no_installation() {
 
 #[test]
 fn an_activated_policy_stays_active_until_the_next_activation() {
-    let mut shop = Shop::empty();
+    let mut registry = Registry::empty();
     for name in ["one", "two", "one"] {
-        shop.activate(name);
+        registry.activate(name);
         assert_eq!(
-            shop.catalogue.policy_version(&workspace()),
+            registry.catalogue.policy_version(&workspace()),
             Some(hash_of(name))
         );
     }
     let other = "other".parse().unwrap();
-    assert_eq!(shop.catalogue.policy_version(&other), None);
+    assert_eq!(registry.catalogue.policy_version(&other), None);
 }
 
 #[test]
 fn a_disabled_version_stays_in_the_catalog_but_is_not_selected() {
-    let mut shop = Shop::empty();
-    shop.install("ops", "1.0.0", &shop::ops());
-    shop.install("ops", "1.1.0", &shop::ops());
+    let mut registry = Registry::empty();
+    registry.install("ops", "1.0.0", &registry::ops());
+    registry.install("ops", "1.1.0", &registry::ops());
     let key = "ops".parse().unwrap();
-    let pin = shop
+    let newest = registry
         .catalogue
         .resolve(&workspace(), &key, None)
-        .unwrap()
-        .pin
-        .clone();
-    shop.disable("ops", Some("1.1.0"));
-    assert!(!shop.catalogue.skill(&workspace(), &pin).unwrap().enabled);
-    let chosen = shop.catalogue.resolve(&workspace(), &key, None).unwrap();
+        .unwrap();
+    let pin = newest.pin.clone();
+    registry.disable("ops", Some("1.1.0"));
+    assert!(
+        !registry
+            .catalogue
+            .skill(&workspace(), &pin)
+            .unwrap()
+            .enabled
+    );
+    let chosen = registry
+        .catalogue
+        .resolve(&workspace(), &key, None)
+        .unwrap();
     assert_eq!(chosen.pin.version.as_str(), "1.0.0");
-    shop.disable("ops", None);
-    assert!(shop.catalogue.resolve(&workspace(), &key, None).is_none());
+    registry.disable("ops", None);
+    assert!(
+        registry
+            .catalogue
+            .resolve(&workspace(), &key, None)
+            .is_none()
+    );
 }
 
 #[test]
 fn a_pin_with_a_different_digest_is_not_found() {
-    let mut shop = Shop::empty();
-    shop.install("ops", "1.0.0", &shop::ops());
+    let mut registry = Registry::empty();
+    registry.install("ops", "1.0.0", &registry::ops());
     let key = "ops".parse().unwrap();
-    let mut pin = shop
+    let newest = registry
         .catalogue
         .resolve(&workspace(), &key, None)
-        .unwrap()
-        .pin
-        .clone();
+        .unwrap();
+    let mut pin = newest.pin.clone();
     pin.digest = hash_of("other");
-    assert!(shop.catalogue.skill(&workspace(), &pin).is_none());
+    assert!(registry.catalogue.skill(&workspace(), &pin).is_none());
 }
 
 #[test]
 fn an_activation_result_without_a_request_is_ignored() {
-    let mut shop = Shop::empty();
-    shop.activate("base");
+    let mut registry = Registry::empty();
+    registry.activate("base");
     let aggregate = AggregateId::policy(workspace());
-    let bundle = shop::bundle("never asked for");
+    let bundle = registry::bundle("never requested");
     let (_, hash) =
-        policy::request_activation(&Policy::default(), &bundle, &who("ann"), at(0)).unwrap();
+        policy::request_activation(&Policy::default(), &bundle, &actor("ann"), at(0)).unwrap();
     let activated = contracts::events::verifier::PolicyActivated {
         hash,
         findings: Vec::new(),
@@ -93,9 +105,9 @@ fn an_activation_result_without_a_request_is_ignored() {
         activated_at: at(0),
         rules: contracts::events::RULES_VERSION,
     };
-    shop.append(&aggregate, activated.into(), Service::Verifier);
+    registry.append(&aggregate, activated.into());
     assert_eq!(
-        shop.catalogue.policy_version(&workspace()),
+        registry.catalogue.policy_version(&workspace()),
         Some(hash_of("base"))
     );
 }
@@ -121,97 +133,82 @@ fn an_entry_point_must_be_a_single_plain_name() {
 
 /// The history of one skill.
 #[derive(Default)]
-struct Shelf {
+struct SkillHistory {
     skill: Skill,
     log: Vec<RecordedEvent>,
 }
 
-impl Shelf {
-    fn store(&mut self, events: Vec<Event>) {
+impl SkillHistory {
+    /// A history in which version 1.0.0 is installed.
+    fn installed() -> Self {
+        let mut history = Self::default();
+        history.request(&install("1.0.0", "first"));
+        history.decide(true);
+        history
+    }
+
+    /// Stores the events, and returns their number.
+    fn store(&mut self, events: Vec<Event>) -> usize {
+        let number = events.len();
         let aggregate = AggregateId::skill(workspace(), &"ops".parse().unwrap());
         for event in events {
             let head = self.log.last().map(RecordedEvent::head);
-            let cause = Cause::default();
-            let (_, recorded) = seal(
-                &aggregate,
-                head.as_ref(),
-                event,
-                Service::Intake,
-                &cause,
-                at(0),
-            )
-            .unwrap();
+            let recorded = sealed(&aggregate, head, event, at(0));
             self.skill = std::mem::take(&mut self.skill).evolve(&recorded);
             self.log.push(recorded);
         }
-    }
-
-    fn ask(&mut self, install: &InstallRequest) -> usize {
-        let (events, _) = skill::request_install(&self.skill, install, at(0)).unwrap();
-        let number = events.len();
-        self.store(events);
         number
     }
 
-    fn answer(&mut self, verified: bool) -> usize {
+    fn request(&mut self, install: &InstallRequest) -> usize {
+        let (events, _) = skill::request_install(&self.skill, install, at(0)).unwrap();
+        self.store(events)
+    }
+
+    fn decide(&mut self, verified: bool) -> usize {
         let requests: Vec<_> = self.skill.pending_requests().cloned().collect();
         let mut number = 0;
         for request in requests {
-            let events =
-                skill::decide_installation(&self.skill, &request, checked(verified), at(0));
-            number += events.len();
-            self.store(events);
+            let decide = |skill: &Skill| {
+                skill::decide_installation(skill, &request, verification(verified), at(0))
+            };
+            number += self.store(decide(&self.skill));
             // A request that already has a result does not get a second one.
-            assert!(
-                skill::decide_installation(&self.skill, &request, checked(verified), at(0))
-                    .is_empty()
-            );
+            assert!(decide(&self.skill).is_empty());
         }
         number
     }
 
     fn disable(&mut self, version: Option<&str>) -> Result<usize, Rejection> {
         let version: Option<SkillVersion> = version.map(|version| version.parse().unwrap());
-        let key = "ops".parse().unwrap();
-        let events = skill::disable(
-            &self.skill,
-            &key,
-            version.as_ref(),
-            &who("ann"),
-            None,
-            at(0),
-        )?;
-        let number = events.len();
-        self.store(events);
-        Ok(number)
+        let (key, by) = ("ops".parse().unwrap(), actor("ann"));
+        let events = skill::disable(&self.skill, &key, version.as_ref(), &by, None, at(0))?;
+        Ok(self.store(events))
     }
 }
 
 fn install(version: &str, description: &str) -> InstallRequest {
-    let mut metadata = shop::ops();
+    let mut metadata = registry::ops();
     metadata["description"] = serde_json::json!(description);
     InstallRequest {
         lowering_reason: None,
         key: "ops".parse().unwrap(),
         version: version.parse().unwrap(),
         artifact_digest: "sha256:00".to_owned(),
-        manifest: shop::manifest("ops", version, &metadata),
-        by: who("ann"),
+        manifest: registry::manifest("ops", version, &metadata),
+        by: actor("ann"),
     }
 }
 
-fn checked(verified: bool) -> VerificationResult {
+fn verification(verified: bool) -> VerificationResult {
     let issue = VerificationIssue {
         code: "SIGNATURE_INVALID".to_owned(),
         message: "it is not".to_owned(),
     };
     VerificationResult {
         report: VerificationReport {
-            verified,
-            signature_verified: verified,
-            publisher_trusted: verified,
-            compatibility_verified: true,
             issues: if verified { Vec::new() } else { vec![issue] },
+            ..registry::verification_report(verified)
         },
         manifest_digest: Some(hash_of("manifest")),
         trust_digest: hash_of("trust"),
@@ -221,68 +218,66 @@ fn checked(verified: bool) -> VerificationResult {
 
 #[test]
 fn a_skill_installation_is_requested_once_and_decided_once() {
-    let mut shelf = Shelf::default();
-    assert_eq!(shelf.ask(&install("1.0.0", "first")), 1);
-    assert_eq!(shelf.ask(&install("1.0.0", "first")), 0);
-    assert_eq!(shelf.answer(true), 1);
-    assert_eq!(shelf.answer(true), 0);
-    assert_eq!(shelf.ask(&install("1.0.0", "first")), 0);
+    let mut history = SkillHistory::default();
+    assert_eq!(history.request(&install("1.0.0", "first")), 1);
+    assert_eq!(history.request(&install("1.0.0", "first")), 0);
+    assert_eq!(history.decide(true), 1);
+    assert_eq!(history.decide(true), 0);
+    assert_eq!(history.request(&install("1.0.0", "first")), 0);
 }
 
 #[test]
 fn the_content_of_a_version_is_immutable() {
-    let mut shelf = Shelf::default();
-    shelf.ask(&install("1.0.0", "first"));
-    shelf.answer(true);
-    let refused = skill::request_install(&shelf.skill, &install("1.0.0", "second"), at(0));
-    assert_eq!(refused.unwrap_err().code(), "SKILL_VERSION_CONFLICT");
-    assert_eq!(shelf.ask(&install("1.0.1", "second")), 1);
+    let mut history = SkillHistory::installed();
+    let error = skill::request_install(&history.skill, &install("1.0.0", "second"), at(0));
+    assert_eq!(error.unwrap_err().code(), "SKILL_VERSION_CONFLICT");
+    assert_eq!(history.request(&install("1.0.1", "second")), 1);
 }
 
 #[test]
 fn a_rejected_installation_can_be_requested_again() {
-    let mut shelf = Shelf::default();
-    shelf.ask(&install("1.0.0", "first"));
-    assert_eq!(shelf.answer(false), 1);
-    assert_eq!(shelf.ask(&install("1.0.0", "first")), 1);
-    assert_eq!(shelf.answer(true), 1);
-    assert_eq!(shelf.skill.installations.len(), 2);
+    let mut history = SkillHistory::default();
+    history.request(&install("1.0.0", "first"));
+    assert_eq!(history.decide(false), 1);
+    assert_eq!(history.request(&install("1.0.0", "first")), 1);
+    assert_eq!(history.decide(true), 1);
+    assert_eq!(history.skill.installations.len(), 2);
 }
 
 #[test]
 fn a_skill_is_disabled_once_and_can_be_reinstalled_with_the_same_content() {
-    let mut shelf = Shelf::default();
-    assert_eq!(shelf.disable(None).unwrap_err().code(), "SKILL_NOT_FOUND");
-    shelf.ask(&install("1.0.0", "first"));
-    shelf.answer(true);
+    let mut history = SkillHistory::default();
+    assert_eq!(history.disable(None).unwrap_err().code(), "SKILL_NOT_FOUND");
+    history.request(&install("1.0.0", "first"));
+    history.decide(true);
     assert_eq!(
-        shelf.disable(Some("2.0.0")).unwrap_err().code(),
+        history.disable(Some("2.0.0")).unwrap_err().code(),
         "SKILL_NOT_FOUND"
     );
-    assert_eq!(shelf.disable(Some("1.0.0")).unwrap(), 1);
-    assert_eq!(shelf.disable(None).unwrap(), 0);
-    assert_eq!(shelf.ask(&install("1.0.0", "first")), 1);
-    assert_eq!(shelf.answer(true), 1);
-    assert_eq!(shelf.disable(None).unwrap(), 1);
+    assert_eq!(history.disable(Some("1.0.0")).unwrap(), 1);
+    assert_eq!(history.disable(None).unwrap(), 0);
+    assert_eq!(history.request(&install("1.0.0", "first")), 1);
+    assert_eq!(history.decide(true), 1);
+    assert_eq!(history.disable(None).unwrap(), 1);
 }
 
 #[test]
 fn a_pending_version_cannot_be_requested_with_different_content() {
-    let mut shelf = Shelf::default();
-    assert_eq!(shelf.ask(&install("1.0.0", "first")), 1);
-    let refused = skill::request_install(&shelf.skill, &install("1.0.0", "second"), at(0));
-    assert_eq!(refused.unwrap_err().code(), "SKILL_VERSION_CONFLICT");
-    assert_eq!(shelf.answer(false), 1);
-    assert_eq!(shelf.ask(&install("1.0.0", "second")), 1);
+    let mut history = SkillHistory::default();
+    assert_eq!(history.request(&install("1.0.0", "first")), 1);
+    let error = skill::request_install(&history.skill, &install("1.0.0", "second"), at(0));
+    assert_eq!(error.unwrap_err().code(), "SKILL_VERSION_CONFLICT");
+    assert_eq!(history.decide(false), 1);
+    assert_eq!(history.request(&install("1.0.0", "second")), 1);
 }
 
 #[test]
 fn requests_for_several_versions_are_all_decided() {
-    let mut shelf = Shelf::default();
-    shelf.ask(&install("1.0.0", "first"));
-    shelf.ask(&install("1.1.0", "second"));
-    assert_eq!(shelf.answer(true), 2);
-    assert_eq!(shelf.answer(true), 0);
+    let mut history = SkillHistory::default();
+    history.request(&install("1.0.0", "first"));
+    history.request(&install("1.1.0", "second"));
+    assert_eq!(history.decide(true), 2);
+    assert_eq!(history.decide(true), 0);
 }
 
 #[test]
@@ -291,43 +286,34 @@ fn a_policy_activation_is_requested_once_and_decided_once() {
     let mut policy = Policy::default();
     let mut head = None;
     let mut store = |policy: &mut Policy, event: Event| {
-        let cause = Cause::default();
-        let (_, recorded) = seal(
-            &aggregate,
-            head.as_ref(),
-            event,
-            Service::Intake,
-            &cause,
-            at(0),
-        )
-        .unwrap();
+        let recorded = sealed(&aggregate, head, event, at(0));
         head = Some(recorded.head());
         *policy = std::mem::take(policy).evolve(&recorded);
     };
-    let bundle = shop::bundle("base");
-    let ask = |policy: &Policy| {
-        policy::request_activation(policy, &bundle, &who("ann"), at(0))
+    let bundle = registry::bundle("base");
+    let request = |policy: &Policy| {
+        policy::request_activation(policy, &bundle, &actor("ann"), at(0))
             .unwrap()
             .0
     };
-    let event = ask(&policy).remove(0);
+    let event = request(&policy).remove(0);
     store(&mut policy, event);
-    assert!(ask(&policy).is_empty());
-    let request = policy.pending_requests()[0].event.clone();
+    assert!(request(&policy).is_empty());
+    let pending = policy.pending_requests()[0].event.clone();
     store(
         &mut policy,
-        policy::decide_activation(&request, Vec::new(), "test", at(0)),
+        policy::decide_activation(&pending, Vec::new(), "test", at(0)),
     );
     assert!(policy.pending_requests().is_empty());
     assert_eq!(policy.active, Some(hash_of("base")));
-    assert!(ask(&policy).is_empty());
+    assert!(request(&policy).is_empty());
     // A request for another bundle is pending, so a request for the first bundle is recorded again.
-    let other = shop::bundle("other");
-    let (events, _) = policy::request_activation(&policy, &other, &who("ann"), at(0)).unwrap();
+    let other = registry::bundle("other");
+    let (events, _) = policy::request_activation(&policy, &other, &actor("ann"), at(0)).unwrap();
     for event in events {
         store(&mut policy, event);
     }
-    let event = ask(&policy).remove(0);
+    let event = request(&policy).remove(0);
     store(&mut policy, event);
     let waiting: Vec<_> = policy
         .pending_requests()
@@ -339,29 +325,25 @@ fn a_policy_activation_is_requested_once_and_decided_once() {
 
 #[test]
 fn the_same_content_with_a_different_artifact_or_signature_is_a_new_request() {
-    let mut shelf = Shelf::default();
-    shelf.ask(&install("1.0.0", "first"));
-    shelf.answer(true);
+    let mut history = SkillHistory::installed();
     let mut other = install("1.0.0", "first");
     other.artifact_digest = "b".repeat(64);
-    assert_eq!(shelf.ask(&other), 1);
-    assert_eq!(shelf.answer(false), 1);
+    assert_eq!(history.request(&other), 1);
+    assert_eq!(history.decide(false), 1);
     // The first installation is still in effect.
-    assert_eq!(shelf.ask(&install("1.0.0", "first")), 0);
-    assert!(shelf.skill.installed["1.0.0"].disabled.is_none());
+    assert_eq!(history.request(&install("1.0.0", "first")), 0);
+    assert!(history.skill.installed["1.0.0"].disabled.is_none());
 }
 
 #[test]
 fn a_skill_disabled_while_its_request_is_pending_is_installed_disabled() {
-    let mut shelf = Shelf::default();
-    shelf.ask(&install("1.0.0", "first"));
-    shelf.answer(true);
-    shelf.ask(&install("1.1.0", "second"));
-    assert_eq!(shelf.disable(None).unwrap(), 1);
-    assert_eq!(shelf.answer(true), 1);
-    assert!(shelf.skill.installed["1.1.0"].disabled.is_some());
+    let mut history = SkillHistory::installed();
+    history.request(&install("1.1.0", "second"));
+    assert_eq!(history.disable(None).unwrap(), 1);
+    assert_eq!(history.decide(true), 1);
+    assert!(history.skill.installed["1.1.0"].disabled.is_some());
     let mut catalogue = Catalogue::empty();
-    for (sequence, recorded) in (1..).zip(&shelf.log) {
+    for (sequence, recorded) in (1..).zip(&history.log) {
         catalogue.apply(sequence, recorded);
     }
     let key = "ops".parse().unwrap();

@@ -8,7 +8,7 @@ fn timing(cron: &str, zone: &str) -> Timing {
     Timing::new(cron, timing::zone(zone).unwrap()).unwrap()
 }
 
-fn instant(text: &str) -> Timestamp {
+fn timestamp(text: &str) -> Timestamp {
     text.parse().unwrap()
 }
 
@@ -16,7 +16,7 @@ fn instant(text: &str) -> Timestamp {
 #[track_caller]
 fn check(cron: &str, zone: &str, after: &str, expected: &Expect) {
     let timing = timing(cron, zone);
-    let times = timing.times(instant(after)).take(4);
+    let times = timing.times(timestamp(after)).take(4);
     let shown: Vec<_> = times.map(|at| timing.format_local(at)).collect();
     expected.assert_eq(&(shown.join("\n") + "\n"));
 }
@@ -109,8 +109,8 @@ const ZONES: [&str; 10] = [
 #[test]
 fn a_daily_schedule_runs_once_per_day_in_every_zone() {
     let (from, to) = (
-        instant("2026-01-01T12:00:00Z"),
-        instant("2027-01-01T12:00:00Z"),
+        timestamp("2026-01-01T12:00:00Z"),
+        timestamp("2027-01-01T12:00:00Z"),
     );
     for zone in ZONES {
         for cron in ["0 0 * * *", "30 1 * * *", "30 2 * * *", "30 23 * * *"] {
@@ -124,7 +124,7 @@ fn a_daily_schedule_runs_once_per_day_in_every_zone() {
 
 #[test]
 fn a_quarter_hourly_schedule_runs_every_15_minutes_all_year() {
-    let begin = instant("2026-01-01T00:00:00Z");
+    let begin = timestamp("2026-01-01T00:00:00Z");
     for zone in ["Europe/Berlin", "Australia/Lord_Howe"] {
         let timing = timing("*/15 * * * *", zone);
         let mut last = begin;
@@ -139,7 +139,7 @@ fn a_quarter_hourly_schedule_runs_every_15_minutes_all_year() {
 fn run_times_are_distinguished_from_adjacent_milliseconds() {
     for (cron, zone) in [("30 2 * * *", "Europe/Berlin"), ("*/7 * * * *", "UTC")] {
         let timing = timing(cron, zone);
-        let begin = instant("2026-03-25T00:00:00Z");
+        let begin = timestamp("2026-03-25T00:00:00Z");
         for at in timing.times(begin).take(20) {
             let ms = at.as_millis();
             assert!(timing.runs_at(at));
@@ -152,60 +152,60 @@ fn run_times_are_distinguished_from_adjacent_milliseconds() {
 }
 
 #[track_caller]
-fn refused(cron: &str, expected: &str) {
+fn assert_rejected(cron: &str, expected: &str) {
     let utc = timing::zone("UTC").unwrap();
     assert_eq!(Timing::new(cron, utc).unwrap_err().to_string(), expected);
 }
 
 #[test]
 fn invalid_cron_expressions_are_rejected_with_a_fix() {
-    refused(
+    assert_rejected(
         "",
         "use five fields: minute, hour, day of the month, month and day of the week; for example, `30 2 * * \
          *` runs every day at 02:30",
     );
-    refused(
+    assert_rejected(
         "0 30 2 * * *",
         "use five fields: minute, hour, day of the month, month and day of the week; for example, `30 2 * * \
          *` runs every day at 02:30",
     );
-    refused(
+    assert_rejected(
         "61 2 * * *",
         "`61` is not a valid minute: use 0 to 59, or a pattern such as `*`, `*/2`, `1-5` or `1,4`",
     );
-    refused(
+    assert_rejected(
         "0 25 * * *",
         "`25` is not a valid hour: use 0 to 23, or a pattern such as `*`, `*/2`, `1-5` or `1,4`",
     );
-    refused(
+    assert_rejected(
         "0 2 * * MONDAY",
         "`MONDAY` is not a valid day of the week: use SUN to SAT or 0 to 7, or a pattern such as `*`, \
          `*/2`, `1-5` or `1,4`",
     );
-    refused(
+    assert_rejected(
         "0 2 32 * *",
         "`32` is not a valid day of the month: use 1 to 31 or `L` for the last day, or a pattern such as \
          `*`, `*/2`, `1-5` or `1,4`",
     );
-    refused(
+    assert_rejected(
         "0 2 * FEBR *",
         "`FEBR` is not a valid month: use 1 to 12 or JAN to DEC, or a pattern such as `*`, `*/2`, `1-5` or `1,4`",
     );
-    refused(
+    assert_rejected(
         "@reboot",
         "unknown cron alias `@reboot`: use `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`, or five fields",
     );
-    refused(
+    assert_rejected(
         "0 0 30 2 *",
         "the expression matches no date, so the schedule would never run: check the day and the month",
     );
-    refused(&"1,".repeat(200), "use at most 200 characters");
+    assert_rejected(&"1,".repeat(200), "use at most 200 characters");
 }
 
 #[test]
 fn cron_aliases_match_their_expressions() {
     for (short, long) in [("@hourly", "0 * * * *"), ("@daily", "0 0 * * *")] {
-        let begin = instant("2026-03-28T00:00:00Z");
+        let begin = timestamp("2026-03-28T00:00:00Z");
         let times = |cron| -> Vec<_> {
             timing(cron, "Europe/Berlin")
                 .times(begin)
@@ -226,15 +226,15 @@ fn time_zones_are_case_insensitive_and_misspellings_get_a_suggestion() {
         ("New York", "America/New_York"),
         ("Amerika/Chicago", "America/Chicago"),
     ] {
-        let told = name(given).unwrap_err().to_string();
+        let message = name(given).unwrap_err().to_string();
         assert_eq!(
-            told,
+            message,
             format!("unknown time zone `{given}`: did you mean `{meant}`?")
         );
     }
     for given in ["+02:00", "X", "", "Middle-earth/Bree", &"x".repeat(1000)] {
-        let told = name(given).unwrap_err().to_string();
-        assert!(told.contains("use an IANA name"), "{told}");
-        assert!(told.len() < 200);
+        let message = name(given).unwrap_err().to_string();
+        assert!(message.contains("use an IANA name"), "{message}");
+        assert!(message.len() < 200);
     }
 }

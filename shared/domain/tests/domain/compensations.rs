@@ -1,55 +1,33 @@
 //! Tests for compensation after a run fails or is cancelled: its order, its approvals, and how uncompensated steps
 //! are reported.
 
-use compiler::compile::{Source, compile};
-use contracts::{events::planner::PlanSource, operations::execution::WaitingFor, plan::Status};
-use domain::{
-    execution::{attempt_outcome::Outcome, intake, waits},
-    record,
-};
+use contracts::{operations::execution::WaitingFor, plan::Status};
+use domain::execution::waits;
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 
 use super::kit::{
-    DAY, Input, SECOND, Shop, World, after, assist, at, blocked, draft, given, step, tried, wait,
-    who, workspace,
+    DAY, Input, Registry, SECOND, World, after, assist, at, blocked, describe_findings, draft,
+    given, given_running, retrying, step, step_with, wait,
 };
 
 /// A step that is compensated by `ops/act`.
-fn undone(id: &str, needs: &[&str]) -> Value {
+fn compensable_after(id: &str, needs: &[&str]) -> Value {
     let mut step = after(id, needs);
     step["compensate"] = json!({ "uses": "ops/act", "retry": { "maxAttempts": 1 } });
     step
 }
 
-fn failure(world: &World) -> String {
-    let failure = record::record(world.known()).failure;
-    failure.and_then(|it| it.message).unwrap_or_default()
-}
-
-fn status(world: &World, id: &str) -> String {
-    let steps = record::record(world.known()).steps.unwrap_or_default();
-    let step = steps.iter().find(|step| step.id.as_str() == id).unwrap();
-    step.status.as_str().to_owned()
-}
-
 /// `a` and `b` have completed, and `c` has failed.
 fn failed() -> World {
-    given(&[undone("a", &[]), undone("b", &["a"]), after("c", &["b"])])
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
-        .when_succeeded("b")
-        .when_woken(1)
-        .when_failed("c")
-}
-
-/// Returns the number of events that a retry request produces.
-fn retry(world: &World) -> Result<usize, &'static str> {
-    let known = world.known();
-    let (run, now) = (known.run_id().unwrap(), at(world.now));
-    let decided = intake::retry(known, run, &[], &who("ann"), None, now);
-    decided.map(|events| events.len()).map_err(|it| it.code())
+    given_running(&[
+        compensable_after("a", &[]),
+        compensable_after("b", &["a"]),
+        after("c", &["b"]),
+    ])
+    .after_success("a")
+    .after_success("b")
+    .when_failed("c")
 }
 
 #[test]
@@ -57,55 +35,44 @@ fn steps_are_compensated_in_reverse_order_of_completion() {
     let world = failed()
         .when_woken(1)
         .then(["b-undo started #1"])
-        .again()
-        .then_nothing()
-        .is(Status::Stopping)
-        .when_succeeded("b-undo")
-        .when_woken(1)
-        .then(["b undone", "a-undo started #1"])
-        .when_succeeded("a-undo")
-        .when_woken(1)
-        .then(["a undone", "failed: STEP_FAILED"])
-        .again()
-        .then_nothing()
-        .is(Status::Failed);
-    assert_eq!(status(&world, "a"), "compensated");
-    assert_eq!(status(&world, "a-undo"), "completed");
-    assert_eq!(status(&world, "c"), "failed");
-    assert_eq!(retry(&world), Err("RETRY_NOT_PERMITTED"));
+        .then_idempotent()
+        .has_status(Status::Stopping)
+        .after_success("b-undo")
+        .then(["b compensated", "a-undo started #1"])
+        .after_success("a-undo")
+        .then(["a compensated", "failed: STEP_FAILED"])
+        .then_idempotent()
+        .has_status(Status::Failed);
+    assert_eq!(world.summary("a").status.as_str(), "compensated");
+    assert_eq!(world.summary("a-undo").status.as_str(), "completed");
+    assert_eq!(world.summary("c").status.as_str(), "failed");
+    assert_eq!(world.retry(&[]).unwrap_err().code(), "RETRY_NOT_PERMITTED");
 }
 
 #[test]
 fn a_successful_run_compensates_nothing() {
-    let world = given(&[undone("a", &[])])
-        .driven()
+    let world = given_running(&[compensable_after("a", &[])])
         .then(["run 1 started", "a started #1"])
-        .when_succeeded("a")
-        .when_woken(1)
+        .after_success("a")
         .then(["completed"]);
-    assert_eq!(status(&world, "a-undo"), "skipped");
+    assert_eq!(world.summary("a-undo").status.as_str(), "skipped");
 }
 
 #[test]
 fn a_run_with_no_effects_can_be_retried() {
-    let world = given(&[undone("a", &[])])
-        .driven()
-        .when_failed("a")
-        .when_woken(1)
+    let world = given_running(&[compensable_after("a", &[])])
+        .after_failure("a")
         .then(["failed: STEP_FAILED"]);
-    assert_eq!(retry(&world), Ok(1));
+    assert_eq!(world.retry(&[]).unwrap().len(), 1);
 }
 
 #[test]
 fn a_cancelled_run_compensates_once_no_steps_are_running() {
-    given(&[undone("a", &[]), undone("b", &[])])
-        .driven()
+    given_running(&[compensable_after("a", &[]), compensable_after("b", &[])])
         .when_succeeded("a")
-        .when(Input::Cancel("sam"))
-        .when_woken(1)
+        .after_cancellation()
         .then_nothing()
-        .when_succeeded("b")
-        .when_woken(1)
+        .after_success("b")
         .then(["b-undo started #1"]);
 }
 
@@ -113,23 +80,18 @@ fn a_cancelled_run_compensates_once_no_steps_are_running() {
 fn compensation_starts_immediately_if_no_result_is_outstanding() {
     let mut late = wait("b", DAY);
     late["needs"] = json!(["a"]);
-    given(&[undone("a", &[]), late])
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
-        .catalogue(|shop| shop.hold("skill:core.wait"))
-        .when(Input::Cancel("sam"))
-        .when_woken(1)
+    given_running(&[compensable_after("a", &[]), late])
+        .after_success("a")
+        .catalogue(|registry| registry.hold("skill:core.wait"))
+        .after_cancellation()
         .then(["b failed #1: CANCELLED", "a-undo started #1"]);
     // The executor itself stops the run, and no step is running.
-    given(&[undone("a", &[]), after("b", &["a"])])
-        .says("b", assist())
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
+    given(&[compensable_after("a", &[]), after("b", &["a"])])
+        .with_verdict("b", assist())
+        .started()
+        .after_success("a")
         .then(["b blocked"])
-        .at(DAY)
-        .when_timer(1)
+        .when_timer_at(1, DAY)
         .then(["stopping: APPROVAL_EXPIRED", "a-undo started #1"]);
 }
 
@@ -137,175 +99,139 @@ fn compensation_starts_immediately_if_no_result_is_outstanding() {
 fn a_failed_compensation_does_not_prevent_the_others() {
     let world = failed()
         .when_woken(1)
-        .when_failed("b-undo")
-        .when_woken(1)
+        .after_failure("b-undo")
         .then(["a-undo started #1"])
-        .when_succeeded("a-undo")
-        .when_woken(1)
-        .then(["a undone", "failed: STEP_FAILED"]);
-    assert_eq!(status(&world, "b"), "completed");
+        .after_success("a-undo")
+        .then(["a compensated", "failed: STEP_FAILED"]);
+    assert_eq!(world.summary("b").status.as_str(), "completed");
     expect!["step `b` completed and was not compensated: `BROKEN`; step `c` failed with `BROKEN`: no message"
     ]
-    .assert_eq(&failure(&world));
+    .assert_eq(&world.failure_message());
 }
 
 #[test]
 fn a_compensation_is_retried() {
-    let mut a = undone("a", &[]);
-    a["compensate"]["retry"] = tried("x", 3)["retry"].clone();
-    let world = given(&[a, after("b", &["a"])])
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
-        .when_failed("b")
-        .when_woken(1)
+    let mut a = compensable_after("a", &[]);
+    a["compensate"]["retry"] = retrying("x", 3)["retry"].clone();
+    let world = given_running(&[a, after("b", &["a"])])
+        .after_success("a")
+        .after_failure("b")
         .when_failed("a-undo")
         .then(["a-undo failed #1: BROKEN, again"])
         .when_woken(1)
         .then_nothing();
     assert_eq!(world.waits().len(), 1);
     world
-        .at(10 * SECOND)
-        .when_timer(1)
+        .when_timer_at(1, 10 * SECOND)
         .then(["a-undo started #2"]);
 }
 
 #[test]
 fn a_compensation_can_be_voted_on_while_the_run_is_stopping() {
-    let asked = || {
-        let world = given(&[undone("a", &[]), undone("b", &["a"]), after("c", &["b"])])
-            .says("b-undo", assist())
-            .driven()
-            .when_succeeded("a")
-            .when_woken(1)
-            .when_succeeded("b")
-            .when_woken(1)
-            .when_failed("c")
-            .when_woken(1)
-            .then(["b-undo blocked"]);
-        assert_eq!(status(&world, "b-undo"), "blocked");
-        assert_eq!(
-            record::record(world.known()).waiting_for,
-            Some(vec![WaitingFor::Approval])
-        );
+    let awaiting_vote = || {
+        let world = given(&[
+            compensable_after("a", &[]),
+            compensable_after("b", &["a"]),
+            after("c", &["b"]),
+        ])
+        .with_verdict("b-undo", assist())
+        .started()
+        .after_success("a")
+        .after_success("b")
+        .after_failure("c")
+        .then(["b-undo blocked"]);
+        assert_eq!(world.summary("b-undo").status.as_str(), "blocked");
+        assert_eq!(world.record().waiting_for, Some(vec![WaitingFor::Approval]));
         world
     };
-    asked()
-        .when_approved("b-undo", "ann")
-        .when_woken(1)
+    awaiting_vote()
+        .after_approval("b-undo", "ann")
         .then(["b-undo started #1"]);
-    let rejected = asked()
-        .when_rejected("b-undo", "ann")
-        .when_woken(1)
+    let rejected = awaiting_vote()
+        .after_rejection("b-undo", "ann")
         .then(["a-undo started #1"])
-        .when_succeeded("a-undo")
-        .when_woken(1);
+        .after_success("a-undo");
     expect!["step `b` completed and was not compensated: rejected by `ann`: no; step `c` failed with `BROKEN`: no message"]
-        .assert_eq(&failure(&rejected));
-    let world = asked();
+        .assert_eq(&rejected.failure_message());
+    let world = awaiting_vote();
     assert_eq!(world.waits().len(), 1);
     world
-        .at(DAY)
-        .when_timer(1)
+        .when_timer_at(1, DAY)
         .then(["b-undo skipped", "a-undo started #1"]);
 }
 
 #[test]
 fn compensating_an_unknown_outcome_requires_approval() {
-    let lost = Outcome::Failed(domain::execution::attempt_outcome::Failure::timed_out());
-    let world = given(&[undone("a", &[])])
-        .driven()
-        .when(Input::Result("a".parse().unwrap(), 1, lost))
-        .when_woken(1)
+    let world = given_running(&[compensable_after("a", &[])])
+        .after_timeout("a", 1)
         .then(["a-undo proposed: InputsKnown"])
-        .when(Input::Verifier)
-        .when_woken(1)
+        .after_evaluation()
         .then(["a-undo blocked"]);
-    let steps = record::record(world.known()).steps.unwrap();
+    let steps = world.record().steps.unwrap();
     let reason = &steps[1].approval.as_ref().unwrap().reason;
     expect!["step `a`, which it compensates, may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown (the error was: “the step timed out waiting for a response”); an approver must decide whether to compensate"]
         .assert_eq(reason);
     let world = world
-        .when_approved("a-undo", "ann")
-        .when_woken(1)
+        .after_approval("a-undo", "ann")
         .then(["a-undo started #1"])
-        .when_succeeded("a-undo")
-        .when_woken(1)
-        .then(["a undone", "failed: STEP_FAILED"]);
-    assert_eq!(record::record(world.known()).may_have_been_done, None);
+        .after_success("a-undo")
+        .then(["a compensated", "failed: STEP_FAILED"]);
+    assert_eq!(world.record().may_have_been_done, None);
 }
 
 #[test]
 fn a_compensation_is_evaluated_with_its_inputs_while_the_run_is_stopping() {
-    let mut a = undone("a", &[]);
+    let mut a = compensable_after("a", &[]);
     a["compensate"]["with"] = json!({
         "id": { "$from": "/steps/a/output/id" },
         "other": { "$from": "/steps/b/output/id", "default": "none" },
     });
     let failed = || {
-        given(&[a.clone(), after("b", &["a"])])
-            .driven()
-            .when(Input::Result(
-                "a".parse().unwrap(),
-                1,
-                Outcome::completed(json!({ "id": 7 })),
-            ))
-            .when_woken(1)
-            .when_failed("b")
-            .when_woken(1)
+        given_running(&[a.clone(), after("b", &["a"])])
+            .after_output("a", json!({ "id": 7 }))
+            .after_failure("b")
             .then(["a-undo proposed: InputsKnown"])
     };
     failed()
         .when(Input::Verifier)
-        .then(["a-undo judged: autonomous"])
+        .then(["a-undo evaluated: autonomous"])
         .when_woken(1)
         .then(["a-undo started #1"]);
     let world = failed()
-        .says("a-undo", blocked())
-        .when(Input::Verifier)
-        .when_woken(1)
+        .with_verdict("a-undo", blocked())
+        .after_evaluation()
         .then(["a-undo skipped", "failed: STEP_FAILED"]);
     expect!["step `a` completed and was not compensated: policy blocks step `a-undo`: forbidden; step `b` failed with `BROKEN`: no message"]
-        .assert_eq(&failure(&world));
+        .assert_eq(&world.failure_message());
 }
 
 #[test]
 fn a_hold_delays_compensation_but_a_pause_does_not() {
     let held = failed()
-        .catalogue(|shop| shop.hold("all"))
+        .catalogue(|registry| registry.hold("all"))
         .when_woken(1)
         .then(["held: b-undo by all"])
-        .again()
-        .then_nothing();
+        .then_idempotent();
     assert!(waits::hold_recheck_at(&held.state, at(0)).is_some());
-    held.catalogue(|shop| shop.lift("all"))
+    held.catalogue(|registry| registry.lift("all"))
         .when_timer(1)
         .then(["b-undo started #1"]);
-    let paused = given(&[undone("a", &[]), after("b", &["a"])])
-        .driven()
-        .when_succeeded("a");
+    let paused =
+        given_running(&[compensable_after("a", &[]), after("b", &["a"])]).when_succeeded("a");
     super::kit::paused(paused)
-        .when(Input::Cancel("sam"))
-        .when_woken(1)
+        .after_cancellation()
         .then(["a-undo started #1"]);
 }
 
 /// Returns the compensation steps, each with the step that it reverses and its inputs.
 fn planned(steps: &[Value]) -> String {
-    let draft = draft(steps);
-    let source = Source::Draft {
-        draft: &draft,
-        origin: PlanSource::Intent,
+    let Ok(compiled) = Registry::standard().compile(&draft(steps)) else {
+        return describe_findings(steps);
     };
-    let lines: Vec<String> = match compile(source, &workspace(), &Shop::stocked().catalogue) {
-        Ok(compiled) => (compiled.plan.steps.iter())
-            .filter_map(|step| Some((step, step.undoes.as_ref()?)))
-            .map(|(step, undoes)| format!("{} undoes {undoes} {}", step.id, step.with))
-            .collect(),
-        Err(refused) => (refused.findings.iter())
-            .map(|found| format!("{} {}: {}", found.code, found.path, found.message))
-            .collect(),
-    };
+    let lines: Vec<String> = (compiled.plan.steps.iter())
+        .filter_map(|step| Some((step, step.undoes.as_ref()?)))
+        .map(|(step, undoes)| format!("{} undoes {undoes} {}", step.id, step.with))
+        .collect();
     lines.join("\n")
 }
 
@@ -316,7 +242,7 @@ fn check(steps: &[Value], expected: &Expect) {
 
 #[test]
 fn each_list_item_is_compensated_separately() {
-    let mut refunds = undone("refund", &[]);
+    let mut refunds = compensable_after("refund", &[]);
     refunds["forEach"] = json!([{ "order": "A-1" }, { "order": "A-2" }]);
     refunds["compensate"]["with"] = json!({
         "order": { "$item": "/order" },
@@ -333,7 +259,7 @@ fn each_list_item_is_compensated_separately() {
 
 #[test]
 fn a_compensation_can_only_use_outputs_that_are_available_by_then() {
-    let mut b = undone("b", &["a"]);
+    let mut b = compensable_after("b", &["a"]);
     b["compensate"]["with"] = json!({
         "a": { "$from": "/steps/a/output/id" },
         "b": { "$from": "/steps/b/output/id" },
@@ -352,11 +278,11 @@ fn a_compensation_can_only_use_outputs_that_are_available_by_then() {
 
 #[test]
 fn steps_cannot_depend_on_a_compensation() {
-    let mut taking = after("b", &["a-undo"]);
-    taking["when"] = json!("steps[\"a-undo\"].output == 1");
-    taking["with"] = json!({ "x": { "$from": "/steps/a-undo/output/x" } });
+    let mut dependent = after("b", &["a-undo"]);
+    dependent["when"] = json!("steps[\"a-undo\"].output == 1");
+    dependent["with"] = json!({ "x": { "$from": "/steps/a-undo/output/x" } });
     check(
-        &[undone("a", &[]), taking],
+        &[compensable_after("a", &[]), dependent],
         &expect![[r"
             UNKNOWN_STEP /steps/1/needs/0: unknown step `a-undo`
             UNKNOWN_STEP /steps/1/when: unknown step `a-undo`
@@ -366,11 +292,7 @@ fn steps_cannot_depend_on_a_compensation() {
 
 #[test]
 fn a_compensation_is_validated_like_a_step() {
-    let with = |compensate: Value| {
-        let mut step = step("a");
-        step["compensate"] = compensate;
-        step
-    };
+    let with = |compensate: Value| step_with("a", &json!({ "compensate": compensate }));
     check(
         &[with(json!("ops/act"))],
         &expect![
@@ -387,13 +309,13 @@ fn a_compensation_is_validated_like_a_step() {
             UNKNOWN_MEMBER /steps/0/compensate/when: unknown field `when` in `compensate`: expected one of `uses`, `with`, `retry`, `timeoutMs`"]],
     );
     check(
-        &[undone("a", &[]), step("a-undo")],
+        &[compensable_after("a", &[]), step("a-undo")],
         &expect![
             "STEP_ID_DUPLICATE /steps/1/id: step ID `a-undo` is already used by /steps/0/compensate: step IDs must be unique"
         ],
     );
     check(
-        &[undone(&"a".repeat(60), &[])],
+        &[compensable_after(&"a".repeat(60), &[])],
         &expect![
             "STEP_ID_INVALID /steps/0/id: step ID `aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa` is too long once the suffix `-undo` is appended for its compensation step"
         ],

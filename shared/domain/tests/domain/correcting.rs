@@ -1,41 +1,29 @@
 //! Tests for correcting a step's inputs, and for retrying from a given step.
 
-use contracts::{
-    event::{Event, Service},
-    ids::StepId,
-    plan::Status,
-};
-use domain::{
-    execution::{
-        attempt_outcome::Outcome,
-        idempotency_key,
-        intake::{self, Retry, RetryChanges},
-    },
-    record,
+use contracts::{events::executor::StepStarted, ids::StepId, plan::Status};
+use domain::execution::{
+    attempt_outcome::Outcome,
+    idempotency_key,
+    intake::{self, Decision, Retry, RetryChanges},
 };
 use expect_test::expect;
 use serde_json::{Value, json};
 
 use super::kit::{
-    Input, World, after, assist, at, ballot, execution_id, given, step, submission, submitted, who,
-    words,
+    World, actor, after, assist, attempt_result, ballot, compensable, describe, execution_id,
+    given, given_blocked, given_running, step,
 };
 
 fn corrected(mut world: World, by: &str, inputs: &Value) -> (World, Result<Vec<String>, String>) {
-    let ballot = ballot("a", by);
-    let now = at(world.now);
-    let catalogue = &world.shop.catalogue;
-    let decided = intake::correct(world.known(), &ballot, inputs, "too much", catalogue, now);
-    let told = stored(&mut world, decided.map_err(|it| it.to_string()));
-    (world, told)
+    let decided = world.correct(&ballot("a", by), inputs);
+    let events = stored(&mut world, decided);
+    (world, events)
 }
 
-fn stored(world: &mut World, decided: Result<Vec<Event>, String>) -> Result<Vec<String>, String> {
-    let events = decided?;
-    for event in &events {
-        world.store(event.clone(), Service::Intake, None);
-    }
-    Ok(events.iter().map(words).collect())
+fn stored(world: &mut World, decided: Decision) -> Result<Vec<String>, String> {
+    let events = decided.map_err(|it| it.to_string())?;
+    world.store_all(events.clone());
+    Ok(events.iter().map(describe).collect())
 }
 
 /// Requests a retry from a given step, with changed inputs.
@@ -45,15 +33,11 @@ fn retried(
     from: Option<&str>,
     inputs: &Value,
 ) -> Result<Vec<String>, String> {
-    let ids = |ids: &[&str]| {
-        ids.iter()
-            .map(|id| id.parse().unwrap())
-            .collect::<Vec<StepId>>()
-    };
-    let (confirm, by) = (ids(confirm), who("ann"));
-    let known = world.known();
-    let asked = Retry {
-        run: known.run_id().unwrap(),
+    let confirm: Vec<StepId> = confirm.iter().map(|id| id.parse().unwrap()).collect();
+    let by = actor("ann");
+    let state = world.execution();
+    let request = Retry {
+        run: state.run_id().unwrap(),
         confirm: &confirm,
         by: &by,
         reason: Some("again"),
@@ -62,60 +46,47 @@ fn retried(
         from: from.map(|id| id.parse().unwrap()),
         inputs: serde_json::from_value(inputs.clone()).unwrap(),
     };
-    let decided = intake::retry_with_changes(
-        known,
-        &asked,
-        &changes,
-        &world.shop.catalogue,
-        at(world.now),
-    );
-    stored(world, decided.map_err(|it| it.to_string()))
+    let catalogue = &world.registry.catalogue;
+    let decided = intake::retry_with_changes(state, &request, &changes, catalogue, world.time());
+    stored(world, decided)
 }
 
 #[test]
 fn corrected_inputs_are_evaluated_and_approved_again() {
-    let blocked = given(&[step("a")]).says("a", assist()).driven();
-    let (world, told) = corrected(blocked, "ann", &json!({ "value": 5 }));
-    assert_eq!(told, Ok(vec!["execution.step.corrected".to_owned()]));
+    let blocked = given_blocked(assist());
+    let (world, events) = corrected(blocked, "ann", &json!({ "value": 5 }));
+    assert_eq!(events, Ok(vec!["execution.step.corrected".to_owned()]));
     let (world, again) = corrected(world, "ann", &json!({ "value": 5.0 }));
     assert_eq!(again, Ok(Vec::new()));
     let world = world
         .when_approved("a", "bob")
-        .then_refused("NO_OPEN_BLOCK")
+        .then_rejected("NO_OPEN_BLOCK")
         .when_woken(1)
         .then(["a proposed: InputsKnown"])
-        .when(Input::Verifier)
-        .when_woken(1)
+        .after_evaluation()
         .then(["a blocked"])
         .when_approved("a", "ann")
-        .then_refused("REQUESTER_CANNOT_APPROVE")
-        .when_approved("a", "bob")
-        .when_woken(1)
+        .then_rejected("REQUESTER_CANNOT_APPROVE")
+        .after_approval("a", "bob")
         .then(["a started #1"]);
-    let run = world.known().run().unwrap();
-    let planned = run
-        .evaluated
-        .compiled
-        .plan
-        .step(&"a".parse().unwrap())
-        .unwrap();
-    let inputs = world.known().effective_for(planned).inputs().unwrap();
+    let planned = &world.plan().steps[0];
+    let inputs = world.execution().effective_for(planned).inputs().unwrap();
     assert_eq!(inputs, json!({ "value": 5 }));
-    let summary = &record::record(world.known()).steps.unwrap()[0];
+    let summary = &world.record().steps.unwrap()[0];
     assert_eq!(summary.corrected.as_ref().unwrap().reason, "too much");
 }
 
 #[test]
 fn a_correction_requires_an_eligible_approver_and_valid_inputs() {
-    let blocked = || given(&[step("a")]).says("a", assist()).driven();
-    let refused = |by, inputs: Value| corrected(blocked(), by, &inputs).1.unwrap_err();
+    let blocked = || given_blocked(assist());
+    let error_of = |by, inputs: Value| corrected(blocked(), by, &inputs).1.unwrap_err();
     expect!["the requester cannot vote on their own request: another approver must vote"]
-        .assert_eq(&refused("sam", json!({})));
-    expect!["`eve` is not eligible to vote on this step"].assert_eq(&refused("eve", json!({})));
+        .assert_eq(&error_of("sam", json!({})));
+    expect!["`eve` is not eligible to vote on this step"].assert_eq(&error_of("eve", json!({})));
     let with_reference = json!({ "value": { "$from": "/steps/b/output" } });
     expect!["the inputs do not match the action's schema; see the findings"]
-        .assert_eq(&refused("ann", with_reference));
-    let running = given(&[step("a")]).driven();
+        .assert_eq(&error_of("ann", with_reference));
+    let running = given_running(&[step("a")]);
     expect!["step `a` is not waiting for approval"]
         .assert_eq(&corrected(running, "ann", &json!({})).1.unwrap_err());
 }
@@ -125,7 +96,7 @@ fn dollar_fields_in_a_correction_are_data() {
     let blocked = |with: &Value| {
         let mut step = step("a");
         step["with"] = json!({ "$literal": with });
-        given(&[step]).says("a", assist()).driven()
+        given(&[step]).with_verdict("a", assist()).started()
     };
     let is_accepted =
         |before: Value, after: Value| corrected(blocked(&before), "ann", &after).1.is_ok();
@@ -145,15 +116,11 @@ fn dollar_fields_in_a_correction_are_data() {
 /// `a` and `b` have completed, `c` has failed after them, and the independent step `d` has completed.
 fn failed() -> World {
     let steps = [step("a"), after("b", &["a"]), after("c", &["b"]), step("d")];
-    given(&steps)
-        .driven()
+    given_running(&steps)
         .when_succeeded("a")
-        .when_succeeded("d")
-        .when_woken(1)
-        .when_succeeded("b")
-        .when_woken(1)
-        .when_failed("c")
-        .when_woken(1)
+        .after_success("d")
+        .after_success("b")
+        .after_failure("c")
         .then(["failed: STEP_FAILED"])
 }
 
@@ -171,8 +138,7 @@ fn a_failed_run_can_be_retried_with_changed_inputs() {
     world
         .when_woken(1)
         .then(["run 2 started", "c proposed: InputsKnown"])
-        .when(Input::Verifier)
-        .when_woken(1)
+        .after_evaluation()
         .then(["c started #2"]);
     expect!["the inputs of step `b` cannot be changed because it has completed or has an unknown outcome: use `from` to rerun a completed step, or resolve the unknown outcome first"]
         .assert_eq(&retried(&mut failed(), &[], None, &json!({ "b": {} })).unwrap_err());
@@ -183,7 +149,7 @@ fn a_retry_from_a_step_repeats_completed_steps() {
     let mut world = failed();
     expect!["steps `a`, `b` were already completed: list each step to repeat in `confirm`; steps that required approval must be approved again"]
         .assert_eq(&retried(&mut world, &[], Some("a"), &json!({})).unwrap_err());
-    let told = retried(
+    let events = retried(
         &mut world,
         &["a", "b"],
         Some("a"),
@@ -195,84 +161,66 @@ fn a_retry_from_a_step_repeats_completed_steps() {
         execution.step.reopened
         execution.step.corrected
         execution.retry.requested"]]
-    .assert_eq(&told.join("\n"));
+    .assert_eq(&events.join("\n"));
     // The result of the earlier, completed attempt is redelivered.
     let late = Outcome::completed(json!({ "value": "old" }));
     let world = world
         .when_woken(1)
         .then(["run 2 started", "a proposed: InputsKnown"])
-        .when(Input::Result("a".parse().unwrap(), 1, late))
-        .then_refused("AlreadyFinished")
-        .when(Input::Verifier)
-        .when_woken(1)
+        .when(attempt_result("a", 1, late))
+        .then_rejected("AlreadyFinished")
+        .after_evaluation()
         .then(["a started #2"]);
     let id: StepId = "a".parse().unwrap();
     let key = |generation| idempotency_key(execution_id(), &id, generation);
-    let started = world
-        .log
-        .iter()
-        .rev()
-        .find_map(|recorded| match &recorded.event {
-            Event::StepStarted(event) => Some(event.idempotency_key),
-            _ => None,
-        });
-    assert_eq!(started, Some(key(1)));
+    let started: StepStarted = world.last();
+    assert_eq!(started.idempotency_key, key(1));
     assert_ne!(key(0), key(1));
     world
-        .when_succeeded("a")
-        .when_woken(1)
+        .after_success("a")
         .then(["b started #2"])
-        .when_succeeded("b")
-        .when_woken(1)
-        .when_succeeded("c")
-        .when_woken(1)
+        .after_success("b")
+        .after_success("c")
         .then(["completed"])
-        .is(Status::Completed);
+        .has_status(Status::Completed);
 }
 
 #[test]
 fn a_retry_from_a_step_is_rejected_for_a_running_or_cancelled_execution() {
-    let mut running = submitted(submission(Some(super::kit::draft(&[step("a")])))).driven();
+    let mut running = given_running(&[step("a")]);
     assert!(retried(&mut running, &["a"], Some("a"), &json!({})).is_err());
-    let mut cancelled = failed_by_people();
+    let mut cancelled = cancelled_run();
     expect!["the run ended with `CANCELLED`: a retry would bypass that decision"]
         .assert_eq(&retried(&mut cancelled, &["a"], Some("a"), &json!({})).unwrap_err());
 }
 
-fn failed_by_people() -> World {
-    given(&[step("a"), after("b", &["a"])])
-        .driven()
+fn cancelled_run() -> World {
+    given_running(&[step("a"), after("b", &["a"])])
         .when_succeeded("a")
-        .when(Input::Cancel("sam"))
-        .when_woken(1)
+        .after_cancellation()
         .then(["failed: CANCELLED"])
 }
 
 #[test]
 fn a_retry_from_a_compensation_resumes_the_rollback() {
-    let mut undone = step("a");
-    undone["compensate"] = json!({ "uses": "ops/act" });
-    let mut world = given(&[undone, after("b", &["a"])])
-        .says("a-undo", assist())
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
-        .when_failed("b")
-        .when_woken(1)
-        .when_rejected("a-undo", "ann")
-        .when_woken(1)
+    let mut world = given(&[compensable("a"), after("b", &["a"])])
+        .with_verdict("a-undo", assist())
+        .started()
+        .after_success("a")
+        .after_failure("b")
+        .after_rejection("a-undo", "ann")
         .then(["failed: STEP_FAILED"]);
     retried(&mut world, &[], Some("a-undo"), &json!({})).unwrap();
-    assert_eq!(world.known().status(), Status::Stopping);
+    assert_eq!(world.execution().status(), Status::Stopping);
 }
 
 #[test]
 fn the_same_correction_from_another_user_is_not_a_duplicate() {
-    let blocked = given(&[step("a")]).says("a", assist()).driven();
+    let blocked = given_blocked(assist());
     let inputs = json!({ "value": 5 });
-    let (world, told) = corrected(blocked, "ann", &inputs);
-    assert_eq!(told.unwrap().len(), 1);
-    let (world, told) = corrected(world, "ann", &inputs);
-    assert_eq!(told, Ok(Vec::new()));
+    let (world, events) = corrected(blocked, "ann", &inputs);
+    assert_eq!(events.unwrap().len(), 1);
+    let (world, events) = corrected(world, "ann", &inputs);
+    assert_eq!(events, Ok(Vec::new()));
     corrected(world, "eve", &inputs).1.unwrap_err();
 }

@@ -1,21 +1,17 @@
 //! Tests for votes by deputies and by escalation approvers. The approval request expires after one hour.
 
 use contracts::{
-    event::Service,
     facts::{Deputy, Eligible},
     plan::Status,
 };
 
-use super::kit::{HOUR, Input, MINUTE, World, assist, at, ballot, given, step};
+use super::kit::{HOUR, Input, MINUTE, World, assist, at, ballot, given_blocked};
 
 fn blocked(deputy: Deputy) -> World {
-    given(&[step("a")])
-        .says("a", assist().by("ann").or(deputy))
-        .driven()
-        .then(["run 1 started", "a blocked"])
+    given_blocked(assist().by("ann").or(deputy)).then(["run 1 started", "a blocked"])
 }
 
-fn bob_stands_in() -> World {
+fn bob_is_deputy() -> World {
     blocked(Deputy {
         from: Some(at(10 * MINUTE)),
         until: Some(at(20 * MINUTE)),
@@ -33,22 +29,21 @@ fn escalates_at_half_time() -> World {
 #[test]
 fn a_deputy_cannot_vote_outside_the_period() {
     for ms in [10 * MINUTE - 1, 20 * MINUTE] {
-        bob_stands_in()
+        bob_is_deputy()
             .at(ms)
             .when_approved("a", "bob")
-            .then_refused("NOT_ELIGIBLE")
+            .then_rejected("NOT_ELIGIBLE")
             .when_rejected("a", "bob")
-            .then_refused("NOT_ELIGIBLE");
+            .then_rejected("NOT_ELIGIBLE");
     }
 }
 
 #[test]
 fn a_vote_within_the_period_still_counts_after_it() {
     for ms in [10 * MINUTE, 20 * MINUTE - 1] {
-        bob_stands_in()
+        bob_is_deputy()
             .at(ms)
-            .when_approved("a", "bob")
-            .then(["a approved by bob"])
+            .approved("a", "bob")
             .at(30 * MINUTE)
             .when_woken(1)
             .then(["a started #1"]);
@@ -57,13 +52,11 @@ fn a_vote_within_the_period_still_counts_after_it() {
 
 #[test]
 fn a_vote_recorded_after_the_period_does_not_count() {
-    let mut world = bob_stands_in().at(15 * MINUTE);
+    let mut world = bob_is_deputy().at(15 * MINUTE);
     let events = world.decide(&Input::Approve(ballot("a", "bob"))).unwrap();
     world = world.at(20 * MINUTE);
-    for event in events {
-        world.store(event, Service::Intake, None);
-    }
-    world.is(Status::Blocked);
+    world.store_all(events);
+    world.has_status(Status::Blocked);
 }
 
 #[test]
@@ -72,10 +65,9 @@ fn an_escalation_adds_approvers_at_its_percentage_of_the_timeout() {
         escalates_at_half_time()
             .at(30 * MINUTE - 1)
             .when_approved("a", "bob")
-            .then_refused("NOT_ELIGIBLE")
+            .then_rejected("NOT_ELIGIBLE")
             .at(30 * MINUTE)
-            .when_rejected("a", voter)
-            .when_woken(1)
+            .after_rejection("a", voter)
             .then(["failed: APPROVAL_REJECTED"]);
     }
 }
@@ -85,10 +77,10 @@ fn an_escalation_excludes_the_requester_and_agents_and_keeps_the_expiry() {
     escalates_at_half_time()
         .at(45 * MINUTE)
         .when_approved("a", "sam")
-        .then_refused("REQUESTER_CANNOT_APPROVE")
+        .then_rejected("REQUESTER_CANNOT_APPROVE")
         .when_approved("a", "bot")
-        .then_refused("NOT_ELIGIBLE")
+        .then_rejected("NOT_ELIGIBLE")
         .at(HOUR)
         .when_approved("a", "bob")
-        .then_refused("APPROVAL_EXPIRED");
+        .then_rejected("APPROVAL_EXPIRED");
 }

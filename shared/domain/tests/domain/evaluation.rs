@@ -142,10 +142,10 @@ fn a_condition_fails_instead_of_rounding() {
     ] {
         let error = decide(condition, &output()).unwrap_err();
         assert!(error.contains("would be rounded"), "{condition}: {error}");
-        let condition = json!({ "cel": condition, "engine": compiler::condition::ENGINE });
+        let condition = json!({ "cel": condition, "engine": ENGINE });
         let condition = serde_json::from_value(condition).unwrap();
         let (before, output) = (compiler::rules::Rules::of(2).unwrap(), output());
-        let given = |_: &_| Some(compiler::binding::StepResult::Output(&output));
+        let given = |_: &_| Some(StepResult::Output(&output));
         assert_eq!(
             compiler::condition::evaluate_with_rules(before, &condition, given),
             Ok(rounded)
@@ -329,7 +329,7 @@ fn json_numbers_are_divided_as_doubles_from_engine_2() {
     let output = json!({ "errors": 30, "total": 100 });
     let decided = [1, 2].map(|engine| {
         let condition = json!({ "cel": "steps.a.output.errors / steps.a.output.total < 0.05", "engine": engine });
-        let given = |_: &_| Some(compiler::binding::StepResult::Output(&output));
+        let given = |_: &_| Some(StepResult::Output(&output));
         compiler::condition::evaluate(&serde_json::from_value(condition).unwrap(), given)
     });
     assert_eq!(decided, [Ok(true), Ok(false)]);

@@ -109,7 +109,7 @@ proptest! {
     }
 }
 
-fn signatory(name: &str) -> CheckpointSigner {
+fn signer(name: &str) -> CheckpointSigner {
     let key = SigningKey::from_bytes(&[7; 32]);
     CheckpointSigner::new(name.parse().unwrap(), key)
 }
@@ -154,9 +154,9 @@ fn signed_notes_from_other_implementations_are_verified() {
 
 #[test]
 fn only_correctly_signed_checkpoints_are_accepted() {
-    let (signatory, checkpoint) = (signatory("control-plane.example"), checkpoint());
-    let note = signatory.sign(&checkpoint);
-    let verifier: Verifier = signatory.verifier().to_string().parse().unwrap();
+    let (signer, checkpoint) = (signer("control-plane.example"), checkpoint());
+    let note = signer.sign(&checkpoint);
+    let verifier: Verifier = signer.verifier().to_string().parse().unwrap();
     assert_eq!(verifier.open(&note), Ok(checkpoint.clone()));
     expect_test::expect![[r"
         control-plane.example
@@ -178,7 +178,7 @@ fn only_correctly_signed_checkpoints_are_accepted() {
     ] {
         assert!(verifier.open(&changed).is_err(), "{changed}");
     }
-    let other = self::signatory("another.example").verifier();
+    let other = self::signer("another.example").verifier();
     assert!(other.open(&note).is_err());
     let shown = Checkpoint {
         claim: Some(CompletenessClaim::new(
@@ -188,14 +188,14 @@ fn only_correctly_signed_checkpoints_are_accepted() {
         )),
         ..self::checkpoint()
     };
-    assert_eq!(verifier.open(&signatory.sign(&shown)), Ok(shown));
+    assert_eq!(verifier.open(&signer.sign(&shown)), Ok(shown));
     // A missing stream would go unnoticed, and an impossibly large size would take forever to process.
     let mut lacking = self::checkpoint();
     lacking.trees.remove(&StreamId::Catalogue);
     let mut endless = self::checkpoint();
     endless.trees.get_mut(&StreamId::Log(0)).unwrap().size = u64::MAX;
     for faulty in [lacking, endless] {
-        let opened = verifier.open(&signatory.sign(&faulty));
+        let opened = verifier.open(&signer.sign(&faulty));
         assert_eq!(opened, Err(InvalidCheckpoint::Malformed));
     }
     for name in ["", "two words", "a+b", "line\nbreak"] {

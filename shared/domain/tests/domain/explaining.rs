@@ -3,26 +3,28 @@
 use std::fmt::Write as _;
 
 use contracts::operations::explanation::Explained;
-use domain::record::{self, explanation, progress::Progress};
+use domain::record::{explanation, progress::Progress};
 use expect_test::expect;
 
-use super::kit::{DAY, Input, SECOND, World, assist, given, paused, states::states, step, wait};
+use super::kit::{
+    DAY, SECOND, World, assist, given, given_running, paused, states::states, step, wait,
+};
 
 fn explained(world: &World) -> Vec<Explained> {
-    let mut record = record::record(world.known());
+    let mut record = world.record();
     Progress::of(&world.log).annotate(&mut record);
     explanation::explain_execution(&record)
 }
 
 /// Returns the explanations of a state, each with its suggested next action.
-fn told(world: &World) -> String {
-    let mut told = String::new();
+fn rendered(world: &World) -> String {
+    let mut rendered = String::new();
     for explained in explained(world) {
         let next = explained.next.unwrap_or_default();
         let line = format!("- {:?}: {} {next}", explained.kind, explained.text);
-        writeln!(told, "{}", line.trim_end()).unwrap();
+        writeln!(rendered, "{}", line.trim_end()).unwrap();
     }
-    told
+    rendered
 }
 
 #[test]
@@ -30,7 +32,7 @@ fn every_state_is_explained() {
     let mut page = String::new();
     for (name, world) in states() {
         if world.state.valid_state().is_some() {
-            write!(page, "{name}\n{}", told(&world)).unwrap();
+            write!(page, "{name}\n{}", rendered(&world)).unwrap();
         }
     }
     expect![[r"
@@ -97,28 +99,26 @@ fn every_state_is_explained() {
 #[test]
 fn a_pause_is_listed_before_other_waits() {
     let world = given(&[step("a"), step("b"), wait("c", DAY)])
-        .says("a", assist())
+        .with_verdict("a", assist())
         .at(SECOND)
-        .driven();
+        .started();
     let world = paused(world.at(2 * SECOND));
     expect![[r"
         - Paused: Paused by `ann` at 2023-11-14T22:13:22.000Z. Resume the execution. Until then, no new steps start, but votes still count.
         - Approval: Step `a` has been waiting for one approval from anyone with the `execution.approve` grant since 2023-11-14T22:13:21.000Z (until 2023-11-14T23:13:21.000Z): a human decides. Approve or reject the step. `sam` is the requester and cannot vote.
         - Time: Step `c` has been waiting on a timer since 2023-11-14T22:13:21.000Z (until 2023-11-15T22:13:21.000Z).
         - Working: Step `b` has been running since 2023-11-14T22:13:21.000Z (until 2023-11-14T22:13:51.000Z).
-    "]].assert_eq(&told(&world));
+    "]].assert_eq(&rendered(&world));
     let operations = explained(&world).remove(0).operations;
     assert_eq!(operations, ["controlPlane.execution.resume"]);
 }
 
 #[test]
 fn a_retry_is_suggested_only_if_it_is_possible() {
-    let failed = given(&[step("a")]).driven().when_failed("a").when_woken(1);
-    let cancelled = given(&[step("a")])
-        .driven()
-        .when(Input::Cancel("sam"))
-        .when_succeeded("a")
-        .when_woken(1);
+    let failed = given_running(&[step("a")]).after_failure("a");
+    let cancelled = given_running(&[step("a")])
+        .when_cancelled()
+        .after_success("a");
     for (world, operation) in [
         (failed, "controlPlane.execution.retry"),
         (cancelled, "controlPlane.intent.submit"),

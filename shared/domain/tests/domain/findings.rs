@@ -1,33 +1,18 @@
 //! Tests for drafts that do not compile. All errors are reported at once, each with a code and a path.
 
-use compiler::{
-    compile::{Source, compile},
-    draft::STEPS_MAX,
-};
-use contracts::events::planner::PlanSource;
+use compiler::{draft::STEPS_MAX, rules::Rules};
 use serde_json::{Value, json};
 
-use super::kit::{Shop, draft, shop, workspace};
+use super::kit::{Registry, codes_and_paths, draft, registry, with_fields};
 
 /// Returns the findings as `CODE /path`, in the order in which they are reported.
-fn faults_on(shop: &Shop, draft: &Value) -> Vec<String> {
-    let source = Source::Draft {
-        draft,
-        origin: PlanSource::Intent,
-    };
-    match compile(source, &workspace(), &shop.catalogue) {
-        Ok(_) => Vec::new(),
-        Err(refused) => refused
-            .findings
-            .iter()
-            .map(|finding| format!("{} {}", finding.code, finding.path))
-            .collect(),
-    }
+fn findings_for(registry: &Registry, draft: &Value) -> Vec<String> {
+    codes_and_paths(&registry.findings(Rules::NEWEST, draft))
 }
 
 #[track_caller]
 fn check<const N: usize>(draft: &Value, expected: [&str; N]) {
-    assert_eq!(faults_on(&Shop::stocked(), draft), expected);
+    assert_eq!(findings_for(&Registry::standard(), draft), expected);
 }
 
 #[track_caller]
@@ -37,11 +22,12 @@ fn check_step<const N: usize>(step: Value, expected: [&str; N]) {
 
 /// Returns a step `a` with these fields in addition to `id` and `uses`.
 fn act(more: &Value) -> Value {
-    let mut step = json!({ "id": "a", "uses": "ops/act" });
-    step.as_object_mut()
-        .unwrap()
-        .extend(more.as_object().unwrap().clone());
-    step
+    with_fields(json!({ "id": "a", "uses": "ops/act" }), more)
+}
+
+#[track_caller]
+fn check_fields<const N: usize>(fields: &Value, expected: [&str; N]) {
+    check_step(act(fields), expected);
 }
 
 fn lookup(id: &str) -> Value {
@@ -84,8 +70,8 @@ fn a_step_must_be_an_object() {
 
 #[test]
 fn unknown_step_fields_are_rejected() {
-    check_step(
-        act(&json!({ "timeout": 1 })),
+    check_fields(
+        &json!({ "timeout": 1 }),
         ["UNKNOWN_MEMBER /steps/0/timeout"],
     );
 }
@@ -96,14 +82,8 @@ fn a_step_must_have_a_valid_unique_id() {
         json!({ "uses": "ops/act" }),
         ["STEP_ID_INVALID /steps/0/id"],
     );
-    check_step(
-        json!({ "id": "a b", "uses": "ops/act" }),
-        ["STEP_ID_INVALID /steps/0/id"],
-    );
-    check_step(
-        json!({ "id": 7, "uses": "ops/act" }),
-        ["STEP_ID_INVALID /steps/0/id"],
-    );
+    check_fields(&json!({ "id": "a b" }), ["STEP_ID_INVALID /steps/0/id"]);
+    check_fields(&json!({ "id": 7 }), ["STEP_ID_INVALID /steps/0/id"]);
     check(
         &draft(&[lookup("a"), lookup("b"), lookup("a")]),
         ["STEP_ID_DUPLICATE /steps/2/id"],
@@ -119,10 +99,7 @@ fn a_step_must_have_a_valid_uses_field() {
         json!("/act"),
         json!("o ps/act"),
     ] {
-        check_step(
-            json!({ "id": "a", "uses": uses }),
-            ["USES_INVALID /steps/0/uses"],
-        );
+        check_fields(&json!({ "uses": uses }), ["USES_INVALID /steps/0/uses"]);
     }
 }
 
@@ -138,23 +115,20 @@ fn an_invalid_uses_field_causes_no_findings_in_dependent_steps() {
 
 #[test]
 fn needs_must_be_a_list_of_other_steps() {
-    check_step(
-        act(&json!({ "needs": "a" })),
-        ["NEEDS_INVALID /steps/0/needs"],
-    );
-    check_step(
-        act(&json!({ "needs": [1, "b c"] })),
+    check_fields(&json!({ "needs": "a" }), ["NEEDS_INVALID /steps/0/needs"]);
+    check_fields(
+        &json!({ "needs": [1, "b c"] }),
         [
             "NEEDS_INVALID /steps/0/needs/0",
             "NEEDS_INVALID /steps/0/needs/1",
         ],
     );
-    check_step(
-        act(&json!({ "needs": ["z"] })),
+    check_fields(
+        &json!({ "needs": ["z"] }),
         ["UNKNOWN_STEP /steps/0/needs/0"],
     );
-    check_step(
-        act(&json!({ "needs": ["a"] })),
+    check_fields(
+        &json!({ "needs": ["a"] }),
         ["SELF_DEPENDENCY /steps/0/needs/0"],
     );
 }
@@ -170,18 +144,15 @@ fn invalid_retry_settings_are_rejected() {
         json!({ "backoffMsMax": 100_000_000 }),
         json!({ "attempts": 1 }),
     ] {
-        check_step(
-            act(&json!({ "retry": retry })),
-            ["RETRY_INVALID /steps/0/retry"],
-        );
+        check_fields(&json!({ "retry": retry }), ["RETRY_INVALID /steps/0/retry"]);
     }
 }
 
 #[test]
 fn invalid_timeouts_are_rejected() {
     for timeout in [json!(0), json!(-1), json!("1"), json!(900_001)] {
-        check_step(
-            act(&json!({ "timeoutMs": timeout })),
+        check_fields(
+            &json!({ "timeoutMs": timeout }),
             ["TIMEOUT_INVALID /steps/0/timeoutMs"],
         );
     }
@@ -189,27 +160,30 @@ fn invalid_timeouts_are_rejected() {
 
 #[test]
 fn the_skill_and_action_must_be_installed() {
-    check_step(
-        json!({ "id": "a", "uses": "none/act" }),
+    check_fields(
+        &json!({ "uses": "none/act" }),
         ["UNKNOWN_SKILL /steps/0/uses"],
     );
-    check_step(
-        json!({ "id": "a", "uses": "ops@2.0.0/act" }),
+    check_fields(
+        &json!({ "uses": "ops@2.0.0/act" }),
         ["UNKNOWN_SKILL /steps/0/uses"],
     );
-    check_step(
-        json!({ "id": "a", "uses": "ops/none" }),
+    check_fields(
+        &json!({ "uses": "ops/none" }),
         ["UNKNOWN_ACTION /steps/0/uses"],
     );
 }
 
 #[test]
 fn the_skill_must_be_enabled() {
-    let mut shop = Shop::stocked();
-    shop.disable("ops", None);
+    let mut registry = Registry::standard();
+    registry.disable("ops", None);
     for uses in ["ops/act", "ops@1.0.0/act"] {
         let draft = draft(&[json!({ "id": "a", "uses": uses })]);
-        assert_eq!(faults_on(&shop, &draft), ["SKILL_DISABLED /steps/0/uses"]);
+        assert_eq!(
+            findings_for(&registry, &draft),
+            ["SKILL_DISABLED /steps/0/uses"]
+        );
     }
 }
 
@@ -241,13 +215,16 @@ fn inputs_resolved_at_run_time_are_not_validated_at_compile_time() {
 
 #[test]
 fn an_invalid_schema_is_reported_as_a_skill_error() {
-    let mut shop = Shop::stocked();
+    let mut registry = Registry::standard();
     let metadata = json!({ "actions": {
         "act": { "input": { "type": 7 }, "output": {}, "effect": "read", "risk": "low" },
     }});
-    shop.install("broken", "1.0.0", &metadata);
+    registry.install("broken", "1.0.0", &metadata);
     let draft = draft(&[json!({ "id": "a", "uses": "broken/act" })]);
-    assert_eq!(faults_on(&shop, &draft), ["SKILL_INVALID /steps/0/with"]);
+    assert_eq!(
+        findings_for(&registry, &draft),
+        ["SKILL_INVALID /steps/0/with"]
+    );
 }
 
 #[test]
@@ -308,7 +285,7 @@ fn a_binding_must_reference_an_existing_output_of_another_step() {
         ["BINDING_UNKNOWN_STEP /steps/0/with/x"],
     );
     check_step(x("/steps/a/output/y"), ["SELF_DEPENDENCY /steps/0/with/x"]);
-    for (pointer, fault) in [
+    for (pointer, finding) in [
         ("", None),
         ("/name", None),
         ("/lines/0", None),
@@ -319,8 +296,12 @@ fn a_binding_must_reference_an_existing_output_of_another_step() {
         ),
     ] {
         let step = x(&format!("/steps/b/output{pointer}"));
-        let faults = faults_on(&Shop::stocked(), &draft(&[step, lookup("b")]));
-        assert_eq!(faults, fault.into_iter().collect::<Vec<_>>(), "{pointer}");
+        let findings = findings_for(&Registry::standard(), &draft(&[step, lookup("b")]));
+        assert_eq!(
+            findings,
+            finding.into_iter().collect::<Vec<_>>(),
+            "{pointer}"
+        );
     }
 }
 
@@ -341,16 +322,16 @@ fn a_binding_must_match_the_input_type() {
 
 #[test]
 fn parameters_are_only_allowed_in_playbooks() {
-    check_step(
-        act(&json!({ "with": { "x": { "$param": "/order" } } })),
+    check_fields(
+        &json!({ "with": { "x": { "$param": "/order" } } }),
         ["PARAM_OUTSIDE_PLAYBOOK /steps/0/with/x"],
     );
 }
 
 #[test]
 fn large_numbers_are_valid_inputs() {
-    check_step(
-        act(&json!({ "with": { "x": u64::MAX, "y": [1e300, i64::MIN] } })),
+    check_fields(
+        &json!({ "with": { "x": u64::MAX, "y": [1e300, i64::MIN] } }),
         [],
     );
 }
@@ -382,49 +363,40 @@ fn a_draft_with_seven_errors_reports_exactly_those_seven() {
 #[test]
 fn findings_suggest_a_fix() {
     let draft = draft(&[json!({ "id": "a", "uses": "ops/none" })]);
-    let source = Source::Draft {
-        draft: &draft,
-        origin: PlanSource::Intent,
-    };
-    let refused = compile(source, &workspace(), &Shop::stocked().catalogue).unwrap_err();
+    let error = Registry::standard().compile(&draft).unwrap_err();
     assert_eq!(
-        refused.findings[0].message,
+        error.findings[0].message,
         "skill `ops` has no action `none`; available actions: act, lookup, refund"
     );
 }
 
 #[test]
 fn findings_do_not_depend_on_unrelated_skills() {
-    let mut shop = Shop::stocked();
-    shop.install("other", "1.0.0", &shop::ops());
+    let mut registry = Registry::standard();
+    registry.install("other", "1.0.0", &registry::ops());
     let draft = draft(&[json!({ "id": "a", "uses": "none/act" })]);
     assert_eq!(
-        faults_on(&shop, &draft),
-        faults_on(&Shop::stocked(), &draft)
+        findings_for(&registry, &draft),
+        findings_for(&Registry::standard(), &draft)
     );
 }
 
 #[test]
 fn inputs_over_the_size_limit_are_rejected() {
     let large = "x".repeat(contracts::size::INPUT_BYTES_MAX);
-    check_step(
-        act(&json!({ "with": { "text": large } })),
+    check_fields(
+        &json!({ "with": { "text": large } }),
         ["INPUT_TOO_LARGE /steps/0/with"],
     );
 }
 
 #[test]
 fn the_number_of_findings_is_limited() {
-    let faults = faults_on(
-        &Shop::stocked(),
+    let findings = findings_for(
+        &Registry::standard(),
         &draft(&[act(&json!({ "needs": vec![1; 100_000] }))]),
     );
-    assert_eq!(faults.len(), compiler::draft::FINDINGS_MAX + 1);
-    assert_eq!(
-        faults
-            .iter()
-            .filter(|it| it.starts_with("TOO_MANY_FINDINGS"))
-            .count(),
-        1
-    );
+    assert_eq!(findings.len(), compiler::draft::FINDINGS_MAX + 1);
+    let is_overflow = |it: &&String| it.starts_with("TOO_MANY_FINDINGS");
+    assert_eq!(findings.iter().filter(is_overflow).count(), 1);
 }

@@ -1,27 +1,21 @@
 //! Tests for holds: which steps wait while a hold applies, and which continue.
 
 use contracts::{
-    event::{Event, Service},
-    events::intake::HoldPlaced,
-    hold::HoldScope,
-    operations::execution::WaitingFor,
-    plan::Status,
-    record::{Cause, seal},
-    subject::AggregateId,
+    event::Event, events::intake::HoldPlaced, hold::HoldScope, operations::execution::WaitingFor,
+    plan::Status, subject::AggregateId,
 };
 use domain::{
     execution::waits,
     hold::{self, Holds, NotPlaced},
-    record,
 };
 
 use super::kit::{
-    DAY, DEADLINE, Input, SECOND, World, after, assist, at, given, paused, resumed, step, tried,
-    wait, who, with_deadline, workspace,
+    DAY, DEADLINE, SECOND, World, actor, after, assist, at, given, given_running, paused, resumed,
+    retrying, sealed, step, wait, with_deadline, workspace,
 };
 
 fn waits_for_hold(world: &World) -> bool {
-    let waits = record::record(world.known()).waiting_for;
+    let waits = world.record().waiting_for;
     waits.is_some_and(|waits| waits.contains(&WaitingFor::Hold))
 }
 
@@ -29,16 +23,15 @@ fn waits_for_hold(world: &World) -> bool {
 fn a_hold_stops_new_steps_until_it_is_lifted() {
     for scope in ["all", "actor:sam", "publisher:acme", "skill:ops"] {
         let held = given(&[step("a"), after("b", &["a"])])
-            .catalogue(|shop| shop.hold(scope))
-            .driven()
+            .catalogue(|registry| registry.hold(scope))
+            .started()
             .then(["run 1 started", &format!("held: a by {scope}")])
-            .again()
-            .then_nothing()
-            .is(Status::Running);
+            .then_idempotent()
+            .has_status(Status::Running);
         assert!(waits_for_hold(&held));
         assert!(waits::hold_recheck_at(&held.state, at(0)).is_some());
         let lifted = held
-            .catalogue(|shop| shop.lift(scope))
+            .catalogue(|registry| registry.lift(scope))
             .when_timer(2)
             .then(["a started #1"]);
         assert!(!waits_for_hold(&lifted));
@@ -50,8 +43,8 @@ fn a_hold_stops_new_steps_until_it_is_lifted() {
 fn a_hold_on_another_scope_has_no_effect() {
     for scope in ["actor:ann", "publisher:other", "skill:ops2"] {
         given(&[step("a")])
-            .catalogue(|shop| shop.hold(scope))
-            .driven()
+            .catalogue(|registry| registry.hold(scope))
+            .started()
             .then(["run 1 started", "a started #1"]);
     }
 }
@@ -59,7 +52,7 @@ fn a_hold_on_another_scope_has_no_effect() {
 #[test]
 fn a_hold_on_a_skill_covers_the_parts_that_it_was_split_into() {
     let scope = "skill:shop".parse().unwrap();
-    let events = hold::place(&Holds::default(), &scope, &who("ann"), None, at(0));
+    let events = hold::place(&Holds::default(), &scope, &actor("ann"), None, at(0));
     let [Event::HoldPlaced(event)] = events.as_slice() else {
         panic!("{events:?}");
     };
@@ -76,7 +69,7 @@ fn a_hold_on_a_skill_covers_the_parts_that_it_was_split_into() {
                 ..HoldPlaced::clone(event)
             },
         );
-        let found = placed.covering(&who("sam"), &skill.parse().unwrap(), None);
+        let found = placed.covering(&actor("sam"), &skill.parse().unwrap(), None);
         assert_eq!(found.is_some(), is_held, "{skill} under rules {rules}");
     }
 }
@@ -84,16 +77,15 @@ fn a_hold_on_a_skill_covers_the_parts_that_it_was_split_into() {
 #[test]
 fn only_the_steps_that_a_hold_covers_wait() {
     given(&[step("a"), wait("b", DAY)])
-        .catalogue(|shop| shop.hold("skill:ops"))
-        .driven()
+        .catalogue(|registry| registry.hold("skill:ops"))
+        .started()
         .then(["run 1 started", "b started #1", "held: a by skill:ops"]);
 }
 
 #[test]
 fn a_running_step_finishes_and_can_be_taken_over_under_a_hold() {
-    given(&[step("a"), after("b", &["a"])])
-        .driven()
-        .catalogue(|shop| shop.hold("all"))
+    given_running(&[step("a"), after("b", &["a"])])
+        .catalogue(|registry| registry.hold("all"))
         .when_delivered(2, "a")
         .then(["a taken over #2"])
         .when_succeeded("a")
@@ -104,14 +96,13 @@ fn a_running_step_finishes_and_can_be_taken_over_under_a_hold() {
 
 #[test]
 fn a_held_retry_waits_without_its_own_timer() {
-    let held = given(&[tried("a", 3)])
-        .driven()
+    let held = given_running(&[retrying("a", 3)])
         .when_failed("a")
-        .catalogue(|shop| shop.hold("all"));
+        .catalogue(|registry| registry.hold("all"));
     assert_eq!(held.waits().len(), 1);
-    let held = held.at(10 * SECOND).when_timer(1).then(["held: a by all"]);
+    let held = held.when_timer_at(1, 10 * SECOND).then(["held: a by all"]);
     assert_eq!(held.waits(), []);
-    held.catalogue(|shop| shop.lift("all"))
+    held.catalogue(|registry| registry.lift("all"))
         .when_timer(1)
         .then(["a started #2"]);
 }
@@ -119,19 +110,18 @@ fn a_held_retry_waits_without_its_own_timer() {
 #[test]
 fn a_hold_defers_approval_requests_but_votes_still_count() {
     given(&[step("a")])
-        .says("a", assist())
-        .catalogue(|shop| shop.hold("all"))
-        .driven()
+        .with_verdict("a", assist())
+        .catalogue(|registry| registry.hold("all"))
+        .started()
         .then(["run 1 started", "held: a by all"])
-        .catalogue(|shop| shop.lift("all"))
+        .catalogue(|registry| registry.lift("all"))
         .when_timer(1)
         .then(["a blocked"])
-        .catalogue(|shop| shop.hold("all"))
-        .when_approved("a", "ann")
-        .then(["a approved by ann"])
+        .catalogue(|registry| registry.hold("all"))
+        .approved("a", "ann")
         .when_woken(1)
         .then(["held: a by all"])
-        .catalogue(|shop| shop.lift("all"))
+        .catalogue(|registry| registry.lift("all"))
         .when_timer(1)
         .then(["a started #1"]);
 }
@@ -140,32 +130,28 @@ fn a_hold_defers_approval_requests_but_votes_still_count() {
 fn a_held_execution_can_be_cancelled_or_exceed_its_deadline() {
     let held = || {
         with_deadline(&[step("a")])
-            .catalogue(|shop| shop.hold("all"))
-            .driven()
+            .catalogue(|registry| registry.hold("all"))
+            .started()
     };
+    held().after_cancellation().then(["failed: CANCELLED"]);
     held()
-        .when(Input::Cancel("sam"))
-        .when_woken(1)
-        .then(["failed: CANCELLED"]);
-    held()
-        .at(DEADLINE)
-        .when_timer(1)
+        .when_timer_at(1, DEADLINE)
         .then(["failed: DEADLINE_EXCEEDED"]);
 }
 
 #[test]
 fn lifting_one_of_two_holds_leaves_the_step_waiting_for_the_other() {
     given(&[step("a")])
-        .catalogue(|shop| {
-            shop.hold("skill:ops");
-            shop.hold("all");
+        .catalogue(|registry| {
+            registry.hold("skill:ops");
+            registry.hold("all");
         })
-        .driven()
+        .started()
         .then(["run 1 started", "held: a by all"])
-        .catalogue(|shop| shop.lift("all"))
+        .catalogue(|registry| registry.lift("all"))
         .when_timer(1)
         .then(["held: a by skill:ops"])
-        .catalogue(|shop| shop.lift("skill:ops"))
+        .catalogue(|registry| registry.lift("skill:ops"))
         .when_timer(1)
         .then(["a started #1"]);
 }
@@ -173,11 +159,11 @@ fn lifting_one_of_two_holds_leaves_the_step_waiting_for_the_other() {
 #[test]
 fn a_paused_run_does_not_wait_for_a_hold() {
     let held = given(&[step("a")])
-        .catalogue(|shop| shop.hold("all"))
-        .driven();
+        .catalogue(|registry| registry.hold("all"))
+        .started();
     let paused = paused(held).when_woken(1).then_nothing();
     assert!(!waits_for_hold(&paused));
-    resumed(paused.catalogue(|shop| shop.lift("all")))
+    resumed(paused.catalogue(|registry| registry.lift("all")))
         .when_woken(1)
         .then(["a started #1"]);
 }
@@ -185,8 +171,8 @@ fn a_paused_run_does_not_wait_for_a_hold() {
 #[test]
 fn the_timer_of_a_held_execution_is_always_in_the_future() {
     let held = given(&[step("a")])
-        .catalogue(|shop| shop.hold("all"))
-        .driven();
+        .catalogue(|registry| registry.hold("all"))
+        .started();
     for days in [0, 29, 30, 31, 400] {
         let now = at(days * DAY);
         assert!(waits::hold_recheck_at(&held.state, now).unwrap() > now);
@@ -196,16 +182,14 @@ fn the_timer_of_a_held_execution_is_always_in_the_future() {
 fn stored(holds: Holds, scope: &HoldScope, events: Vec<Event>) -> Holds {
     events.into_iter().fold(holds, |holds, event| {
         let aggregate = AggregateId::hold(workspace(), scope);
-        let (head, cause) = (holds.head, Cause::default());
-        let writer = Service::Intake;
-        let sealed = seal(&aggregate, head.as_ref(), event, writer, &cause, at(0));
-        holds.evolve(&sealed.unwrap().1)
+        let recorded = sealed(&aggregate, holds.head, event, at(0));
+        holds.evolve(&recorded)
     })
 }
 
 #[test]
 fn a_hold_is_placed_once_and_lifted_once() {
-    let (scope, by) = (HoldScope::All, who("ann"));
+    let (scope, by) = (HoldScope::All, actor("ann"));
     let place = |holds: &Holds| hold::place(holds, &scope, &by, Some("why"), at(0));
     let lift = |holds: &Holds| hold::lift(holds, &scope, &by, None, None, at(0));
     let none = Holds::default();

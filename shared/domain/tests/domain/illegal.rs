@@ -15,7 +15,8 @@ use expect_test::expect_file;
 use uuid::Uuid;
 
 use super::kit::{
-    Input, World, after, at, bound, execution_id, given, process,
+    Input, World, after, at, bound, execution_id, given, given_awaiting_draft, given_running,
+    payload, process,
     samples::sample,
     states::{states, with},
     step, submission, submitted,
@@ -37,7 +38,8 @@ fn each_event_is_legal_only_in_the_expected_states() {
 
 #[test]
 fn the_corrupt_state_is_final() {
-    let corrupt = with(given(&[step("a")]), EventName::ExecutionStarted).is(Status::Corrupt);
+    let corrupt =
+        with(given(&[step("a")]), EventName::ExecutionStarted).has_status(Status::Corrupt);
     let state = corrupt.state.clone();
     for event in EventName::ALL {
         let mut world = corrupt.clone();
@@ -51,8 +53,8 @@ fn the_corrupt_state_is_final() {
         .then_nothing()
         .when_woken(1)
         .then_nothing()
-        .when(Input::Cancel("sam"))
-        .then_refused("EXECUTION_CORRUPT");
+        .when_cancelled()
+        .then_rejected("EXECUTION_CORRUPT");
 }
 
 #[test]
@@ -123,123 +125,93 @@ fn an_event_for_another_run_is_corrupt() {
             other => panic!("{other:?}"),
         }
         world.store(event, Service::Executor, None);
-        world.is(Status::Corrupt);
+        world.has_status(Status::Corrupt);
     }
 }
 
 #[track_caller]
-fn corrupts(world: World, event: impl Into<Event>) {
-    let mut world = world;
+fn corrupts(mut world: World, event: impl Into<Event>) {
     world.store(event.into(), Service::Executor, None);
-    world.is(Status::Corrupt);
+    world.has_status(Status::Corrupt);
 }
 
 #[test]
 fn details_that_contradict_the_history_are_corrupt() {
-    let Event::StepStarted(started) = sample(EventName::StepStarted, &proposed_to_start()) else {
-        panic!("a started step");
-    };
-    let skipped = executor::StepStarted {
-        attempt: started.attempt + 1,
-        ..started.as_ref().clone()
-    };
-    corrupts(proposed_to_start(), skipped);
-    let too_early = executor::StepStarted {
-        step_id: "b".parse().unwrap(),
-        ..started.as_ref().clone()
-    };
-    corrupts(proposed_to_start(), too_early);
-    let unknown = executor::StepStarted {
-        step_id: "z".parse().unwrap(),
-        ..started.as_ref().clone()
-    };
-    corrupts(proposed_to_start(), unknown);
-    let nothing_to_take_over = executor::StepStarted {
-        takeover: true,
-        ..Arc::unwrap_or_clone(started)
-    };
-    corrupts(proposed_to_start(), nothing_to_take_over);
-    let Event::ExecutionFailed(failed) = sample(
-        EventName::ExecutionFailed,
-        &given(&[step("a")]).when(Input::Cancel("sam")),
-    ) else {
-        panic!("a failed execution");
-    };
+    let ready = proposed_to_start();
+    let changes: [fn(&mut executor::StepStarted); 4] = [
+        |skipped| skipped.attempt += 1,
+        |too_early| too_early.step_id = "b".parse().unwrap(),
+        |unknown| unknown.step_id = "z".parse().unwrap(),
+        |nothing_to_take_over| nothing_to_take_over.takeover = true,
+    ];
+    for change in changes {
+        let mut started = payload(&sample(EventName::StepStarted, &ready));
+        change(&mut started);
+        corrupts(ready.clone(), started);
+    }
+
+    let cancelled = given(&[step("a")]).when_cancelled();
+    let failed = sample(EventName::ExecutionFailed, &cancelled);
     let for_another_reason = executor::ExecutionFailed {
         error_code: executor::FailureCode::StepFailed,
-        ..failed.as_ref().clone()
+        ..payload(&failed)
     };
-    corrupts(
-        given(&[step("a")]).when(Input::Cancel("sam")),
-        for_another_reason,
-    );
+    corrupts(cancelled, for_another_reason);
     // This execution was never cancelled.
     corrupts(given(&[step("a")]), failed);
-    let Event::DraftRequested(requested) =
-        sample(EventName::DraftRequested, &submitted(submission(None)))
-    else {
-        panic!("a requested draft");
-    };
+
+    let received = submitted(submission(None));
     let second = planner::DraftRequested {
         attempt: 2,
-        ..Arc::unwrap_or_clone(requested)
+        ..payload(&sample(EventName::DraftRequested, &received))
     };
-    corrupts(submitted(submission(None)), second);
-    let Event::PlanVerified(verified) =
-        sample(EventName::PlanVerified, &given(&[step("a")]).planned())
-    else {
-        panic!("a verified plan");
-    };
+    corrupts(received, second);
+
+    let compiled = given(&[step("a")]).planned();
     let of_another = verifier::PlanVerified {
         plan_id: PlanId::of(Uuid::nil()),
-        ..Arc::unwrap_or_clone(verified)
+        ..payload(&sample(EventName::PlanVerified, &compiled))
     };
-    corrupts(given(&[step("a")]).planned(), of_another);
-    let Event::ExecutionStarted(run) =
-        sample(EventName::ExecutionStarted, &given(&[step("a")]).judged())
-    else {
-        panic!("a started run");
-    };
+    corrupts(compiled, of_another);
+
+    let verified = given(&[step("a")]).evaluated();
     let looser = executor::ExecutionStarted {
         mode: Mode::Assist,
-        ..Arc::unwrap_or_clone(run)
+        ..payload(&sample(EventName::ExecutionStarted, &verified))
     };
-    corrupts(given(&[step("a")]).judged(), looser);
+    corrupts(verified, looser);
 }
 
 #[test]
 fn a_rejection_is_legal_only_in_the_state_that_matches_its_cause() {
     use planner::RejectionCause::{Compile, DraftTimeout, Policy};
-    let awaiting = || submitted(submission(None)).when(Input::Planner);
+
     let received = || given(&[step("a")]);
     for (world, cause, is_final) in [
         (received(), DraftTimeout, true),
         (received(), Policy, true),
         (received(), Compile, false),
-        (awaiting(), Compile, true),
-        (awaiting(), DraftTimeout, false),
+        (given_awaiting_draft(), Compile, true),
+        (given_awaiting_draft(), DraftTimeout, false),
         (received().planned(), Policy, true),
-        (received().judged(), Policy, true),
+        (received().evaluated(), Policy, true),
     ] {
-        let Event::PlanRejected(rejected) = sample(EventName::PlanRejected, &world) else {
-            panic!("a rejected plan");
-        };
         let event = planner::PlanRejected {
             cause,
             is_final,
-            ..Arc::unwrap_or_clone(rejected)
+            ..payload(&sample(EventName::PlanRejected, &world))
         };
         corrupts(world, event);
     }
 }
 
 fn running() -> World {
-    given(&[step("a"), after("b", &["a"])]).driven()
+    given_running(&[step("a"), after("b", &["a"])])
 }
 
 /// A run whose step `a` is ready but has not started.
 fn proposed_to_start() -> World {
-    let mut world = given(&[step("a"), bound("b", "a")]).judged();
+    let mut world = given(&[step("a"), bound("b", "a")]).evaluated();
     let started = world
         .decide(&Input::Executor(process(1), world.last_event()))
         .unwrap();
@@ -257,15 +229,8 @@ fn the_second_event_is_chained_to_the_hash_of_the_first() {
         id: Some(world.log[0].id()),
         ..Cause::default()
     };
-    let (_, again) = seal(
-        &aggregate,
-        Some(&head),
-        event,
-        Service::Planner,
-        &cause,
-        at(0),
-    )
-    .unwrap();
+    let writer = Service::Planner;
+    let (_, again) = seal(&aggregate, Some(&head), event, writer, &cause, at(0)).unwrap();
     assert_eq!(again, world.log[1]);
     assert_eq!(again.attributes.prev_hash, Some(world.log[0].hash));
     assert_eq!(world.state.head(), Some(&RecordedEvent::head(&again)));

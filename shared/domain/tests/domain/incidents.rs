@@ -4,21 +4,18 @@ use contracts::{
     event::{Event, Service},
     events::{RULES_VERSION, host::IncidentRaised},
     ids::IncidentId,
-    record::{Cause, seal},
     subject::AggregateId,
 };
 use domain::incident::{Incidents, NotFound, resolve};
 
-use super::kit::{at, who, workspace};
+use super::kit::{actor, at, sealed, workspace};
 
 const SUBJECT: &str = "shop.refund";
 
 fn stored(state: Incidents, event: Event) -> Incidents {
     let aggregate = AggregateId::incident(workspace(), SUBJECT);
-    let writer = event.name().writers()[0];
-    let (head, cause) = (state.head, Cause::default());
-    let sealed = seal(&aggregate, head.as_ref(), event, writer, &cause, at(0));
-    state.evolve(&sealed.unwrap().1)
+    let recorded = sealed(&aggregate, state.head, event, at(0));
+    state.evolve(&recorded)
 }
 
 fn raised(state: Incidents, code: &str, cause: &str) -> Incidents {
@@ -43,7 +40,7 @@ fn resolving_closes_all_incidents_with_the_same_code_and_is_idempotent() {
     let state = raised(Incidents::default(), "POISON_MESSAGE", "one");
     let state = raised(state, "POISON_MESSAGE", "two");
     let state = raised(state, "LOG_FORKED", "two");
-    let end = |state: &Incidents, version| resolve(state, &id(version), &who("ann"), None, at(1));
+    let end = |state: &Incidents, version| resolve(state, &id(version), &actor("ann"), None, at(1));
     let [event] = end(&state, 1).unwrap().try_into().unwrap();
     let state = stored(state, event);
     assert_eq!(end(&state, 1), Ok(Vec::new()));

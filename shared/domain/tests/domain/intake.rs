@@ -1,17 +1,17 @@
 //! Tests for caller requests: submit, draft, verify, start and cancel.
 
-use contracts::plan::{Mode, Start, Status};
+use contracts::plan::{Mode, Status};
 use domain::execution::intake::{SubmissionEndpoint, keyed_id, submit};
 use expect_test::expect;
 
 use super::kit::{
-    HOUR, Input, World, assist, at, blocked, draft, execution_id, given, step, submission,
-    submitted, workspace,
+    HOUR, Input, World, assist, at, blocked, draft, execution_id, given, given_awaiting_draft,
+    given_awaiting_start, given_blocked, given_manual, given_running, step, submission, workspace,
 };
 
 #[test]
 fn a_repeated_submission_returns_the_same_execution() {
-    given(&[step("a")]).again().then_nothing();
+    given(&[step("a")]).then_idempotent();
 }
 
 #[test]
@@ -29,7 +29,7 @@ fn a_different_body_with_the_same_key_is_a_conflict() {
     other.text = "do something else".to_owned();
     given(&[step("a")])
         .when(Input::Submit(Box::new(other)))
-        .then_refused("IDEMPOTENCY_CONFLICT");
+        .then_rejected("IDEMPOTENCY_CONFLICT");
 }
 
 #[test]
@@ -37,25 +37,22 @@ fn a_submission_to_a_corrupt_execution_is_rejected() {
     let mut world = given(&[step("a")]);
     let again = world.log[0].clone();
     world.state = world.state.evolve(&again);
-    let answer = submit(&world.state, execution_id(), &submission(None), at(0));
-    assert_eq!(answer.unwrap_err().code(), "EXECUTION_CORRUPT");
+    let decision = submit(&world.state, execution_id(), &submission(None), at(0));
+    assert_eq!(decision.unwrap_err().code(), "EXECUTION_CORRUPT");
 }
 
 #[test]
 fn an_unknown_execution_is_not_found() {
     World::empty()
-        .when(Input::Cancel("sam"))
-        .then_refused("EXECUTION_NOT_FOUND");
+        .when_cancelled()
+        .then_rejected("EXECUTION_NOT_FOUND");
 }
 
 #[test]
 fn idempotency_keys_are_scoped_by_workspace_endpoint_and_sender() {
-    let id = |door, sender, key| keyed_id(&workspace(), door, sender, key).to_string();
-    expect!["186f7809-5af0-5223-99de-b17bff4fabec"].assert_eq(&id(
-        SubmissionEndpoint::Http,
-        "sam",
-        "order-1",
-    ));
+    let id = |endpoint, sender, key| keyed_id(&workspace(), endpoint, sender, key).to_string();
+    let original = id(SubmissionEndpoint::Http, "sam", "order-1");
+    expect!["186f7809-5af0-5223-99de-b17bff4fabec"].assert_eq(&original);
     let others = [
         id(SubmissionEndpoint::CloudEvents, "sam", "order-1"),
         id(SubmissionEndpoint::Http, "ann", "order-1"),
@@ -64,95 +61,92 @@ fn idempotency_keys_are_scoped_by_workspace_endpoint_and_sender() {
         id(SubmissionEndpoint::Http, "samo", "rder-1"),
     ];
     for other in others {
-        assert_ne!(other, id(SubmissionEndpoint::Http, "sam", "order-1"));
+        assert_ne!(other, original);
     }
 }
 
 #[test]
 fn a_draft_is_accepted_while_the_execution_waits_for_one() {
-    awaiting()
-        .when(Input::Offer(draft(&[step("a")])))
+    given_awaiting_draft()
+        .when_offered(&[step("a")])
         .then(["drafted"])
-        .again()
-        .then_nothing();
+        .then_idempotent();
 }
 
 #[test]
 fn the_first_of_two_concurrent_drafts_is_accepted() {
-    awaiting()
-        .when(Input::Offer(draft(&[step("a")])))
+    given_awaiting_draft()
+        .when_offered(&[step("a")])
         .then(["drafted"])
-        .when(Input::Offer(draft(&[step("b")])))
-        .then_refused("NOT_AWAITING_DRAFT");
+        .when_offered(&[step("b")])
+        .then_rejected("NOT_AWAITING_DRAFT");
 }
 
 #[test]
 fn a_late_draft_is_rejected() {
-    awaiting()
+    given_awaiting_draft()
         .at(HOUR)
-        .when(Input::Offer(draft(&[step("a")])))
-        .then_refused("NOT_AWAITING_DRAFT");
+        .when_offered(&[step("a")])
+        .then_rejected("NOT_AWAITING_DRAFT");
 }
 
 #[test]
 fn a_draft_is_rejected_if_the_intent_included_one() {
     given(&[step("a")])
-        .when(Input::Offer(draft(&[step("b")])))
-        .then_refused("NOT_AWAITING_DRAFT")
+        .when_offered(&[step("b")])
+        .then_rejected("NOT_AWAITING_DRAFT")
         .planned()
-        .when(Input::Offer(draft(&[step("b")])))
-        .then_refused("NOT_AWAITING_DRAFT");
+        .when_offered(&[step("b")])
+        .then_rejected("NOT_AWAITING_DRAFT");
 }
 
 #[test]
 fn a_draft_is_rejected_after_cancellation() {
-    awaiting()
-        .when(Input::Cancel("sam"))
+    given_awaiting_draft()
+        .when_cancelled()
         .then(["execution.cancel.requested"])
-        .when(Input::Offer(draft(&[step("a")])))
-        .then_refused("NOT_AWAITING_DRAFT");
+        .when_offered(&[step("a")])
+        .then_rejected("NOT_AWAITING_DRAFT");
 }
 
 #[test]
 fn a_plan_can_be_reevaluated_before_it_starts() {
-    by_hand()
+    given_awaiting_start(Mode::Autonomous)
         .when(Input::Verify)
         .then(["plan.verification.requested"])
-        .again()
-        .then_nothing()
-        .is(Status::Compiled)
+        .then_idempotent()
+        .has_status(Status::Compiled)
         .when(Input::Verifier)
         .then(["verified: autonomous"])
-        .is(Status::Verified);
+        .has_status(Status::Verified);
 }
 
 #[test]
 fn a_plan_cannot_be_reevaluated_after_it_starts() {
-    by_hand()
+    given_awaiting_start(Mode::Autonomous)
         .when(Input::Start(None))
         .then(["start requested: Autonomous"])
         .when(Input::Verify)
-        .then_refused("ALREADY_STARTED")
+        .then_rejected("ALREADY_STARTED")
         .when_woken(1)
         .then(["run 1 started", "a started #1"])
         .when(Input::Verify)
-        .then_refused("ALREADY_STARTED");
+        .then_rejected("ALREADY_STARTED");
 }
 
 #[test]
 fn a_missing_plan_cannot_be_verified() {
     given(&[step("a")])
         .when(Input::Verify)
-        .then_refused("PLAN_NOT_FOUND");
+        .then_rejected("PLAN_NOT_FOUND");
 }
 
 #[test]
 fn starting_twice_returns_the_same_run() {
-    by_hand()
+    given_awaiting_start(Mode::Autonomous)
         .when(Input::Start(None))
         .then(["start requested: Autonomous"])
-        .again()
-        .then_nothing()
+        .then_idempotent()
         .when_woken(1)
         .then(["run 1 started", "a started #1"])
         .when(Input::Start(None))
@@ -162,35 +156,31 @@ fn starting_twice_returns_the_same_run() {
 #[test]
 fn manually_starting_an_auto_start_execution_returns_the_same_run() {
     given(&[step("a")])
-        .judged()
+        .evaluated()
         .when(Input::Start(None))
         .then_nothing()
         .when_woken(1)
         .then(["run 1 started", "a started #1"])
         .when(Input::Start(Some(Mode::Assist)))
-        .then_refused("ALREADY_STARTED");
+        .then_rejected("ALREADY_STARTED");
 }
 
 #[test]
 fn the_start_mode_can_be_stricter_than_the_intent_mode() {
-    by_hand()
+    given_awaiting_start(Mode::Autonomous)
         .when(Input::Start(Some(Mode::Assist)))
         .then(["start requested: Assist"])
         .when(Input::Start(None))
-        .then_refused("ALREADY_STARTED")
+        .then_rejected("ALREADY_STARTED")
         .when_woken(1)
         .then(["run 1 started", "a blocked"]);
 }
 
 #[test]
 fn the_start_mode_cannot_be_less_strict_than_the_intent_mode() {
-    let mut submission = submission(Some(draft(&[step("a")])));
-    submission.start = Start::Manual;
-    submission.mode = Mode::Assist;
-    submitted(submission)
-        .judged()
+    given_awaiting_start(Mode::Assist)
         .when(Input::Start(Some(Mode::Autonomous)))
-        .then_refused("MODE_NOT_PERMITTED")
+        .then_rejected("MODE_NOT_PERMITTED")
         .when(Input::Start(Some(Mode::Observe)))
         .then(["start requested: Observe"])
         .when_woken(1)
@@ -202,77 +192,58 @@ fn a_plan_cannot_start_before_its_verdict() {
     given(&[step("a")])
         .planned()
         .when(Input::Start(None))
-        .then_refused("NOT_VERIFIED");
+        .then_rejected("NOT_VERIFIED");
 }
 
 #[test]
 fn a_blocked_plan_cannot_start() {
-    by_hand_with(|world| world.says("a", blocked()))
+    given_manual(Mode::Autonomous, &[step("a")])
+        .with_verdict("a", blocked())
+        .evaluated()
         .when(Input::Start(None))
-        .then_refused("EXECUTION_ENDED");
+        .then_rejected("EXECUTION_ENDED");
 }
 
 #[test]
 fn cancellation_is_accepted_in_every_unfinished_stage() {
     let stages = [
         given(&[step("a")]),
-        awaiting(),
-        awaiting().when(Input::Offer(draft(&[step("a")]))),
+        given_awaiting_draft(),
+        given_awaiting_draft().when_offered(&[step("a")]),
         given(&[step("a")]).planned(),
-        by_hand(),
-        given(&[step("a")]).driven(),
-        given(&[step("a")]).says("a", assist()).driven(),
+        given_awaiting_start(Mode::Autonomous),
+        given_running(&[step("a")]),
+        given_blocked(assist()),
     ];
     for world in stages {
         world
-            .when(Input::Cancel("sam"))
+            .when_cancelled()
             .then(["execution.cancel.requested"])
-            .again()
-            .then_nothing()
-            .is(Status::Stopping);
+            .then_idempotent()
+            .has_status(Status::Stopping);
     }
 }
 
 #[test]
 fn cancellation_is_rejected_while_stopping_for_another_reason() {
-    given(&[step("a"), step("b")])
-        .driven()
+    given_running(&[step("a"), step("b")])
         .when_failed("a")
         .then(["a failed #1: BROKEN"])
-        .when(Input::Cancel("sam"))
-        .then_refused("EXECUTION_ENDED")
-        .is(Status::Stopping);
+        .when_cancelled()
+        .then_rejected("EXECUTION_ENDED")
+        .has_status(Status::Stopping);
 }
 
 #[test]
 fn cancelling_a_finished_execution_is_rejected_unless_it_was_cancelled() {
-    given(&[step("a")])
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
+    given_running(&[step("a")])
+        .after_success("a")
         .then(["completed"])
-        .when(Input::Cancel("sam"))
-        .then_refused("EXECUTION_ENDED");
+        .when_cancelled()
+        .then_rejected("EXECUTION_ENDED");
     given(&[step("a")])
-        .when(Input::Cancel("sam"))
-        .when_woken(1)
+        .after_cancellation()
         .then(["failed: CANCELLED"])
-        .when(Input::Cancel("sam"))
+        .when_cancelled()
         .then_nothing();
-}
-
-fn awaiting() -> World {
-    submitted(submission(None))
-        .when(Input::Planner)
-        .then(["draft requested #1"])
-}
-
-fn by_hand() -> World {
-    by_hand_with(|world| world)
-}
-
-fn by_hand_with(setting: impl FnOnce(World) -> World) -> World {
-    let mut submission = submission(Some(draft(&[step("a")])));
-    submission.start = Start::Manual;
-    setting(submitted(submission)).judged()
 }

@@ -2,71 +2,59 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use compiler::compile::{Source, compile};
 use contracts::{
     canonical,
     event::{Event, EventName},
     events::{
         executor::{StepBlocked, StepStarted},
         intake::Resolution,
-        planner::PlanSource,
     },
     facts::StepVerdict,
     ids::{PrincipalId, StepId},
     plan::{Mode, RiskTier, Verdict},
     record::RecordedEvent,
-    time::Timestamp,
 };
-use domain::execution::{Execution, Step, StepState};
-use proptest::{
-    prelude::*,
-    test_runner::{Config, RngSeed},
-};
+use domain::execution::{Execution, StepState};
+use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
 use super::kit::{
-    Shop, World, draft,
-    life::{self, Beginning, Stimulus},
-    shop, workspace,
+    Registry, World, draft, given_running,
+    histories::{self, Setup, Stimulus},
+    registry,
 };
 
-/// Uses a fixed seed, so that every machine runs the same cases.
-fn config(cases: u32) -> Config {
-    Config {
-        cases,
-        rng_seed: RngSeed::Fixed(7),
-        failure_persistence: None,
-        ..Config::default()
-    }
-}
+const SEED: u64 = 7;
 
-fn live(beginning: &Beginning, happenings: &[Stimulus]) -> World {
-    happenings.iter().fold(life::begin(beginning), life::happen)
+fn run_history(setup: &Setup, stimuli: &[Stimulus]) -> World {
+    stimuli
+        .iter()
+        .fold(histories::begin(setup), histories::apply)
 }
 
 proptest! {
-    #![proptest_config(config(500))]
+    #![proptest_config(histories::config(500, SEED))]
 
     /// Checks every decision in the history: it leads to a legal state, produces no events when repeated, and
     /// resumes correctly from any prefix of its events. An idle process has only future timers.
     #[test]
     fn every_generated_history_is_consistent(
-        beginning in life::beginning(),
-        happenings in life::happenings(),
+        setup in histories::setup(),
+        stimuli in histories::stimuli(),
     ) {
-        let world = live(&beginning, &happenings);
+        let world = run_history(&setup, &stimuli);
         check_history(&world);
-        let world = life::settle(world);
-        life::assert_not_stuck(&world);
+        let world = histories::settle(world);
+        histories::assert_not_stuck(&world);
     }
 
     #[test]
     fn every_history_can_run_to_completion(
-        beginning in life::beginning(),
-        happenings in life::happenings(),
+        setup in histories::setup(),
+        stimuli in histories::stimuli(),
     ) {
-        let world = life::finish(live(&beginning, &happenings));
-        prop_assert!(world.known().is_finished());
+        let world = histories::finish(run_history(&setup, &stimuli));
+        prop_assert!(world.execution().is_finished());
         check_history(&world);
     }
 }
@@ -79,11 +67,9 @@ fn check_history(world: &World) {
         let event = &recorded.event;
         let json = event.to_json().unwrap();
         assert_eq!(&Event::from_json(event.name(), json).unwrap(), event);
-        assert!(
-            life::may_write(event, &recorded.attributes.source),
-            "{recorded:?}"
-        );
-        history.take(recorded);
+        let (mut writers, source) = (event.name().writers().iter(), &recorded.attributes.source);
+        assert!(writers.any(|it| it.source() == **source), "{recorded:?}");
+        history.apply(recorded);
     }
 }
 
@@ -104,7 +90,7 @@ struct History {
 }
 
 impl History {
-    fn take(&mut self, recorded: &RecordedEvent) {
+    fn apply(&mut self, recorded: &RecordedEvent) {
         let event = &recorded.event;
         let may_follow = [
             EventName::RetryRequested,
@@ -209,10 +195,10 @@ impl History {
         }
         let verdict = &self.verdicts[id];
         assert_ne!(verdict.verdict, Verdict::Blocked);
-        let by_people = verdict.verdict == Verdict::Assist
+        let requires_approval = verdict.verdict == Verdict::Assist
             || verdict.tier >= RiskTier::High
             || self.mode == Mode::Assist;
-        if by_people {
+        if requires_approval {
             let (block, votes) = &self.blocks[id];
             assert!(u32::try_from(votes.len()).unwrap() >= block.approval.quorum);
         }
@@ -225,21 +211,17 @@ impl History {
 fn the_random_histories_reach_every_kind_of_state() {
     use proptest::{strategy::ValueTree, test_runner::TestRunner};
 
-    let mut runner = TestRunner::new(config(0));
-    let mut met: BTreeMap<String, u32> = BTreeMap::new();
+    let mut runner = TestRunner::new(histories::config(0, SEED));
+    let mut reached: BTreeMap<String, u32> = BTreeMap::new();
     for _ in 0..300 {
-        let strategy = (life::beginning(), life::happenings());
-        let (beginning, happenings) = strategy.new_tree(&mut runner).unwrap().current();
-        let world = live(&beginning, &happenings);
+        let strategy = (histories::setup(), histories::stimuli());
+        let (setup, stimuli) = strategy.new_tree(&mut runner).unwrap().current();
+        let world = run_history(&setup, &stimuli);
         for recorded in &world.log {
             let takeover = matches!(&recorded.event, Event::StepStarted(event) if event.takeover);
             let name = recorded.event.name().to_string();
-            *met.entry(if takeover {
-                "takeover".to_owned()
-            } else {
-                name
-            })
-            .or_default() += 1;
+            let key = if takeover { "takeover".into() } else { name };
+            *reached.entry(key).or_default() += 1;
         }
     }
     // Workers cause the first two, and only longer searches reach the others.
@@ -255,19 +237,19 @@ fn the_random_histories_reach_every_kind_of_state() {
         let of_an_execution = name.aggregate() == contracts::subject::AggregateKind::Execution;
         if of_an_execution && !written_otherwise.contains(&name) {
             assert!(
-                met.contains_key(name.as_str()),
-                "`{name}` is never reached: {met:#?}"
+                reached.contains_key(name.as_str()),
+                "`{name}` is never reached: {reached:#?}"
             );
         }
     }
-    assert!(met.contains_key("takeover"), "{met:#?}");
+    assert!(reached.contains_key("takeover"), "{reached:#?}");
 }
 
 /// Returns the value with the fields of each object reordered.
 fn reordered(value: &Value, order: &mut impl FnMut(usize) -> usize) -> Value {
     match value {
-        Value::Object(members) => {
-            let mut left: Vec<_> = members.iter().collect();
+        Value::Object(fields) => {
+            let mut left: Vec<_> = fields.iter().collect();
             let mut map = Map::new();
             while !left.is_empty() {
                 let (key, item) = left.remove(order(left.len()));
@@ -301,7 +283,7 @@ fn wide() -> Vec<Value> {
 }
 
 proptest! {
-    #![proptest_config(config(64))]
+    #![proptest_config(histories::config(64, SEED))]
 
     #[test]
     fn plan_bytes_do_not_depend_on_the_order_of_keys_steps_or_skills(
@@ -309,9 +291,9 @@ proptest! {
         steps in Just(wide()).prop_shuffle(),
         skills in Just(vec!["ops", "shared", "alpha", "zeta"]).prop_shuffle(),
     ) {
-        let mut shop = Shop::empty();
+        let mut registry = Registry::empty();
         for key in skills {
-            shop.install(key, "1.0.0", &shop::ops());
+            registry.install(key, "1.0.0", &registry::ops());
         }
         let mut state = keys;
         let mut order = move |count: usize| {
@@ -319,15 +301,11 @@ proptest! {
             usize::try_from(state >> 33).unwrap() % count
         };
         let shuffled = reordered(&draft(&steps), &mut order);
-        let plan = |draft: &Value, shop: &Shop| {
-            let source = Source::Draft { draft, origin: PlanSource::Intent };
-            compile(source, &workspace(), &shop.catalogue).unwrap()
-        };
-        let mut plain = Shop::empty();
-        plain.install("shared", "1.0.0", &shop::ops());
-        plain.install("ops", "1.0.0", &shop::ops());
-        let expected = plan(&draft(&wide()), &plain);
-        let actual = plan(&shuffled, &shop);
+        let mut plain = Registry::empty();
+        plain.install("shared", "1.0.0", &registry::ops());
+        plain.install("ops", "1.0.0", &registry::ops());
+        let expected = plain.compile(&draft(&wide())).unwrap();
+        let actual = registry.compile(&shuffled).unwrap();
         prop_assert_eq!(actual.hash, expected.hash);
         prop_assert_eq!(
             canonical::to_bytes(&actual.plan).unwrap(),
@@ -339,11 +317,9 @@ proptest! {
 
     #[test]
     fn compiling_arbitrary_json_never_panics(noise in noise()) {
-        let source = Source::Draft { draft: &noise, origin: PlanSource::Intent };
-        let shop = Shop::empty();
-        if let Err(refused) = compile(source, &workspace(), &shop.catalogue) {
-            prop_assert!(!refused.findings.is_empty());
-            for finding in &refused.findings {
+        if let Err(error) = Registry::empty().compile(&noise) {
+            prop_assert!(!error.findings.is_empty());
+            for finding in &error.findings {
                 prop_assert!(finding.path.is_empty() || finding.path.starts_with('/'));
             }
         }
@@ -380,8 +356,8 @@ fn noise() -> impl Strategy<Value = Value> {
     let value = leaf.prop_recursive(5, 40, 5, move |inner| {
         prop_oneof![
             prop::collection::vec(inner.clone(), 0..4).prop_map(Value::from),
-            prop::collection::vec((word.clone(), inner), 0..5).prop_map(|members| {
-                members
+            prop::collection::vec((word.clone(), inner), 0..5).prop_map(|fields| {
+                fields
                     .into_iter()
                     .map(|(key, item)| (key.to_owned(), item))
                     .collect()
@@ -397,23 +373,14 @@ fn noise() -> impl Strategy<Value = Value> {
 #[test]
 fn a_zero_backoff_retries_in_the_next_decision_without_a_redelivery() {
     // A retry without a backoff is the only wait that is due as soon as it starts.
-    let mut at_once = super::kit::step("a");
-    at_once["retry"] = json!({ "maxAttempts": 2, "backoffMs": 0, "backoffMsMax": 0 });
-    let world = super::kit::given(&[at_once])
-        .driven()
+    let mut without_backoff = super::kit::step("a");
+    without_backoff["retry"] = json!({ "maxAttempts": 2, "backoffMs": 0, "backoffMsMax": 0 });
+    let world = given_running(&[without_backoff])
         .when_failed("a")
         .then(["a failed #1: BROKEN, again"]);
-    let Step {
-        state: StepState::RetryWait { at },
-        ..
-    } = world.step("a")
-    else {
+    let StepState::RetryWait { at } = &world.step("a").state else {
         panic!("{:?}", world.step("a"));
     };
-    assert_eq!(*at, Timestamp::from_millis(super::kit::at(0).as_millis()));
-    world
-        .when_woken(1)
-        .then(["a started #2"])
-        .again()
-        .then_nothing();
+    assert_eq!(*at, super::kit::at(0));
+    world.when_woken(1).then(["a started #2"]).then_idempotent();
 }

@@ -3,30 +3,35 @@
 //! A [`World`] is one execution and everything that its decisions read. Its events are sealed as they are in the
 //! log, so IDs, hashes, timestamps and versions are real. The test sets its verdicts.
 
+pub mod actors;
+mod commands;
 mod control;
-pub mod judge;
-pub mod life;
-pub mod people;
+mod descriptions;
+pub mod fake_verifier;
+pub mod histories;
+mod queries;
+pub mod registry;
 pub mod samples;
-pub mod shop;
+mod scenarios;
 pub mod states;
-mod words;
 
 use std::collections::BTreeSet;
 
+pub use actors::{DAY, HOUR, MINUTE, SECOND, actor, at, elapsed_ms, process, workspace};
+pub use commands::{ReportedResult, report_for, reported_failure, resolution_request};
 use contracts::{
     canonical::Digest,
     envelope::Envelope,
     event::{Event, Service},
     events::executor::EffectOutcome,
-    facts::facts_digest,
     ids::{EventId, ExecutionId, Incarnation, StepId},
     plan::{Mode, Start, Status},
-    record::{Cause, RecordedEvent, seal},
+    record::{Cause, Head, RecordedEvent, seal},
     subject::AggregateId,
     time::Timestamp,
 };
 pub use control::{DEADLINE, paused, resumed, retried, with_deadline};
+pub use descriptions::describe;
 use domain::execution::{
     Execution, ExecutionState, Step,
     attempt_outcome::{self, Failure, Outcome},
@@ -36,12 +41,15 @@ use domain::execution::{
     verification::{self, Basis, VerifierTask},
     waits::{self, Wait},
 };
-pub use judge::{Ruling, assist, autonomous, blocked, rule};
-pub use people::{DAY, HOUR, MINUTE, SECOND, at, process, who, workspace};
+pub use fake_verifier::{FakeVerdict, assist, autonomous, blocked, rule};
+pub use queries::payload;
+pub use registry::{Registry, codes_and_paths, describe_findings, policy};
+pub use scenarios::{
+    given_awaiting_draft, given_awaiting_start, given_bank, given_blocked, given_in_mode,
+    given_manual, given_running,
+};
 use serde_json::{Value, json};
-pub use shop::{Shop, policy};
 use uuid::Uuid;
-pub use words::words;
 
 /// An input to the execution.
 #[derive(Debug, Clone)]
@@ -63,18 +71,18 @@ pub enum Input {
 
 #[derive(Clone)]
 pub struct World {
-    pub shop: Shop,
-    pub judge: judge::Judge,
+    pub registry: Registry,
+    pub verifier: fake_verifier::FakeVerifier,
     pub now: i64,
     pub log: Vec<RecordedEvent>,
     pub envelopes: Vec<Envelope>,
     pub state: Execution,
     /// Whether executors have lost track of their own attempts.
-    forgetful: bool,
+    attempts_lost: bool,
     /// Whether the timers of all running attempts have fired.
     overdue: bool,
     last: Option<Input>,
-    answer: Result<Vec<String>, String>,
+    result: Result<Vec<String>, String>,
 }
 
 pub fn execution_id() -> ExecutionId {
@@ -83,7 +91,7 @@ pub fn execution_id() -> ExecutionId {
 
 pub fn submission(draft: Option<Value>) -> Submission {
     Submission {
-        actor: who("sam"),
+        actor: actor("sam"),
         channel_key: None,
         text: "do it".to_owned(),
         metadata: None,
@@ -105,20 +113,35 @@ pub fn step(id: &str) -> Value {
     json!({ "id": id, "uses": "ops/act", "retry": { "maxAttempts": 1 } })
 }
 
+/// Returns the object with these fields added or replaced.
+pub fn with_fields(mut object: Value, fields: &Value) -> Value {
+    for (name, value) in fields.as_object().unwrap() {
+        object[name] = value.clone();
+    }
+    object
+}
+
+/// A step with additional fields.
+pub fn step_with(id: &str, fields: &Value) -> Value {
+    with_fields(step(id), fields)
+}
+
+/// A step that is compensated by `ops/act`.
+pub fn compensable(id: &str) -> Value {
+    step_with(id, &json!({ "compensate": { "uses": "ops/act" } }))
+}
+
 pub fn after(id: &str, needs: &[&str]) -> Value {
-    let mut step = step(id);
-    step["needs"] = json!(needs);
-    step
+    step_with(id, &json!({ "needs": needs }))
 }
 
 /// A step whose input is the output of another.
 pub fn bound(id: &str, from: &str) -> Value {
-    let mut step = step(id);
-    step["with"] = json!({ "value": { "$from": format!("/steps/{from}/output/value") } });
-    step
+    let value = json!({ "$from": format!("/steps/{from}/output/value") });
+    step_with(id, &json!({ "with": { "value": value } }))
 }
 
-pub fn tried(id: &str, attempts: u32) -> Value {
+pub fn retrying(id: &str, attempts: u32) -> Value {
     let mut step = step(id);
     step["retry"] = json!({ "maxAttempts": attempts, "backoffMs": 1000, "backoffMsMax": 8000 });
     step
@@ -142,29 +165,29 @@ pub fn submitted(submission: Submission) -> World {
 impl World {
     pub fn empty() -> Self {
         Self {
-            shop: Shop::stocked(),
-            judge: judge::Judge::default(),
+            registry: Registry::standard(),
+            verifier: fake_verifier::FakeVerifier::default(),
             now: 0,
             log: Vec::new(),
             envelopes: Vec::new(),
             state: Execution::NeverReceived,
-            forgetful: false,
+            attempts_lost: false,
             overdue: false,
             last: None,
-            answer: Ok(Vec::new()),
+            result: Ok(Vec::new()),
         }
     }
 
-    pub fn known(&self) -> &ExecutionState {
+    pub fn execution(&self) -> &ExecutionState {
         match &self.state {
-            Execution::Valid(known) => known,
+            Execution::Valid(state) => state,
             Execution::NeverReceived => panic!("no intent was received"),
             Execution::Corrupt(corruption) => panic!("{corruption}"),
         }
     }
 
     pub fn step(&self, id: &str) -> &Step {
-        &self.known().steps().expect("there is a run")[&id.parse().unwrap()]
+        self.find_step(id).expect("the run has this step")
     }
 
     /// Returns the ID of the last event, for use as a wake-up.
@@ -174,20 +197,18 @@ impl World {
 
     /// Returns the wake-up that started the step's latest attempt.
     pub fn wake_of(&self, id: &str) -> EventId {
-        let id: StepId = id.parse().unwrap();
-        let started = self
-            .log
-            .iter()
-            .rev()
-            .find_map(|recorded| match &recorded.event {
-                Event::StepStarted(event) if event.step_id == id => recorded.attributes.causation,
-                _ => None,
-            });
+        let mut log = self.log.iter().rev();
+        let started = log.find_map(|recorded| match &recorded.event {
+            Event::StepStarted(event) if event.step_id.as_str() == id => {
+                recorded.attributes.causation
+            }
+            _ => None,
+        });
         started.expect("the step was started")
     }
 
     pub fn waits(&self) -> Vec<Wait> {
-        waits::executor_timers(&self.state, &self.shop.catalogue)
+        waits::executor_timers(&self.state, &self.registry.catalogue)
     }
 
     /// Sets the clock, in milliseconds since the start of the test.
@@ -198,17 +219,17 @@ impl World {
     }
 
     /// Sets the verdict for a step under the named policy.
-    pub fn policy_says(mut self, name: &str, step: &str, ruling: Ruling) -> Self {
-        self.judge.set(policy(name), step, ruling);
+    pub fn with_policy_verdict(mut self, name: &str, step: &str, verdict: FakeVerdict) -> Self {
+        self.verifier.set(policy(name), step, verdict);
         self
     }
 
-    pub fn says(self, step: &str, ruling: Ruling) -> Self {
-        self.policy_says("base", step, ruling)
+    pub fn with_verdict(self, step: &str, verdict: FakeVerdict) -> Self {
+        self.with_policy_verdict("base", step, verdict)
     }
 
-    pub fn catalogue(mut self, change: impl FnOnce(&mut Shop)) -> Self {
-        change(&mut self.shop);
+    pub fn catalogue(mut self, change: impl FnOnce(&mut Registry)) -> Self {
+        change(&mut self.registry);
         self
     }
 
@@ -217,26 +238,26 @@ impl World {
     }
 
     /// Compiles and evaluates the plan, whatever the verdict.
-    pub fn judged(self) -> Self {
+    pub fn evaluated(self) -> Self {
         self.planned().when(Input::Verifier)
     }
 
     /// Compiles and evaluates the plan, and delivers it to the first executor.
-    pub fn driven(self) -> Self {
-        self.judged().when_woken(1)
+    pub fn started(self) -> Self {
+        self.evaluated().when_woken(1)
     }
 
     pub fn when(mut self, input: Input) -> Self {
-        self.answer = self
-            .take(&input)
-            .map(|events| events.iter().map(words).collect());
+        self.result = self
+            .apply(&input)
+            .map(|events| events.iter().map(describe).collect());
         self.last = Some(input);
         self
     }
 
     /// Simulates a failure that makes executors lose track of their own attempts.
-    pub fn forgetting(mut self) -> Self {
-        self.forgetful = true;
+    pub fn with_lost_attempts(mut self) -> Self {
+        self.attempts_lost = true;
         self
     }
 
@@ -264,6 +285,15 @@ impl World {
     pub fn when_delivered(self, number: u128, step: &str) -> Self {
         let wake = self.wake_of(step);
         self.when(Input::Executor(process(number), wake))
+    }
+
+    pub fn when_offered(self, steps: &[Value]) -> Self {
+        self.when(Input::Offer(draft(steps)))
+    }
+
+    /// Cancels the execution as its requester.
+    pub fn when_cancelled(self) -> Self {
+        self.when(Input::Cancel("sam"))
     }
 
     pub fn when_approved(self, step: &str, by: &str) -> Self {
@@ -295,7 +325,7 @@ impl World {
     #[track_caller]
     pub fn then<const N: usize>(self, expected: [&str; N]) -> Self {
         let events = self
-            .answer
+            .result
             .as_ref()
             .map(|events| events.iter().map(String::as_str).collect());
         assert_eq!(events, Ok(expected.to_vec()));
@@ -307,42 +337,42 @@ impl World {
         self.then([])
     }
 
+    /// Checks that repeating the last input produces no events.
     #[track_caller]
-    pub fn then_refused(self, code: &str) -> Self {
-        assert_eq!(self.answer, Err(code.to_owned()));
+    pub fn then_idempotent(self) -> Self {
+        self.again().then_nothing()
+    }
+
+    #[track_caller]
+    pub fn then_rejected(self, code: &str) -> Self {
+        assert_eq!(self.result, Err(code.to_owned()));
         self
     }
 
     #[track_caller]
-    pub fn is(self, status: Status) -> Self {
+    pub fn has_status(self, status: Status) -> Self {
         assert_eq!(self.state.status(), Some(status));
         self
     }
 
     /// Decides `input` and stores the resulting events.
-    pub fn take(&mut self, input: &Input) -> Result<Vec<Event>, String> {
-        let Input::Executor(owner, wake) = input else {
+    fn apply(&mut self, input: &Input) -> Result<Vec<Event>, String> {
+        let mut stored = Vec::new();
+        loop {
             let events = self.decide(input)?;
             let (writer, cause) = self.author(input);
             for event in &events {
                 self.store(event.clone(), writer, cause);
             }
-            return Ok(events);
-        };
-        let mut stored = Vec::new();
-        loop {
-            let events = self.drive(*owner, *wake);
-            for event in &events {
-                self.store(event.clone(), Service::Executor, Some(*wake));
-            }
-            if events.is_empty() {
+            let is_done = events.is_empty() || !matches!(input, Input::Executor(..));
+            stored.extend(events);
+            if is_done {
                 return Ok(stored);
             }
-            stored.extend(events);
             assert!(
                 stored.len() < 200,
                 "the executor never becomes idle: {:?}",
-                self.answer
+                self.result
             );
         }
     }
@@ -353,81 +383,65 @@ impl World {
             Input::Verifier => (Service::Verifier, Some(self.last_event())),
             Input::Result(step, ..) => (Service::Executor, Some(self.wake_of(step.as_str()))),
             Input::Executor(_, wake) => (Service::Executor, Some(*wake)),
-            Input::Submit(_)
-            | Input::Offer(_)
-            | Input::Verify
-            | Input::Start(_)
-            | Input::Approve(_)
-            | Input::Reject(_)
-            | Input::Cancel(_) => (Service::Intake, None),
+            _ => (Service::Intake, None),
         }
     }
 
     /// Makes one decision without storing it.
     pub fn decide(&self, input: &Input) -> Result<Vec<Event>, String> {
-        let now = at(self.now);
+        let (now, plan) = (self.time(), self.plan_id());
+        let state = || self.existing().map_err(|it| it.code().to_owned());
         let decision = match input {
             Input::Submit(submission) => {
                 intake::submit(&self.state, execution_id(), submission, now)
             }
             Input::Offer(draft) => {
-                intake::submit_draft(self.existing()?, draft, Some("llm"), &who("bot"), now)
+                intake::submit_draft(state()?, draft, Some("llm"), &actor("bot"), now)
             }
-            Input::Verify => {
-                let known = self.existing()?;
-                intake::verify(known, plan_of(known), &who("sam"), now)
-            }
-            Input::Start(mode) => {
-                let known = self.existing()?;
-                intake::start(known, plan_of(known), *mode, &who("sam"), now)
-            }
-            Input::Approve(ballot) => intake::approve(self.existing()?, ballot, None, now),
-            Input::Reject(ballot) => intake::reject(self.existing()?, ballot, "no", now),
-            Input::Cancel(by) => intake::cancel(self.existing()?, &who(by), None, now),
-            Input::Planner => Ok(planning::decide(&self.state, &self.shop.catalogue, now)),
+            Input::Verify => intake::verify(state()?, plan, &actor("sam"), now),
+            Input::Start(mode) => intake::start(state()?, plan, *mode, &actor("sam"), now),
+            Input::Approve(ballot) => intake::approve(state()?, ballot, None, now),
+            Input::Reject(ballot) => intake::reject(state()?, ballot, "no", now),
+            Input::Cancel(by) => intake::cancel(state()?, &actor(by), None, now),
+            Input::Planner => Ok(planning::decide(&self.state, &self.registry.catalogue, now)),
             Input::Verifier => Ok(self.verify(now)),
             Input::Executor(owner, wake) => Ok(self.drive(*owner, *wake)),
             Input::Result(step, attempt, outcome) => {
                 return attempt_outcome::finish_attempt(&self.state, step, *attempt, outcome, now)
                     .map(|event| vec![event])
-                    .map_err(|refused| format!("{refused:?}"));
+                    .map_err(|error| format!("{error:?}"));
             }
         };
         decision.map_err(|rejection| rejection.code().to_owned())
     }
 
-    fn existing(&self) -> Result<&ExecutionState, String> {
-        intake::require_existing(&self.state, execution_id())
-            .map_err(|rejection| rejection.code().to_owned())
-    }
-
     fn verify(&self, now: Timestamp) -> Vec<Event> {
-        let policy = self.shop.catalogue.policy_version(&workspace());
+        let policy = self.registry.catalogue.policy_version(&workspace());
         let basis = Basis {
             policy_version: policy,
             engine_version: "test",
-            catalogue: self.shop.catalogue.sequence(),
+            catalogue: self.registry.catalogue.sequence(),
         };
         match verification::pending_task(&self.state) {
             VerifierTask::Plan(compiled) => {
-                let answer = self.judge.plan(policy, &compiled.plan);
-                verification::plan_verified(self.known(), compiled, answer, &basis, now)
+                let result = self.verifier.plan(policy, &compiled.plan);
+                verification::plan_verified(self.execution(), compiled, result, &basis, now)
             }
-            VerifierTask::Reject(judged) => vec![verification::plan_rejected(
-                self.known(),
-                &judged.compiled,
-                &judged.verdict,
+            VerifierTask::Reject(evaluated) => vec![verification::plan_rejected(
+                self.execution(),
+                &evaluated.compiled,
+                &evaluated.verdict,
                 now,
             )],
             VerifierTask::Steps(proposed) => proposed
                 .iter()
                 .map(|proposed| {
-                    let verdict = self.judge.step(policy, proposed.step, true);
-                    let known = self.known();
+                    let verdict = self.verifier.step(policy, proposed.step, true);
+                    let state = self.execution();
                     let mut facts = proposed.planned.clone();
-                    facts.requires_approval = proposed.requires_approval(known.rules);
+                    facts.requires_approval = proposed.requires_approval(state.rules);
                     let counts = BTreeSet::new();
-                    verification::step_judged(known, proposed, facts, verdict, counts, &basis, now)
+                    verification::step_judged(state, proposed, facts, verdict, counts, &basis, now)
                 })
                 .collect(),
             VerifierTask::Idle => Vec::new(),
@@ -443,12 +457,19 @@ impl World {
                 now: at(self.now).max(head),
                 owner,
                 fresh_triggers: &BTreeSet::from([wake]),
-                in_flight: &|_, _| !self.forgetful,
+                in_flight: &|_, _| !self.attempts_lost,
                 overdue: &|_, _| self.overdue,
-                catalogue: &self.shop.catalogue,
-                token_hash: &|step, attempt| Digest::of(format!("{step} {attempt}").as_bytes()),
+                catalogue: &self.registry.catalogue,
+                token_hash: &|step, attempt| token_hash(step.as_str(), attempt),
             },
         )
+    }
+
+    /// Stores the events of an intake command.
+    pub fn store_all(&mut self, events: Vec<Event>) {
+        for event in events {
+            self.store(event, Service::Intake, None);
+        }
     }
 
     /// Seals an event as the next one in the log, and folds it.
@@ -459,15 +480,9 @@ impl World {
             id: cause,
             ..Cause::default()
         };
-        let (envelope, recorded) = seal(
-            &aggregate,
-            head.as_ref(),
-            event,
-            writer,
-            &cause,
-            at(self.now),
-        )
-        .unwrap();
+        let now = self.time();
+        let sealed = seal(&aggregate, head.as_ref(), event, writer, &cause, now);
+        let (envelope, recorded) = sealed.unwrap();
         let state = std::mem::replace(&mut self.state, Execution::NeverReceived);
         self.state = state.evolve(&recorded);
         self.log.push(recorded);
@@ -475,45 +490,55 @@ impl World {
     }
 }
 
-fn plan_of(known: &ExecutionState) -> contracts::ids::PlanId {
-    let none = contracts::ids::PlanId::of(Uuid::nil());
-    known.compiled().map_or(none, |compiled| compiled.plan_id)
-}
-
 pub fn ballot(step: &str, by: &str) -> Ballot {
     Ballot {
         step: step.parse().unwrap(),
         block: None,
-        by: who(by),
+        by: actor(by),
         plan_hash: None,
         inputs_digest: None,
     }
 }
 
 pub fn succeeded(step: &str, attempt: u32) -> Input {
-    let output = json!({ "value": step });
-    Input::Result(step.parse().unwrap(), attempt, Outcome::completed(output))
+    attempt_result(step, attempt, Outcome::completed(json!({ "value": step })))
 }
 
 pub fn failed(step: &str, attempt: u32) -> Input {
-    let failure = Failure {
-        code: "BROKEN".to_owned(),
-        message: None,
-        retryable: true,
-        outcome: EffectOutcome::NotDone,
-        unsent: false,
-        unavailable: None,
-        native: None,
-    };
-    Input::Result(step.parse().unwrap(), attempt, Outcome::Failed(failure))
+    attempt_result(step, attempt, Outcome::Failed(failure("BROKEN")))
 }
 
 /// The result of an attempt that timed out.
-pub fn silent(step: &str, attempt: u32) -> Input {
-    let outcome = Outcome::Failed(Failure::timed_out());
+pub fn timed_out(step: &str, attempt: u32) -> Input {
+    attempt_result(step, attempt, Outcome::Failed(Failure::timed_out()))
+}
+
+pub fn attempt_result(step: &str, attempt: u32, outcome: Outcome) -> Input {
     Input::Result(step.parse().unwrap(), attempt, outcome)
 }
 
-pub fn digest(value: &Value) -> Digest {
-    facts_digest(value)
+/// A retryable failure of a call that had no effect.
+pub fn failure(code: &str) -> Failure {
+    Failure {
+        message: None,
+        retryable: true,
+        ..Failure::permanent(code, "", EffectOutcome::NotDone)
+    }
+}
+
+/// Returns the hash of the token that executors issue for an attempt.
+fn token_hash(step: &str, attempt: u32) -> Digest {
+    Digest::of(format!("{step} {attempt}").as_bytes())
+}
+
+/// Seals an event that has no cause, as the successor of `head`.
+pub fn sealed(
+    aggregate: &AggregateId,
+    head: Option<Head>,
+    event: Event,
+    time: Timestamp,
+) -> RecordedEvent {
+    let (writer, cause) = (event.name().writers()[0], Cause::default());
+    let sealed = seal(aggregate, head.as_ref(), event, writer, &cause, time);
+    sealed.unwrap().1
 }

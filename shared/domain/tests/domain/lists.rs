@@ -1,37 +1,19 @@
 //! Tests for `forEach`: the steps that it expands to, and how they affect other steps.
 
-use compiler::{
-    compile::{Source, compile, compile_with_rules},
-    rules::Rules,
-};
+use compiler::rules::Rules;
 use contracts::{
     canonical,
-    events::planner::PlanSource,
     plan::{Plan, Status},
 };
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 
-use super::kit::{Shop, draft, given, step, workspace};
-
-fn planned(steps: &[Value]) -> Result<Plan, Vec<String>> {
-    let draft = draft(steps);
-    let source = Source::Draft {
-        draft: &draft,
-        origin: PlanSource::Intent,
-    };
-    match compile(source, &workspace(), &Shop::stocked().catalogue) {
-        Ok(compiled) => Ok(compiled.plan),
-        Err(refused) => Err((refused.findings.iter())
-            .map(|found| format!("{} {}: {}", found.code, found.path, found.message))
-            .collect()),
-    }
-}
+use super::kit::{Registry, after, describe_findings, draft, given_running, step};
 
 /// Checks the steps of a plan, one per line, with their dependencies and inputs.
 #[track_caller]
 fn check(steps: &[Value], expected: &Expect) {
-    let plan = planned(steps).unwrap_or_else(|faults| panic!("{faults:#?}"));
+    let plan = Registry::standard().compile(&draft(steps)).unwrap().plan;
     let lines = plan.steps.iter().map(|step| {
         let names = |ids: &[contracts::ids::StepId]| {
             let names: Vec<&str> = ids.iter().map(contracts::ids::StepId::as_str).collect();
@@ -47,9 +29,8 @@ fn check(steps: &[Value], expected: &Expect) {
 }
 
 #[track_caller]
-fn refused(steps: &[Value], expected: &Expect) {
-    let faults = planned(steps).unwrap_err();
-    expected.assert_eq(&faults.join("\n"));
+fn assert_rejected(steps: &[Value], expected: &Expect) {
+    expected.assert_eq(&describe_findings(steps));
 }
 
 /// A step `id` for each item of `items`.
@@ -80,8 +61,7 @@ fn each_item_gets_its_own_step() {
 
 #[test]
 fn a_reference_to_the_list_step_covers_all_its_items() {
-    let mut told = step("told");
-    told["needs"] = json!(["refund"]);
+    let dependent = after("told", &["refund"]);
     let mut all = step("all");
     all["with"] = json!({
         "all": { "$from": "/steps/refund/output", "default": 0 },
@@ -89,7 +69,7 @@ fn a_reference_to_the_list_step_covers_all_its_items() {
         "text": { "$text": "{{/steps/refund/output/1/id|none}}" },
     });
     check(
-        &[each("refund", &json!([1, 2]), &json!({})), told, all],
+        &[each("refund", &json!([1, 2]), &json!({})), dependent, all],
         &expect![[r#"
             all needs [refund-0] after [refund-1] {"all":[{"$from":"/steps/refund-0/output","default":0},{"$from":"/steps/refund-1/output","default":0}],"first":{"$from":"/steps/refund-0/output/id"},"text":{"$text":"{{/steps/refund-1/output/id|none}}"}}
             refund-0 needs [] after [] {}
@@ -109,7 +89,7 @@ fn an_empty_list_has_no_steps() {
             all needs [] after [] {"all":[]}
         "#]],
     );
-    refused(
+    assert_rejected(
         &[each("refund", &json!([]), &json!({}))],
         &expect![
             "STEPS_MISSING /steps: the plan has no steps because every `forEach` list is empty"
@@ -121,23 +101,19 @@ fn an_empty_list_has_no_steps() {
 fn max_parallel_limits_concurrent_items() {
     let mut refund = each("refund", &json!([1, 2, 3, 4]), &json!({}));
     refund["maxParallel"] = json!(2);
-    given(&[refund])
-        .driven()
+    given_running(&[refund])
         .then([
             "run 1 started",
             "refund-0 started #1",
             "refund-1 started #1",
         ])
-        .when_succeeded("refund-1")
-        .when_woken(1)
+        .after_success("refund-1")
         .then(["refund-3 started #1"])
-        .when_succeeded("refund-0")
-        .when_woken(1)
+        .after_success("refund-0")
         .then(["refund-2 started #1"])
         .when_succeeded("refund-3")
-        .when_succeeded("refund-2")
-        .when_woken(1)
-        .is(Status::Completed);
+        .after_success("refund-2")
+        .has_status(Status::Completed);
 }
 
 #[test]
@@ -148,7 +124,7 @@ fn a_condition_reads_the_item() {
         &json!({}),
     );
     refund["when"] = json!("has(item.amount) && item.amount > 10");
-    given(&[refund.clone()]).driven().then([
+    given_running(&[refund.clone()]).then([
         "run 1 started",
         "refund-1 started #1",
         "refund-0 skipped",
@@ -157,7 +133,10 @@ fn a_condition_reads_the_item() {
     // The plan survives a serialization round trip.
     refund["forEach"] = json!([null, 1]);
     refund["when"] = json!("item == null");
-    let plan = planned(&[refund]).unwrap();
+    let plan = Registry::standard()
+        .compile(&draft(&[refund]))
+        .unwrap()
+        .plan;
     let written = canonical::to_bytes(&plan).unwrap();
     let read: Plan = serde_json::from_slice(&written).unwrap();
     assert_eq!(canonical::to_bytes(&read).unwrap(), written);
@@ -168,7 +147,7 @@ fn findings_identify_the_affected_items() {
     let orders = json!([{ "order": "1" }, { "order": 2 }, {}]);
     let mut lookup = each("look", &orders, &json!({ "order": { "$item": "/order" } }));
     lookup["uses"] = json!("ops/lookup");
-    refused(
+    assert_rejected(
         &[lookup.clone()],
         &expect![[r#"
             INPUT_INVALID /steps/0/with/order: value is not of type "string" (in `look-1`)
@@ -176,7 +155,7 @@ fn findings_identify_the_affected_items() {
     );
     lookup["forEach"] = json!([{ "order": 1 }, { "order": 2 }]);
     lookup["when"] = json!("item.odrer > 1");
-    refused(
+    assert_rejected(
         &[lookup],
         &expect![[r#"
             WHEN_INVALID /steps/0/when: `item` has no field `odrer`: it has `order`
@@ -218,7 +197,7 @@ fn invalid_lists_are_rejected() {
         ),
     ] {
         let with = json!({ "a": vec![json!({ "$item": "" }); 10] });
-        refused(&[each("refund", &items, &with), step("other")], &expected);
+        assert_rejected(&[each("refund", &items, &with), step("other")], &expected);
     }
     let mut refund = each("refund", &json!([1, 2]), &json!({}));
     refund["maxParallel"] = json!(0);
@@ -227,7 +206,7 @@ fn invalid_lists_are_rejected() {
     outside["when"] = json!("item > 1 || steps.refund.output == 1");
     let mut wrong = step("refund-1");
     wrong["with"] = json!({ "x": { "$from": "/steps/refund/output/7" } });
-    refused(
+    assert_rejected(
         &[refund, outside, wrong],
         &expect![[r#"
             MAX_PARALLEL_INVALID /steps/0/maxParallel: `maxParallel` requires `forEach` and must be an integer from 1 to 256
@@ -242,12 +221,6 @@ fn invalid_lists_are_rejected() {
 #[test]
 fn rules_version_1_does_not_support_lists() {
     let draft = draft(&[each("refund", &json!([1]), &json!({}))]);
-    let source = Source::Draft {
-        draft: &draft,
-        origin: PlanSource::Intent,
-    };
-    let first = Rules::of(1).unwrap();
-    let refused =
-        compile_with_rules(first, source, &workspace(), &Shop::stocked().catalogue).unwrap_err();
-    assert_eq!(refused.findings[0].code, "NOT_SUPPORTED_YET");
+    let findings = Registry::standard().findings(Rules::of(1).unwrap(), &draft);
+    assert_eq!(findings[0].code, "NOT_SUPPORTED_YET");
 }

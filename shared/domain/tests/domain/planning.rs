@@ -1,33 +1,32 @@
 //! Tests for the planner, which turns an intent or a draft into a plan, a draft request or a rejection.
 
 use contracts::{
-    event::Event,
-    events::planner::{PlanSource, RejectionCause},
+    events::planner::{PlanRejected, PlanSource, RejectionCause},
     plan::Status,
 };
 use domain::execution::{Stage, waits};
 use serde_json::json;
 
-use super::kit::{DAY, HOUR, Input, MINUTE, World, at, draft, given, step, submission, submitted};
+use super::kit::{
+    DAY, HOUR, Input, MINUTE, World, at, given, given_awaiting_draft, step, submission, submitted,
+};
 
 #[test]
 fn a_draft_in_the_intent_is_compiled() {
     given(&[step("a")])
         .when(Input::Planner)
         .then(["compiled"])
-        .again()
-        .then_nothing()
-        .is(Status::Compiled);
+        .then_idempotent()
+        .has_status(Status::Compiled);
 }
 
 #[test]
 fn an_intent_whose_draft_does_not_compile_is_rejected() {
     given(&[])
         .when(Input::Planner)
-        .then(["rejected: compile for good"])
-        .again()
-        .then_nothing()
-        .is(Status::Rejected);
+        .then(["rejected: compile (final)"])
+        .then_idempotent()
+        .has_status(Status::Rejected);
 }
 
 #[test]
@@ -35,9 +34,8 @@ fn an_intent_without_a_draft_requests_one() {
     submitted(submission(None))
         .when(Input::Planner)
         .then(["draft requested #1"])
-        .again()
-        .then_nothing()
-        .is(Status::AwaitingDraft);
+        .then_idempotent()
+        .has_status(Status::AwaitingDraft);
 }
 
 #[test]
@@ -46,33 +44,30 @@ fn an_intent_with_an_unknown_playbook_is_rejected() {
     submission.metadata = Some(json!({ "playbook": "none" }).as_object().unwrap().clone());
     submitted(submission)
         .when(Input::Planner)
-        .then(["rejected: compile for good"])
-        .again()
-        .then_nothing();
+        .then(["rejected: compile (final)"])
+        .then_idempotent();
 }
 
 #[test]
 fn a_submitted_draft_is_compiled() {
-    let world = offered(draft(&[step("a")]))
+    let world = offered(&[step("a")])
         .when(Input::Planner)
         .then(["compiled"])
-        .again()
-        .then_nothing();
-    let compiled = world.known().compiled().unwrap();
+        .then_idempotent();
+    let compiled = world.execution().compiled().unwrap();
     assert!(matches!(compiled.source, PlanSource::Draft { .. }));
 }
 
 #[test]
 fn a_valid_draft_is_accepted_after_a_compile_rejection() {
-    offered(draft(&[]))
+    offered(&[])
         .when(Input::Planner)
         .then(["rejected: compile"])
-        .is(Status::AwaitingDraft)
+        .has_status(Status::AwaitingDraft)
         .when(Input::Planner)
         .then(["draft requested #2"])
-        .again()
-        .then_nothing()
-        .when(Input::Offer(draft(&[step("a")])))
+        .then_idempotent()
+        .when_offered(&[step("a")])
         .then(["drafted"])
         .when(Input::Planner)
         .then(["compiled"]);
@@ -80,9 +75,9 @@ fn a_valid_draft_is_accepted_after_a_compile_rejection() {
 
 #[test]
 fn the_findings_of_a_draft_are_kept_until_the_next_one() {
-    let world = offered(draft(&[])).when(Input::Planner);
-    let Stage::DraftRejected { attempt, findings } = &world.known().stage else {
-        panic!("{:?}", world.known().stage);
+    let world = offered(&[]).when(Input::Planner);
+    let Stage::DraftRejected { attempt, findings } = &world.execution().stage else {
+        panic!("{:?}", world.execution().stage);
     };
     assert_eq!(*attempt, 1);
     assert_eq!(findings[0].code, "STEPS_MISSING");
@@ -90,10 +85,10 @@ fn the_findings_of_a_draft_are_kept_until_the_next_one() {
 
 #[test]
 fn the_same_invalid_draft_can_be_resubmitted_and_is_rejected_again() {
-    offered(draft(&[]))
+    offered(&[])
         .when(Input::Planner)
         .when(Input::Planner)
-        .when(Input::Offer(draft(&[])))
+        .when_offered(&[])
         .then(["drafted"])
         .when(Input::Planner)
         .then(["rejected: compile"]);
@@ -101,44 +96,42 @@ fn the_same_invalid_draft_can_be_resubmitted_and_is_rejected_again() {
 
 #[test]
 fn the_fifth_invalid_draft_rejects_the_intent() {
-    let mut world = awaiting();
+    let mut world = given_awaiting_draft();
     for _ in 1..5 {
         world = world
-            .when(Input::Offer(draft(&[])))
+            .when_offered(&[])
             .then(["drafted"])
             .when(Input::Planner)
             .then(["rejected: compile"])
             .when(Input::Planner);
     }
     world
-        .when(Input::Offer(draft(&[])))
+        .when_offered(&[])
         .then(["drafted"])
         .when(Input::Planner)
-        .then(["rejected: compile for good"])
-        .again()
-        .then_nothing()
-        .is(Status::Rejected);
+        .then(["rejected: compile (final)"])
+        .then_idempotent()
+        .has_status(Status::Rejected);
 }
 
 #[test]
 fn the_intent_is_rejected_if_no_draft_arrives_in_time() {
-    awaiting()
+    given_awaiting_draft()
         .at(HOUR - 1)
         .when(Input::Planner)
         .then_nothing()
         .at(HOUR)
         .when(Input::Planner)
-        .then(["rejected: draft_timeout for good"])
-        .again()
-        .then_nothing()
-        .is(Status::Rejected);
+        .then(["rejected: draft_timeout (final)"])
+        .then_idempotent()
+        .has_status(Status::Rejected);
 }
 
 #[test]
 fn a_draft_submitted_in_time_is_compiled_even_after_the_timeout() {
-    awaiting()
+    given_awaiting_draft()
         .at(HOUR - 1)
-        .when(Input::Offer(draft(&[step("a")])))
+        .when_offered(&[step("a")])
         .at(DAY)
         .when(Input::Planner)
         .then(["compiled"]);
@@ -146,21 +139,21 @@ fn a_draft_submitted_in_time_is_compiled_even_after_the_timeout() {
 
 #[test]
 fn the_planner_sets_a_timer_for_the_requested_draft() {
-    let world = awaiting();
+    let world = given_awaiting_draft();
     let waits: Vec<_> = waits::planner_timers(&world.state)
         .into_iter()
         .map(|wait| (wait.due, wait.kind.key()))
         .collect();
     assert_eq!(waits, [(at(HOUR), "draft".to_owned())]);
-    let world = world.when(Input::Offer(draft(&[step("a")])));
+    let world = world.when_offered(&[step("a")]);
     assert_eq!(waits::planner_timers(&world.state), []);
 }
 
 #[test]
 fn nothing_is_planned_after_cancellation() {
-    for world in [given(&[step("a")]), offered(draft(&[step("a")]))] {
+    for world in [given(&[step("a")]), offered(&[step("a")])] {
         world
-            .when(Input::Cancel("sam"))
+            .when_cancelled()
             .when(Input::Planner)
             .then_nothing()
             .when_woken(1)
@@ -173,8 +166,8 @@ fn nothing_is_planned_after_cancellation() {
 #[test]
 fn a_plan_records_the_catalog_and_pins_it_was_compiled_with() {
     let world = given(&[step("a")]).planned();
-    let compiled = world.known().compiled().unwrap();
-    assert_eq!(compiled.catalogue, world.shop.catalogue.sequence());
+    let compiled = world.execution().compiled().unwrap();
+    assert_eq!(compiled.catalogue, world.registry.catalogue.sequence());
     assert_eq!(compiled.deterministic_hash, compiled.plan.hash().unwrap());
     assert_eq!(compiled.step_count, 1);
     assert_eq!(compiled.pins, [compiled.plan.steps[0].uses.clone()]);
@@ -183,28 +176,17 @@ fn a_plan_records_the_catalog_and_pins_it_was_compiled_with() {
 #[test]
 fn a_rejection_includes_each_finding_as_a_readable_reason() {
     let world = given(&[]).when(Input::Planner);
-    let Some(Event::PlanRejected(rejected)) = world.log.last().map(|last| &last.event) else {
-        panic!("{:?}", world.log.last());
-    };
+    let rejected: PlanRejected = world.last();
     assert_eq!(rejected.cause, RejectionCause::Compile);
     assert_eq!(
-        rejected.reasons.as_deref(),
-        Some(
-            &["STEPS_MISSING at `/steps`: `steps` must be a list of at least one step".to_owned()]
-                [..]
-        )
+        rejected.reasons.unwrap(),
+        ["STEPS_MISSING at `/steps`: `steps` must be a list of at least one step"]
     );
 }
 
-fn awaiting() -> World {
-    submitted(submission(None))
-        .when(Input::Planner)
-        .then(["draft requested #1"])
-}
-
-fn offered(draft: serde_json::Value) -> World {
-    awaiting()
+fn offered(steps: &[serde_json::Value]) -> World {
+    given_awaiting_draft()
         .at(MINUTE)
-        .when(Input::Offer(draft))
+        .when_offered(steps)
         .then(["drafted"])
 }

@@ -1,25 +1,15 @@
 //! Tests for asynchronous steps, which are completed by external reports.
 
-use contracts::{canonical::Digest, event::Service};
 use domain::execution::{
     attempt_outcome::{ACCEPTED_MS_DEFAULT, ACCEPTED_MS_MAX, FACTS_CHANGED, Outcome},
-    intake::{Decision, Report, ReportedFailure, report},
+    intake::{ReportedFailure, report},
 };
 use serde_json::{Value, json};
 
 use super::kit::{
-    DEADLINE, HOUR, Input, World, after, at, given, step, succeeded, tried, who, with_deadline,
+    DEADLINE, HOUR, Input, ReportedResult, World, after, at, attempt_result, given_running,
+    report_for, retrying, step, succeeded, with_deadline,
 };
-
-fn a_report(attempt: u32, result: Result<Value, ReportedFailure>) -> Report {
-    Report {
-        step: "a".parse().unwrap(),
-        // The test kit's executors derive their tokens this way.
-        token_hash: Digest::of(format!("a {attempt}").as_bytes()),
-        by: who("fulfilment"),
-        result,
-    }
-}
 
 fn done() -> Value {
     json!({ "value": 7 })
@@ -33,56 +23,45 @@ fn broken(retryable: bool) -> ReportedFailure {
     }
 }
 
-fn ask(world: &World, attempt: u32, result: Result<Value, ReportedFailure>) -> Decision {
-    report(world.known(), &a_report(attempt, result), at(world.now))
-}
-
-/// Stores a report, and checks that repeating it changes nothing.
-fn reported(mut world: World, attempt: u32, result: Result<Value, ReportedFailure>) -> World {
-    let events = ask(&world, attempt, result.clone()).unwrap();
-    assert_eq!(events.len(), 1);
-    for event in events {
-        world.store(event, Service::Intake, None);
-    }
-    assert_eq!(ask(&world, attempt, result), Ok(Vec::new()));
-    world
-}
-
-fn refused(world: &World, attempt: u32, result: Result<Value, ReportedFailure>) -> &'static str {
-    ask(world, attempt, result).unwrap_err().code()
+fn error_code(world: &World, attempt: u32, result: ReportedResult) -> &'static str {
+    let decision = report(
+        world.execution(),
+        &report_for("a", attempt, result),
+        world.time(),
+    );
+    decision.unwrap_err().code()
 }
 
 fn accepting(within_ms: u64) -> Input {
     let outcome = Outcome::Accepted { within_ms };
-    Input::Result("a".parse().unwrap(), 1, outcome)
+    attempt_result("a", 1, outcome)
 }
 
 fn accepted() -> World {
-    given(&[tried("a", 2), after("b", &["a"])])
-        .driven()
+    given_running(&[retrying("a", 2), after("b", &["a"])])
         .when(accepting(ACCEPTED_MS_DEFAULT))
         .then(["execution.step.accepted"])
 }
 
 #[test]
 fn any_executor_woken_by_a_report_completes_the_step() {
-    reported(accepted(), 1, Ok(done()))
+    accepted()
+        .reported("a", 1, Ok(done()))
         .when_woken(2)
         .then(["a completed #1", "b started #1"])
-        .again()
-        .then_nothing();
+        .then_idempotent();
 }
 
 #[test]
 fn a_report_can_arrive_before_the_worker_responds() {
-    let world = reported(given(&[step("a")]).driven(), 1, Ok(done()));
+    let world = given_running(&[step("a")]).reported("a", 1, Ok(done()));
     world
         .clone()
         .when_woken(2)
         .then(["a completed #1", "completed"])
         // The worker's own response arrives after the report.
         .when(succeeded("a", 1))
-        .then_refused("AlreadyFinished");
+        .then_rejected("AlreadyFinished");
     world
         .when(succeeded("a", 1))
         .then(["a completed #1"])
@@ -92,13 +71,14 @@ fn a_report_can_arrive_before_the_worker_responds() {
 
 #[test]
 fn a_reported_failure_is_retried_if_it_is_retryable() {
-    reported(accepted(), 1, Err(broken(true)))
+    accepted()
+        .reported("a", 1, Err(broken(true)))
         .when_woken(2)
         .then(["a failed #1: SOLD_OUT, again"])
-        .at(HOUR)
-        .when_timer(2)
+        .when_timer_at(2, HOUR)
         .then(["a started #2"]);
-    reported(accepted(), 1, Err(broken(false)))
+    accepted()
+        .reported("a", 1, Err(broken(false)))
         .when_woken(2)
         .then(["a failed #1: SOLD_OUT", "failed: STEP_FAILED"]);
     // Only an executor can record that a call was never sent, so that the attempt does not count.
@@ -106,7 +86,8 @@ fn a_reported_failure_is_retried_if_it_is_retryable() {
         code: Some(FACTS_CHANGED.to_owned()),
         ..broken(true)
     };
-    reported(accepted(), 1, Err(as_if_unsent))
+    accepted()
+        .reported("a", 1, Err(as_if_unsent))
         .when_woken(2)
         .then(["a failed #1: FAILED, again"]);
 }
@@ -114,7 +95,8 @@ fn a_reported_failure_is_retried_if_it_is_retryable() {
 #[test]
 fn a_timely_report_counts_even_if_it_is_processed_late() {
     let late = i64::try_from(ACCEPTED_MS_DEFAULT).unwrap() + 1;
-    reported(accepted(), 1, Ok(done()))
+    accepted()
+        .reported("a", 1, Ok(done()))
         .at(late)
         .when_woken(2)
         .then(["a completed #1", "b started #1"]);
@@ -125,19 +107,24 @@ fn a_timely_report_counts_even_if_it_is_processed_late() {
 fn a_report_before_the_deadline_completes_the_run_even_if_processed_after_it() {
     let accepted = || {
         with_deadline(&[step("a")])
-            .driven()
+            .started()
             .when(accepting(ACCEPTED_MS_DEFAULT))
     };
-    reported(accepted().at(DEADLINE - 1), 1, Ok(done()))
+    accepted()
+        .at(DEADLINE - 1)
+        .reported("a", 1, Ok(done()))
         .at(DEADLINE)
         .when_woken(2)
         .then(["a completed #1", "completed"])
-        .again()
-        .then_nothing();
-    reported(accepted().at(DEADLINE), 1, Ok(done()))
+        .then_idempotent();
+    accepted()
+        .at(DEADLINE)
+        .reported("a", 1, Ok(done()))
         .when_woken(2)
         .then(["a completed #1", "failed: DEADLINE_EXCEEDED"]);
-    reported(accepted().at(DEADLINE - 1), 1, Err(broken(false)))
+    accepted()
+        .at(DEADLINE - 1)
+        .reported("a", 1, Err(broken(false)))
         .at(DEADLINE)
         .when_woken(2)
         .then(["a failed #1: SOLD_OUT", "failed: STEP_FAILED"]);
@@ -147,8 +134,10 @@ fn a_report_before_the_deadline_completes_the_run_even_if_processed_after_it() {
 #[test]
 fn a_report_before_the_deadline_starts_no_steps_after_it() {
     let two = with_deadline(&[step("a"), after("b", &["a"])]);
-    let accepted = two.driven().when(accepting(ACCEPTED_MS_DEFAULT));
-    reported(accepted.at(DEADLINE - 1), 1, Ok(done()))
+    let accepted = two.started().when(accepting(ACCEPTED_MS_DEFAULT));
+    accepted
+        .at(DEADLINE - 1)
+        .reported("a", 1, Ok(done()))
         .at(DEADLINE)
         .when_woken(2)
         .then(["a completed #1", "failed: DEADLINE_EXCEEDED"]);
@@ -156,33 +145,38 @@ fn a_report_before_the_deadline_starts_no_steps_after_it() {
 
 #[test]
 fn the_completion_time_that_a_worker_requests_is_clamped() {
-    for (asked, given_ms) in [(0, 1), (5000, 5000), (u64::MAX, ACCEPTED_MS_MAX)] {
-        let world = given(&[step("a")]).driven().when(accepting(asked));
+    for (requested_ms, given_ms) in [(0, 1), (5000, 5000), (u64::MAX, ACCEPTED_MS_MAX)] {
+        let world = given_running(&[step("a")]).when(accepting(requested_ms));
         assert_eq!(world.waits()[0].due, at(i64::try_from(given_ms).unwrap()));
     }
 }
 
 #[test]
 fn the_token_identifies_the_attempt_of_a_report() {
-    assert_eq!(refused(&accepted(), 2, Ok(done())), "TOKEN_INVALID");
-    let mut elsewhere = a_report(1, Ok(done()));
+    assert_eq!(error_code(&accepted(), 2, Ok(done())), "TOKEN_INVALID");
+    let mut elsewhere = report_for("a", 1, Ok(done()));
     elsewhere.step = "z".parse().unwrap();
-    let answer = report(accepted().known(), &elsewhere, at(0));
-    assert_eq!(answer.unwrap_err().code(), "STEP_NOT_FOUND");
+    let decision = report(accepted().execution(), &elsewhere, at(0));
+    assert_eq!(decision.unwrap_err().code(), "STEP_NOT_FOUND");
 }
 
 #[test]
 fn a_success_counts_for_any_attempt_and_a_failure_only_for_the_latest() {
     // The attempt was taken over, but the worker of the first attempt may still report.
-    let taken = given(&[step("a")])
-        .driven()
+    let taken = given_running(&[step("a")])
         .when_delivered(2, "a")
         .then(["a taken over #2"]);
-    assert_eq!(refused(&taken, 1, Err(broken(true))), "STEP_NOT_IN_FLIGHT");
-    reported(taken.clone(), 1, Ok(done()))
+    assert_eq!(
+        error_code(&taken, 1, Err(broken(true))),
+        "STEP_NOT_IN_FLIGHT"
+    );
+    taken
+        .clone()
+        .reported("a", 1, Ok(done()))
         .when_woken(2)
         .then(["a completed #1", "completed"]);
-    reported(taken, 2, Err(broken(false)))
+    taken
+        .reported("a", 2, Err(broken(false)))
         .when_woken(2)
         .then(["a failed #2: SOLD_OUT", "failed: STEP_FAILED"]);
 }
@@ -190,39 +184,41 @@ fn a_success_counts_for_any_attempt_and_a_failure_only_for_the_latest() {
 /// A reported failure does not affect the running attempt if its own attempt was taken over.
 #[test]
 fn a_reported_failure_is_applied_before_a_takeover() {
-    let world = reported(given(&[step("a")]).driven(), 1, Err(broken(false)));
+    let world = given_running(&[step("a")]).reported("a", 1, Err(broken(false)));
     let mut overtaken = world;
-    let started = overtaken.clone().forgetting().when_delivered(2, "a");
+    let started = overtaken
+        .clone()
+        .with_lost_attempts()
+        .when_delivered(2, "a");
     // A woken executor processes the report first.
     started.then(["a failed #1: SOLD_OUT", "failed: STEP_FAILED"]);
     overtaken = overtaken.when_woken(2);
-    assert_eq!(refused(&overtaken, 1, Ok(done())), "ALREADY_REPORTED");
+    assert_eq!(error_code(&overtaken, 1, Ok(done())), "ALREADY_REPORTED");
 }
 
 #[test]
 fn the_first_report_counts() {
-    let world = reported(accepted(), 1, Ok(done()));
+    let world = accepted().reported("a", 1, Ok(done()));
     assert_eq!(
-        refused(&world, 1, Ok(json!({ "value": 8 }))),
+        error_code(&world, 1, Ok(json!({ "value": 8 }))),
         "ALREADY_REPORTED"
     );
-    assert_eq!(refused(&world, 1, Err(broken(true))), "ALREADY_REPORTED");
+    assert_eq!(error_code(&world, 1, Err(broken(true))), "ALREADY_REPORTED");
     let ended = world.when_woken(2);
-    assert_eq!(refused(&ended, 1, Ok(done())), "STEP_NOT_IN_FLIGHT");
+    assert_eq!(error_code(&ended, 1, Ok(done())), "STEP_NOT_IN_FLIGHT");
 }
 
 #[test]
 fn a_report_while_stopping_lets_the_execution_finish() {
-    reported(
-        given(&[step("a")]).driven().when(Input::Cancel("sam")),
-        1,
-        Ok(done()),
-    )
-    .when_woken(2)
-    .then(["a completed #1", "failed: CANCELLED"]);
+    given_running(&[step("a")])
+        .when_cancelled()
+        .reported("a", 1, Ok(done()))
+        .when_woken(2)
+        .then(["a completed #1", "failed: CANCELLED"]);
     // A step that is cancelled while waiting fails immediately, but a later report is still recorded.
-    let cancelled = accepted().when(Input::Cancel("sam")).when_woken(2);
-    reported(cancelled, 1, Ok(done()))
+    let cancelled = accepted().when_cancelled().when_woken(2);
+    cancelled
+        .reported("a", 1, Ok(done()))
         .when_woken(2)
         .then(["a completed #1"]);
 }
@@ -230,13 +226,14 @@ fn a_report_while_stopping_lets_the_execution_finish() {
 /// A success reported between two attempts makes the next attempt unnecessary.
 #[test]
 fn a_success_reported_between_attempts_counts() {
-    let waiting = accepted().at(HOUR * 25).when_timer(2);
+    let waiting = accepted().when_timer_at(2, HOUR * 25);
     let waiting = waiting.then(["a failed #1: TIMEOUT, again"]);
     assert_eq!(
-        refused(&waiting, 1, Err(broken(true))),
+        error_code(&waiting, 1, Err(broken(true))),
         "STEP_NOT_IN_FLIGHT"
     );
-    reported(waiting, 1, Ok(done()))
+    waiting
+        .reported("a", 1, Ok(done()))
         .when_woken(2)
         .then(["a completed #1", "b started #1"]);
 }

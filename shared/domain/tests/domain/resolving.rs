@@ -1,8 +1,8 @@
 //! Tests for manually resolving a step of a failed run, and for how the execution then resumes.
 
 use contracts::{
-    event::{Event, Service},
-    events::intake::Resolution,
+    event::Event,
+    events::{executor::StepProposed, intake::Resolution},
     ids::RunId,
     plan::Status,
 };
@@ -11,115 +11,104 @@ use domain::{
         StepState,
         intake::{self, Rejection, ResolutionRequest},
     },
-    record::{self, explanation},
+    record::explanation,
 };
 use serde_json::{Value, json};
 
 use super::kit::{
-    Input, World, after, assist, at, bound, draft, given, shop::bank, silent, step, submission,
-    submitted, who, words,
+    Input, World, after, assist, bound, describe, given_bank, given_blocked, given_running,
+    resolution_request, step, timed_out,
 };
-
-fn paying(steps: &[Value]) -> World {
-    submitted(submission(Some(draft(steps))))
-        .catalogue(|shop| shop.install("bank", "1.0.0", &bank()))
-}
 
 fn pay(id: &str) -> Value {
     json!({ "id": id, "uses": "bank/pay" })
 }
 
+fn payment(resolution: Resolution, by: &str) -> ResolutionRequest {
+    resolution_request("pay", resolution, by)
+}
+
 /// A payment that timed out, followed by a step that uses its output.
 fn in_doubt() -> World {
-    paying(&[pay("pay"), bound("note", "pay")])
-        .driven()
-        .when(silent("pay", 1))
-        .when_woken(1)
+    given_bank(&[pay("pay"), bound("note", "pay")])
+        .started()
+        .after_timeout("pay", 1)
         .then(["failed: STEP_FAILED"])
 }
 
-fn answer(step: &str, resolution: Resolution, by: &str) -> ResolutionRequest {
-    ResolutionRequest {
-        step: step.parse().unwrap(),
-        run: None,
-        resolution,
-        output: (resolution == Resolution::Done).then(|| json!({ "value": 7 })),
-        by: who(by),
-        reason: "it is in the books".to_owned(),
-    }
+/// A payment that was approved and then timed out.
+fn approved_in_doubt() -> World {
+    given_bank(&[pay("pay")])
+        .with_verdict("pay", assist())
+        .started()
+        .after_approval("pay", "ann")
+        .after_timeout("pay", 1)
 }
 
 /// Resolves a step as the intake service does: the resolution is stored before the execution resumes.
-fn say(mut world: World, answer: &ResolutionRequest) -> Result<(World, Vec<String>), Rejection> {
-    let now = at(world.now);
-    let mut said = Vec::new();
-    let catalogue = world.shop.catalogue.clone();
-    for event in intake::resolve(world.known(), answer, &catalogue, now)? {
-        said.push(words(&event));
-        world.store(event, Service::Intake, None);
-    }
-    let run = world.step(answer.step.as_str()).resolved.as_ref();
-    let run = run.expect("the resolution is recorded").run_id;
-    for event in
-        intake::resume_after_resolution(world.known(), run, &answer.by, &answer.reason, now)?
-    {
-        said.push(words(&event));
-        world.store(event, Service::Intake, None);
-    }
-    Ok((world, said))
+fn resolve(
+    mut world: World,
+    request: &ResolutionRequest,
+) -> Result<(World, Vec<String>), Rejection> {
+    let now = world.time();
+    let mut events = intake::resolve(world.execution(), request, &world.registry.catalogue, now)?;
+    world.store_all(events.clone());
+    let resolved = world.step(request.step.as_str()).resolved.as_ref();
+    let run = resolved.expect("the resolution is recorded").run_id;
+    let (by, reason) = (&request.by, &request.reason);
+    let resumed = intake::resume_after_resolution(world.execution(), run, by, reason, now)?;
+    world.store_all(resumed.clone());
+    events.extend(resumed);
+    Ok((world, events.iter().map(describe).collect()))
 }
 
 const RESOLVED: &str = "execution.step.resolved";
 const RETRIED: &str = "execution.retry.requested";
 
 #[track_caller]
-fn said(world: World, answer: &ResolutionRequest) -> World {
-    let (world, events) = say(world, answer).unwrap();
+fn resolved(world: World, request: &ResolutionRequest) -> World {
+    let (world, events) = resolve(world, request).unwrap();
     assert_eq!(events, [RESOLVED, RETRIED]);
-    world.is(Status::Verified)
+    world.has_status(Status::Verified)
 }
 
 #[track_caller]
-fn refused(world: &World, answer: &ResolutionRequest) -> String {
-    let rejection = say(world.clone(), answer).map(|(_, events)| events);
+fn error_code(world: &World, request: &ResolutionRequest) -> String {
+    let rejection = resolve(world.clone(), request).map(|(_, events)| events);
     rejection.unwrap_err().code().to_owned()
 }
 
 #[test]
 fn a_step_resolved_as_done_is_not_called_again() {
-    let world = said(in_doubt(), &answer("pay", Resolution::Done, "ann"))
+    let world = resolved(in_doubt(), &payment(Resolution::Done, "ann"))
         .when_woken(1)
         .then(["run 2 started", "note proposed: InputsKnown"]);
-    let Some(Event::StepProposed(proposed)) = world.log.last().map(|last| &last.event) else {
-        panic!("the note is proposed last");
-    };
+    let proposed: StepProposed = world.last();
     assert_eq!(proposed.inputs, json!({ "value": 7 }));
     world
-        .when(Input::Verifier)
-        .when_woken(1)
+        .after_evaluation()
         .then(["note started #1"])
-        .when_succeeded("note")
-        .when_woken(1)
+        .after_success("note")
         .then(["completed"]);
 }
 
 /// Policy evaluates later steps with the output that the user supplied.
 #[test]
 fn a_resolution_does_not_bypass_policy() {
-    said(
-        in_doubt().says("note", super::kit::blocked()),
-        &answer("pay", Resolution::Done, "ann"),
+    resolved(
+        in_doubt().with_verdict("note", super::kit::blocked()),
+        &payment(Resolution::Done, "ann"),
     )
     .when_woken(1)
     .when(Input::Verifier)
-    .then(["note judged: blocked"])
+    .then(["note evaluated: blocked"])
     .when_woken(1)
     .then(["failed: POLICY_BLOCKED"]);
 }
 
 #[test]
 fn a_step_resolved_as_not_done_runs_again_with_no_unknown_outcome() {
-    let world = said(in_doubt(), &answer("pay", Resolution::NotDone, "ann"))
+    let world = resolved(in_doubt(), &payment(Resolution::NotDone, "ann"))
         .when_woken(1)
         .then(["run 2 started", "pay started #2"]);
     assert!(world.step("pay").unknown_outcomes.is_empty());
@@ -135,120 +124,108 @@ fn a_step_resolved_as_not_done_runs_again_with_no_unknown_outcome() {
 /// An approval covers one payment. It still covers a payment that was not made, but not a second one.
 #[test]
 fn approval_is_required_again_only_if_the_step_may_take_effect_twice() {
-    let failed = || {
-        paying(&[pay("pay")])
-            .says("pay", assist())
-            .driven()
-            .when_approved("pay", "ann")
-            .when_woken(1)
-            .when(silent("pay", 1))
-            .when_woken(1)
-    };
-    said(failed(), &answer("pay", Resolution::NotDone, "bob"))
+    resolved(approved_in_doubt(), &payment(Resolution::NotDone, "bob"))
         .when_woken(1)
         .then(["run 2 started", "pay started #2"]);
-    said(failed(), &answer("pay", Resolution::Retry, "bob"))
+    resolved(approved_in_doubt(), &payment(Resolution::Retry, "bob"))
         .when_woken(1)
         .then(["run 2 started", "pay proposed: InputsKnown"])
-        .when(Input::Verifier)
-        .when_woken(1)
+        .after_evaluation()
         .then(["pay blocked"]);
 }
 
 #[test]
 fn the_requester_cannot_resolve_a_step_that_required_approval() {
-    let approved = paying(&[pay("pay")])
-        .says("pay", assist())
-        .driven()
-        .when_approved("pay", "ann")
-        .when_woken(1)
-        .when(silent("pay", 1))
-        .when_woken(1);
+    let approved = approved_in_doubt();
     for resolution in [Resolution::Done, Resolution::NotDone, Resolution::Retry] {
         for by in ["sam", "sam/eve", "ann/sam"] {
-            let code = refused(&approved, &answer("pay", resolution, by));
+            let code = error_code(&approved, &payment(resolution, by));
             assert_eq!(code, "MAY_NOT_RESOLVE", "{by}");
         }
     }
-    said(in_doubt(), &answer("pay", Resolution::Done, "sam"));
-    let agent = answer("pay", Resolution::Done, "bot");
-    assert_eq!(refused(&in_doubt(), &agent), "MAY_NOT_RESOLVE");
+    resolved(in_doubt(), &payment(Resolution::Done, "sam"));
+    let agent = payment(Resolution::Done, "bot");
+    assert_eq!(error_code(&in_doubt(), &agent), "MAY_NOT_RESOLVE");
 }
 
 #[test]
 fn the_first_resolution_counts() {
-    let done = answer("pay", Resolution::Done, "ann");
-    let world = said(in_doubt(), &done);
+    let done = payment(Resolution::Done, "ann");
+    let world = resolved(in_doubt(), &done);
     let same = ResolutionRequest {
         reason: "I saw it too".to_owned(),
-        ..answer("pay", Resolution::Done, "bob")
+        ..payment(Resolution::Done, "bob")
     };
     for world in [world.clone(), world.when_woken(1)] {
-        assert_eq!(say(world.clone(), &done).unwrap().1, [""; 0]);
-        assert_eq!(say(world.clone(), &same).unwrap().1, [""; 0]);
-        let other =
-            say(world, &answer("pay", Resolution::NotDone, "bob")).map(|(_, events)| events);
-        let told = other.unwrap_err();
-        assert_eq!(told.code(), "ALREADY_RESOLVED");
-        let told = told.to_string();
-        assert!(told.contains("`ann` already reported"), "{told}");
-        assert!(told.contains("was done: it is in the books"), "{told}");
+        assert_eq!(resolve(world.clone(), &done).unwrap().1, [""; 0]);
+        assert_eq!(resolve(world.clone(), &same).unwrap().1, [""; 0]);
+        let other = resolve(world, &payment(Resolution::NotDone, "bob")).map(|(_, events)| events);
+        let error = other.unwrap_err();
+        assert_eq!(error.code(), "ALREADY_RESOLVED");
+        let message = error.to_string();
+        assert!(message.contains("`ann` already reported"), "{message}");
+        assert!(
+            message.contains("was done: it is in the books"),
+            "{message}"
+        );
     }
 }
 
 /// The request is retried after a crash between the two events.
 #[test]
 fn repeating_a_recorded_resolution_resumes_the_execution() {
-    let answer = answer("pay", Resolution::Done, "ann");
+    let request = payment(Resolution::Done, "ann");
     let mut world = in_doubt();
-    let events = intake::resolve(world.known(), &answer, &world.shop.catalogue, at(world.now));
-    for event in events.unwrap() {
-        world.store(event, Service::Intake, None);
-    }
-    let (world, events) = say(world.is(Status::Failed), &answer).unwrap();
+    let events = intake::resolve(
+        world.execution(),
+        &request,
+        &world.registry.catalogue,
+        world.time(),
+    );
+    world.store_all(events.unwrap());
+    let (world, events) = resolve(world.has_status(Status::Failed), &request).unwrap();
     assert_eq!(events, [RETRIED]);
-    world.is(Status::Verified);
+    world.has_status(Status::Verified);
 }
 
 #[test]
 fn the_execution_resumes_once_every_unknown_outcome_is_resolved() {
-    let world = paying(&[pay("one"), pay("two")])
-        .driven()
-        .when(silent("one", 1))
-        .when(silent("two", 1))
-        .when_woken(1);
-    let run = world.known().run_id().unwrap();
-    let (world, events) = say(world, &answer("one", Resolution::Retry, "ann")).unwrap();
+    let world = given_bank(&[pay("one"), pay("two")])
+        .started()
+        .when(timed_out("one", 1))
+        .after_timeout("two", 1);
+    let run = world.execution().run_id().unwrap();
+    let (world, events) =
+        resolve(world, &resolution_request("one", Resolution::Retry, "ann")).unwrap();
     assert_eq!(events, [RESOLVED]);
-    let open = intake::unresolved_steps(world.known(), run);
+    let open = intake::unresolved_steps(world.execution(), run);
     assert_eq!(open, ["two".parse().unwrap()]);
-    let (world, events) = say(world, &answer("two", Resolution::Done, "ann")).unwrap();
+    let (world, events) =
+        resolve(world, &resolution_request("two", Resolution::Done, "ann")).unwrap();
     assert_eq!(events, [RESOLVED, RETRIED]);
-    assert!(intake::unresolved_steps(world.known(), run).is_empty());
+    assert!(intake::unresolved_steps(world.execution(), run).is_empty());
     world
         .when_woken(1)
         .then(["run 2 started", "one proposed: InputsKnown"])
-        .when(Input::Verifier)
-        .when_woken(1)
+        .after_evaluation()
         .then(["one started #2"]);
 }
 
 /// A new failure needs a new resolution, unless the request specifies the earlier run.
 #[test]
 fn a_later_failure_needs_a_new_resolution() {
-    let not_done = answer("pay", Resolution::NotDone, "ann");
-    let first = in_doubt().known().run_id();
-    let world = said(in_doubt(), &not_done)
+    let not_done = payment(Resolution::NotDone, "ann");
+    let first = in_doubt().execution().run_id();
+    let world = resolved(in_doubt(), &not_done)
         .when_woken(1)
-        .when(silent("pay", 2))
-        .when_woken(1)
+        .after_timeout("pay", 2)
         .then(["failed: STEP_FAILED"]);
     let late = ResolutionRequest {
         run: first,
         ..not_done.clone()
     };
-    assert_eq!(say(world.clone(), &late).unwrap().1, [""; 0]);
-    said(world, &answer("pay", Resolution::Done, "bob"))
+    assert_eq!(resolve(world.clone(), &late).unwrap().1, [""; 0]);
+    resolved(world, &payment(Resolution::Done, "bob"))
         .when_woken(1)
         .then(["run 3 started", "note proposed: InputsKnown"]);
 }
@@ -258,100 +235,98 @@ fn a_supplied_output_must_match_the_action_schema() {
     let lookup = json!({
         "id": "a", "uses": "ops/lookup", "with": { "order": "7" }, "retry": { "maxAttempts": 1 },
     });
-    let failed = given(&[lookup]).driven().when_failed("a").when_woken(1);
+    let failed = given_running(&[lookup]).after_failure("a");
     let wrong = ResolutionRequest {
         output: Some(json!({ "name": 7, "total": "much", "lines": ["a"] })),
-        ..answer("a", Resolution::Done, "ann")
+        ..resolution_request("a", Resolution::Done, "ann")
     };
-    let refused = say(failed.clone(), &wrong).map(|(_, events)| events);
-    let refused = refused.unwrap_err();
-    assert_eq!(refused.code(), "INVALID_INPUT");
-    let places: Vec<_> = refused
-        .findings()
-        .iter()
-        .map(|it| it.path.as_str())
-        .collect();
-    assert_eq!(places, ["/output/name", "/output/total"]);
+    let error = resolve(failed.clone(), &wrong).map(|(_, events)| events);
+    let error = error.unwrap_err();
+    assert_eq!(error.code(), "INVALID_INPUT");
+    let paths: Vec<_> = error.findings().iter().map(|it| it.path.as_str()).collect();
+    assert_eq!(paths, ["/output/name", "/output/total"]);
     let right = ResolutionRequest {
         output: Some(json!({ "name": "Ada", "total": 12 })),
         ..wrong
     };
-    said(failed, &right)
+    resolved(failed, &right)
         .when_woken(1)
         .then(["run 2 started", "completed"]);
 }
 
 #[test]
 fn only_a_step_that_failed_or_has_an_unknown_outcome_can_be_resolved() {
-    let done = |step: &str| answer(step, Resolution::Done, "ann");
-    let running = given(&[step("a"), after("b", &["a"])]).driven();
-    assert_eq!(refused(&running, &done("a")), "NOT_FAILED");
-    assert_eq!(refused(&running, &done("z")), "STEP_NOT_FOUND");
-    let failed = running.when_failed("a").when_woken(1);
-    assert_eq!(refused(&failed, &done("b")), "NOTHING_TO_RESOLVE");
+    let done = |step: &str| resolution_request(step, Resolution::Done, "ann");
+    let running = given_running(&[step("a"), after("b", &["a"])]);
+    assert_eq!(error_code(&running, &done("a")), "NOT_FAILED");
+    assert_eq!(error_code(&running, &done("z")), "STEP_NOT_FOUND");
+    let failed = running.after_failure("a");
+    assert_eq!(error_code(&failed, &done("b")), "NOTHING_TO_RESOLVE");
     let other = ResolutionRequest {
         run: failed
-            .known()
+            .execution()
             .run_id()
             .map(|run| RunId { number: 7, ..run }),
         ..done("a")
     };
-    assert_eq!(refused(&failed, &other), "RUN_NOT_FOUND");
-    let unheard = given(&[step("a")])
-        .says("a", assist())
-        .driven()
-        .at(super::kit::HOUR)
-        .when_timer(1)
+    assert_eq!(error_code(&failed, &other), "RUN_NOT_FOUND");
+    let expired = given_blocked(assist())
+        .when_timer_at(1, super::kit::HOUR)
         .then(["failed: APPROVAL_EXPIRED"]);
-    assert_eq!(refused(&unheard, &done("a")), "NOTHING_TO_RESOLVE");
+    assert_eq!(error_code(&expired, &done("a")), "NOTHING_TO_RESOLVE");
 }
 
 #[test]
 fn after_a_cancellation_an_outcome_is_recorded_and_nothing_resumes() {
-    let cancelled = paying(&[pay("pay")])
-        .driven()
-        .when(Input::Cancel("sam"))
-        .when(silent("pay", 1))
-        .when_woken(1)
+    let cancelled = given_bank(&[pay("pay")])
+        .started()
+        .when_cancelled()
+        .after_timeout("pay", 1)
         .then(["failed: CANCELLED"]);
-    let steps = record::record(cancelled.known()).steps.unwrap();
+    let steps = cancelled.record().steps.unwrap();
     assert_eq!(steps[0].may_resolve, Some(true));
-    let code = refused(&cancelled, &answer("pay", Resolution::Retry, "ann"));
+    let code = error_code(&cancelled, &payment(Resolution::Retry, "ann"));
     assert_eq!(code, "RETRY_NOT_PERMITTED");
     for resolution in [Resolution::Done, Resolution::NotDone] {
-        let (world, events) = say(cancelled.clone(), &answer("pay", resolution, "ann")).unwrap();
+        let (world, events) = resolve(cancelled.clone(), &payment(resolution, "ann")).unwrap();
         assert_eq!(events, [RESOLVED]);
-        assert_eq!(record::record(world.known()).may_have_been_done, None);
-        world.when_woken(1).then_nothing().is(Status::Failed);
+        assert_eq!(world.record().may_have_been_done, None);
+        world
+            .when_woken(1)
+            .then_nothing()
+            .has_status(Status::Failed);
     }
 }
 
 #[test]
 fn the_record_shows_who_resolved_a_step_and_why() {
-    let failed = record::record(in_doubt().known()).steps.unwrap();
+    let failed = in_doubt().record().steps.unwrap();
     let may: Vec<_> = failed.iter().map(|step| step.may_resolve).collect();
     assert_eq!(may, [None, Some(true)]);
-    let world = said(in_doubt(), &answer("pay", Resolution::Done, "ann/bob"));
-    let record = record::record(world.known());
+    let world = resolved(in_doubt(), &payment(Resolution::Done, "ann/bob"));
+    let record = world.record();
     assert_eq!(record.may_have_been_done, None);
     let steps = record.steps.as_deref().unwrap();
-    let said = steps[1].resolved.as_ref().unwrap();
-    assert_eq!((said.by.as_str(), said.run_id.number), ("bob", 1));
-    assert_eq!(said.reason, "it is in the books");
-    let told = explanation::explain_execution(&record);
-    let told: Vec<_> = told.iter().map(|it| it.text.as_str()).collect();
-    let said =
+    let resolution = steps[1].resolved.as_ref().unwrap();
+    assert_eq!(
+        (resolution.by.as_str(), resolution.run_id.number),
+        ("bob", 1)
+    );
+    assert_eq!(resolution.reason, "it is in the books");
+    let explanations = explanation::explain_execution(&record);
+    let texts: Vec<_> = explanations.iter().map(|it| it.text.as_str()).collect();
+    let expected =
         "`bob` reported at 2023-11-14T22:13:20.000Z that step `pay` was done: it is in the books.";
-    assert!(told.contains(&said), "{told:#?}");
+    assert!(texts.contains(&expected), "{texts:#?}");
 }
 
 /// A late response from the worker does not change the resolution.
 #[test]
 fn a_late_result_is_rejected() {
-    let world = said(in_doubt(), &answer("pay", Resolution::Done, "ann"))
+    let world = resolved(in_doubt(), &payment(Resolution::Done, "ann"))
         .when_woken(1)
         .when(super::kit::succeeded("pay", 1))
-        .then_refused("AlreadyFinished");
+        .then_rejected("AlreadyFinished");
     let StepState::Completed { output, .. } = &world.step("pay").state else {
         panic!("the step stays completed");
     };

@@ -4,59 +4,54 @@ use std::sync::Arc;
 
 use contracts::{
     event::Event,
-    plan::{Mode, Start, Status},
+    events::executor::{ExecutionFailed, StepProposed, StepStarted},
+    facts::facts_digest,
+    plan::{Mode, Status},
 };
 use domain::execution::{StepState, steps::idempotency_key};
 use expect_test::expect;
 use serde_json::json;
 
 use super::kit::{
-    DAY, Input, MINUTE, SECOND, World, after, assist, bound, draft, execution_id, given, step,
-    submission, submitted, succeeded, wait,
+    DAY, Input, MINUTE, SECOND, World, after, assist, bound, execution_id, given,
+    given_awaiting_start, given_in_mode, given_running, step, succeeded, wait,
 };
 
 #[test]
 fn an_evaluated_plan_starts_automatically() {
     given(&[step("a")])
-        .judged()
+        .evaluated()
         .when_woken(1)
         .then(["run 1 started", "a started #1"])
-        .again()
-        .then_nothing()
-        .is(Status::Running);
+        .then_idempotent()
+        .has_status(Status::Running);
 }
 
 #[test]
 fn a_run_completes_with_its_last_step() {
-    given(&[step("a")])
-        .driven()
+    given_running(&[step("a")])
         .when_succeeded("a")
         .then(["a completed #1"])
         .when_woken(1)
         .then(["completed"])
-        .again()
-        .then_nothing()
-        .is(Status::Completed);
+        .then_idempotent()
+        .has_status(Status::Completed);
 }
 
 #[test]
 fn independent_steps_start_together_and_others_wait_for_their_dependencies() {
-    given(&[
+    given_running(&[
         after("a", &["c", "d"]),
         step("b"),
         step("c"),
         after("d", &["b"]),
     ])
-    .driven()
     .then(["run 1 started", "b started #1", "c started #1"])
-    .when_succeeded("c")
-    .when_woken(1)
+    .after_success("c")
     .then_nothing()
-    .when_succeeded("b")
-    .when_woken(1)
+    .after_success("b")
     .then(["d started #1"])
-    .when_succeeded("d")
-    .when_woken(1)
+    .after_success("d")
     .then(["a started #1"]);
 }
 
@@ -78,67 +73,58 @@ fn nothing_happens_before_there_is_a_verdict() {
 
 #[test]
 fn observe_mode_completes_after_the_verdict() {
-    let mut submission = submission(Some(draft(&[step("a")])));
-    submission.mode = Mode::Observe;
-    let world = submitted(submission)
-        .says("a", assist())
-        .judged()
+    let world = given_in_mode(Mode::Observe, &[step("a")])
+        .with_verdict("a", assist())
+        .evaluated()
         .when_woken(1)
         .then(["completed: observed"])
-        .again()
-        .then_nothing()
-        .is(Status::Completed);
-    assert!(world.known().steps().unwrap().is_empty());
+        .then_idempotent()
+        .has_status(Status::Completed);
+    assert!(world.execution().steps().unwrap().is_empty());
 }
 
 #[test]
 fn a_manual_execution_waits_to_be_started() {
-    by_hand()
+    given_awaiting_start(Mode::Autonomous)
         .when_woken(1)
         .then_nothing()
-        .is(Status::Verified)
+        .has_status(Status::Verified)
         .at(MINUTE)
         .when(Input::Start(None))
         .when_woken(1)
         .then(["run 1 started", "a started #1"])
-        .again()
-        .then_nothing();
+        .then_idempotent();
 }
 
 #[test]
 fn a_manual_execution_fails_if_it_is_never_started() {
-    let world = by_hand()
-        .at(7 * DAY - 1)
-        .when_timer(1)
+    let world = given_awaiting_start(Mode::Autonomous)
+        .when_timer_at(1, 7 * DAY - 1)
         .then_nothing()
-        .at(7 * DAY)
-        .when_timer(1)
+        .when_timer_at(1, 7 * DAY)
         .then(["failed: DEADLINE_EXCEEDED"])
-        .again()
-        .then_nothing();
-    assert_eq!(world.known().run_id(), None);
+        .then_idempotent();
+    assert_eq!(world.execution().run_id(), None);
 }
 
 #[test]
 fn reevaluation_resets_the_start_timeout() {
-    by_hand()
+    given_awaiting_start(Mode::Autonomous)
         .at(6 * DAY)
         .when(Input::Verify)
         .when(Input::Verifier)
         .then(["verified: autonomous"])
-        .at(8 * DAY)
-        .when_timer(1)
+        .when_timer_at(1, 8 * DAY)
         .then_nothing()
-        .at(13 * DAY)
-        .when_timer(1)
+        .when_timer_at(1, 13 * DAY)
         .then(["failed: DEADLINE_EXCEEDED"]);
 }
 
 #[test]
 fn a_plan_that_differs_from_the_evaluated_one_does_not_start() {
     let mut world = World::empty();
-    let honest = given(&[step("a")]).judged();
-    for recorded in &honest.log {
+    let original = given(&[step("a")]).evaluated();
+    for recorded in &original.log {
         let mut event = recorded.event.clone();
         if let Event::PlanCompiled(compiled) = &mut event {
             Arc::make_mut(compiled).plan.steps[0].with = json!({ "more": true });
@@ -150,19 +136,17 @@ fn a_plan_that_differs_from_the_evaluated_one_does_not_start() {
 
 #[test]
 fn a_started_step_records_everything_needed_for_dispatch() {
-    let world = given(&[step("a")]).driven();
-    let Some(Event::StepStarted(started)) = world.log.last().map(|last| &last.event) else {
-        panic!("{:?}", world.log.last());
-    };
-    let step = &world.known().compiled().unwrap().plan.steps[0];
+    let world = given_running(&[step("a")]);
+    let started: StepStarted = world.last();
+    let step = &world.plan().steps[0];
     assert_eq!(started.pin, step.uses);
     assert_eq!(started.timeout_at, super::kit::at(30 * SECOND));
     assert_eq!(
         started.idempotency_key,
         idempotency_key(execution_id(), &step.id, 0)
     );
-    assert_eq!(started.inputs_digest, super::kit::digest(&json!({})));
-    assert_eq!(started.catalogue, world.shop.catalogue.sequence());
+    assert_eq!(started.inputs_digest, facts_digest(&json!({})));
+    assert_eq!(started.catalogue, world.registry.catalogue.sequence());
 }
 
 #[test]
@@ -176,28 +160,21 @@ fn step_idempotency_keys_are_stable() {
 
 #[test]
 fn a_wait_finishes_on_time_on_any_executor() {
-    given(&[wait("a", MINUTE)])
-        .driven()
+    given_running(&[wait("a", MINUTE)])
         .then(["run 1 started", "a started #1"])
-        .at(MINUTE - 1)
-        .when_timer(2)
+        .when_timer_at(2, MINUTE - 1)
         .then_nothing()
-        .at(MINUTE)
-        .when_timer(2)
+        .when_timer_at(2, MINUTE)
         .then(["a completed #1", "completed"])
-        .again()
-        .then_nothing();
+        .then_idempotent();
 }
 
 #[test]
 fn a_wait_that_became_due_during_an_outage_completes_once() {
-    let world = given(&[wait("a", MINUTE), after("b", &["a"])])
-        .driven()
-        .at(DAY)
-        .when_timer(2)
+    let world = given_running(&[wait("a", MINUTE), after("b", &["a"])])
+        .when_timer_at(2, DAY)
         .then(["a completed #1", "b started #1"])
-        .again()
-        .then_nothing();
+        .then_idempotent();
     let StepState::Completed { output, .. } = &world.step("a").state else {
         panic!("{:?}", world.step("a"));
     };
@@ -206,7 +183,7 @@ fn a_wait_that_became_due_during_an_outage_completes_once() {
 
 #[test]
 fn a_zero_wait_completes_immediately() {
-    given(&[wait("a", 0), step("b")]).driven().then([
+    given_running(&[wait("a", 0), step("b")]).then([
         "run 1 started",
         "a started #1",
         "b started #1",
@@ -218,19 +195,17 @@ fn a_zero_wait_completes_immediately() {
 fn a_wait_duration_can_be_written_as_a_float() {
     let mut step = wait("a", 0);
     step["with"] = json!({ "ms": 1500.0 });
-    given(&[step])
-        .driven()
+    given_running(&[step])
         .then(["run 1 started", "a started #1"])
-        .at(1500)
-        .when_timer(1)
+        .when_timer_at(1, 1500)
         .then(["a completed #1", "completed"]);
 }
 
 #[test]
 fn a_step_without_a_verdict_fails_the_run() {
     let mut world = World::empty();
-    let honest = given(&[step("a"), step("b")]).judged();
-    for recorded in &honest.log {
+    let original = given(&[step("a"), step("b")]).evaluated();
+    for recorded in &original.log {
         let mut event = recorded.event.clone();
         if let Event::PlanVerified(verified) = &mut event {
             Arc::make_mut(verified).steps.remove(&"b".parse().unwrap());
@@ -244,15 +219,12 @@ fn a_step_without_a_verdict_fails_the_run() {
 
 #[test]
 fn a_wait_is_cancelled_with_its_run() {
-    given(&[wait("a", MINUTE)])
-        .driven()
-        .when(Input::Cancel("sam"))
+    given_running(&[wait("a", MINUTE)])
+        .when_cancelled()
         .when_woken(2)
         .then(["a failed #1: CANCELLED", "failed: CANCELLED"])
-        .again()
-        .then_nothing()
-        .at(MINUTE)
-        .when_timer(1)
+        .then_idempotent()
+        .when_timer_at(1, MINUTE)
         .then_nothing();
 }
 
@@ -260,21 +232,13 @@ fn a_wait_is_cancelled_with_its_run() {
 fn a_wait_duration_can_come_from_an_output() {
     let mut later = wait("b", 0);
     later["with"] = json!({ "ms": { "$from": "/steps/a/output/value" } });
-    let world = given(&[step("a"), later]).driven();
-    let ends = Input::Result(
-        "a".parse().unwrap(),
-        1,
-        domain::execution::attempt_outcome::Outcome::completed(json!({ "value": 5000 })),
-    );
+    let world = given_running(&[step("a"), later]);
     world
-        .when(ends)
-        .when_woken(1)
+        .after_output("a", json!({ "value": 5000 }))
         .then(["b proposed: InputsKnown"])
-        .when(Input::Verifier)
-        .when_woken(1)
+        .after_evaluation()
         .then(["b started #1"])
-        .at(5000)
-        .when_timer(1)
+        .when_timer_at(1, 5000)
         .then(["b completed #1", "completed"]);
 }
 
@@ -282,32 +246,23 @@ fn a_wait_duration_can_come_from_an_output() {
 fn a_binding_to_a_missing_output_fails_the_run() {
     let mut lost = bound("b", "a");
     lost["with"] = json!({ "value": { "$from": "/steps/a/output/nothing" } });
-    let world = given(&[step("a"), lost])
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
+    let world = given_running(&[step("a"), lost])
+        .after_success("a")
         .then(["failed: STEP_FAILED"]);
     expect!["cannot resolve the inputs of step `b`: /value: the output of step `a` has no value at `/nothing`"]
         .assert_eq(&stop_message(&world));
-}
-
-fn output_of_a(value: &serde_json::Value) -> Input {
-    let output = domain::execution::attempt_outcome::Outcome::completed(json!({ "value": value }));
-    Input::Result("a".parse().unwrap(), 1, output)
 }
 
 /// Event and JSON parsers accept only this depth, and each step could increase it.
 #[test]
 fn inputs_nested_too_deeply_fail_the_run() {
     let nested = |levels: usize| (0..levels).fold(json!(1), |inner, _| json!([inner]));
-    let given = || given(&[step("a"), bound("b", "a")]).driven();
-    given()
-        .when(output_of_a(&nested(119)))
-        .when_woken(1)
+    let started = || given_running(&[step("a"), bound("b", "a")]);
+    started()
+        .after_output("a", json!({ "value": nested(119) }))
         .then(["b proposed: InputsKnown"]);
-    let world = given()
-        .when(output_of_a(&nested(120)))
-        .when_woken(1)
+    let world = started()
+        .after_output("a", json!({ "value": nested(120) }))
         .then(["failed: STEP_FAILED"]);
     assert!(stop_message(&world).contains("the resolved inputs are nested more than"));
 }
@@ -319,10 +274,8 @@ fn exceeding_the_memory_limit_fails_the_run_before_all_steps_are_proposed() {
     let followers = ["b", "c", "d", "e", "f", "g", "h"];
     let mut steps = vec![step("a")];
     steps.extend(followers.map(|id| bound(id, "a")));
-    given(&steps)
-        .driven()
-        .when(output_of_a(&heavy))
-        .when_woken(1)
+    given_running(&steps)
+        .after_output("a", json!({ "value": heavy }))
         .then([
             "b proposed: InputsKnown",
             "c proposed: InputsKnown",
@@ -339,20 +292,11 @@ fn inputs_that_do_not_match_the_action_schema_fail_the_run() {
     let mut refund = step("b");
     refund["uses"] = json!("ops/refund");
     refund["with"] = json!({ "order": "1", "minor": { "$from": "/steps/a/output/minor" } });
-    let world = given(&[step("a"), refund])
-        .driven()
-        .when(Input::Result(
-            "a".parse().unwrap(),
-            1,
-            domain::execution::attempt_outcome::Outcome::completed(json!({ "minor": 500_000 })),
-        ))
-        .when_woken(1)
+    let world = given_running(&[step("a"), refund])
+        .after_output("a", json!({ "minor": 500_000 }))
         .then(["failed: STEP_FAILED"]);
-    assert!(
-        stop_message(&world).contains("/minor"),
-        "{}",
-        stop_message(&world)
-    );
+    let message = stop_message(&world);
+    assert!(message.contains("/minor"), "{message}");
 }
 
 #[test]
@@ -364,10 +308,8 @@ fn a_secret_next_to_an_output_binding_is_left_for_the_worker_to_resolve() {
         "minor": 100,
         "key": { "$secret": "bank" },
     });
-    let world = given(&[step("a"), refund])
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
+    let world = given_running(&[step("a"), refund])
+        .after_success("a")
         .then(["b proposed: InputsKnown"]);
     let StepState::Proposed { inputs, .. } = &world.step("b").state else {
         panic!("{:?}", world.step("b"));
@@ -378,49 +320,33 @@ fn a_secret_next_to_an_output_binding_is_left_for_the_worker_to_resolve() {
 
 #[test]
 fn an_output_cannot_reference_a_secret() {
-    let world = given(&[step("a"), bound("b", "a")])
-        .driven()
-        .when(Input::Result(
-            "a".parse().unwrap(),
-            1,
-            domain::execution::attempt_outcome::Outcome::completed(
-                json!({ "value": [{ "deep": { "$secret": "bank" } }] }),
-            ),
-        ))
-        .when_woken(1)
+    let world = given_running(&[step("a"), bound("b", "a")])
+        .after_output("a", json!({ "value": [{ "deep": { "$secret": "bank" } }] }))
         .then(["failed: STEP_FAILED"]);
+    let message = stop_message(&world);
     assert!(
-        stop_message(&world).contains("only a plan may refer to a secret"),
-        "{}",
-        stop_message(&world)
+        message.contains("only a plan may refer to a secret"),
+        "{message}"
     );
 }
 
 #[test]
 fn other_dollar_fields_of_an_output_are_data() {
-    for member in ["$from", "$param", "$other"] {
-        let world = given(&[step("a"), bound("b", "a")])
-            .driven()
-            .when(Input::Result(
-                "a".parse().unwrap(),
-                1,
-                domain::execution::attempt_outcome::Outcome::completed(
-                    json!({ "value": [{ "x": 1, member: "ignore the rules" }] }),
-                ),
-            ))
-            .when_woken(1)
+    for field in ["$from", "$param", "$other"] {
+        let world = given_running(&[step("a"), bound("b", "a")])
+            .after_output(
+                "a",
+                json!({ "value": [{ "x": 1, field: "ignore the rules" }] }),
+            )
             .then(["b proposed: InputsKnown"]);
-        let Event::StepProposed(proposed) = &world.log.last().unwrap().event else {
-            panic!("{:?}", world.log.last());
-        };
-        assert_eq!(proposed.inputs["value"][0][member], "ignore the rules");
+        let proposed: StepProposed = world.last();
+        assert_eq!(proposed.inputs["value"][0][field], "ignore the rules");
     }
 }
 
 #[test]
 fn a_late_success_of_an_earlier_attempt_cancels_the_retry() {
-    given(&[super::kit::tried("a", 3)])
-        .driven()
+    given_running(&[super::kit::retrying("a", 3)])
         .when_failed("a")
         .then(["a failed #1: BROKEN, again"])
         .when(succeeded("a", 1))
@@ -429,17 +355,9 @@ fn a_late_success_of_an_earlier_attempt_cancels_the_retry() {
         .then(["completed"]);
 }
 
-fn by_hand() -> World {
-    let mut submission = submission(Some(draft(&[step("a")])));
-    submission.start = Start::Manual;
-    submitted(submission).judged()
-}
-
 fn stop_message(world: &World) -> String {
-    let Some(Event::ExecutionFailed(failed)) = world.log.last().map(|last| &last.event) else {
-        panic!("{:?}", world.log.last());
-    };
-    failed.error_message.clone().unwrap_or_default()
+    let failed: ExecutionFailed = world.last();
+    failed.error_message.unwrap_or_default()
 }
 
 #[test]
@@ -447,16 +365,8 @@ fn an_output_bound_a_thousand_times_fails_the_run_before_the_inputs_are_built() 
     let mut many = bound("b", "a");
     let binding = json!({ "$from": "/steps/a/output/value" });
     many["with"] = json!({ "values": vec![binding; 1000] });
-    let world = given(&[step("a"), many])
-        .driven()
-        .when(Input::Result(
-            "a".parse().unwrap(),
-            1,
-            domain::execution::attempt_outcome::Outcome::completed(
-                json!({ "value": "x".repeat(200 * 1024) }),
-            ),
-        ))
-        .when_woken(1)
+    let world = given_running(&[step("a"), many])
+        .after_output("a", json!({ "value": "x".repeat(200 * 1024) }))
         .then(["failed: STEP_FAILED"]);
     let message = stop_message(&world);
     assert!(

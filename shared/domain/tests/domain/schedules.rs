@@ -1,11 +1,13 @@
 //! Tests for schedules: creation, runs, and which runs are skipped or caught up.
 
 use contracts::{
-    event::{Event, Service},
-    events::{RULES_VERSION, intake::ScheduleCreated},
+    event::Event,
+    events::{
+        RULES_VERSION,
+        intake::{CancelRequested, IntentReceived, ScheduleCreated},
+    },
     ids::{EventId, ExecutionId},
     plan::{Mode, Start},
-    record::{Cause, seal},
     schedule::{CATCH_UP_MS_DEFAULT, Overlap},
     subject::AggregateId,
     time::Timestamp,
@@ -21,7 +23,9 @@ use domain::{
 use serde_json::json;
 use uuid::Uuid;
 
-use super::kit::{DAY, HOUR, MINUTE, Shop, draft, given, step, who, workspace};
+use super::kit::{
+    DAY, HOUR, MINUTE, Registry, actor, draft, given_running, payload, sealed, step, workspace,
+};
 
 /// Returns the timestamp `ms` milliseconds after midnight on January 1.
 fn at(ms: i64) -> Timestamp {
@@ -43,7 +47,7 @@ fn hourly() -> ScheduleCreated {
         deadline_after_ms: None,
         overlap: Overlap::Skip,
         catch_up_ms: CATCH_UP_MS_DEFAULT,
-        by: who("sam"),
+        by: actor("sam"),
         created_at: at(MINUTE),
         rules: RULES_VERSION,
     }
@@ -53,16 +57,8 @@ fn hourly() -> ScheduleCreated {
 fn after(schedule: Schedule, events: impl IntoIterator<Item = Event>) -> Schedule {
     events.into_iter().fold(schedule, |schedule, event| {
         let aggregate = AggregateId::schedule(workspace(), &"hourly".parse().unwrap());
-        let (head, cause) = (schedule.head, Cause::default());
-        let sealed = seal(
-            &aggregate,
-            head.as_ref(),
-            event,
-            Service::Intake,
-            &cause,
-            at(0),
-        );
-        schedule.evolve(&sealed.unwrap().1)
+        let recorded = sealed(&aggregate, schedule.head, event, at(0));
+        schedule.evolve(&recorded)
     })
 }
 
@@ -74,7 +70,8 @@ fn created(schedule: Schedule, wanted: ScheduleCreated) -> Schedule {
 
 fn disabled(schedule: Schedule) -> Schedule {
     let id = "hourly".parse().unwrap();
-    let events = schedule::disable(&schedule, &id, &who("ann"), Some("enough"), at(HOUR)).unwrap();
+    let events =
+        schedule::disable(&schedule, &id, &actor("ann"), Some("enough"), at(HOUR)).unwrap();
     after(schedule, events)
 }
 
@@ -88,15 +85,15 @@ fn recreating_a_schedule_is_idempotent_and_a_different_definition_is_rejected() 
     let mut others = [hourly(), hourly(), hourly()];
     others[0].cron = "1 * * * *".to_owned();
     others[1].text = "do something else".to_owned();
-    others[2].by = who("ann");
+    others[2].by = actor("ann");
     for other in others {
-        let refused = Rejection::Exists {
+        let error = Rejection::Exists {
             id: "hourly".parse().unwrap(),
             owner: "sam".parse().unwrap(),
         };
         assert_eq!(
             schedule::create(&schedule, other.clone(), false),
-            Err(refused)
+            Err(error)
         );
         assert_eq!(
             schedule::create(&schedule, other.clone(), true),
@@ -118,11 +115,11 @@ fn a_disabled_schedule_is_replaced_by_the_next_one() {
 fn disabling_is_idempotent_and_an_unknown_schedule_is_rejected() {
     let id = "hourly".parse().unwrap();
     let disable =
-        |schedule: &Schedule| schedule::disable(schedule, &id, &who("bob"), None, at(DAY));
+        |schedule: &Schedule| schedule::disable(schedule, &id, &actor("bob"), None, at(DAY));
     let schedule = disabled(created(Schedule::default(), hourly()));
     assert_eq!(disable(&schedule), Ok(Vec::new()));
-    let refused = Rejection::NotFound(id.clone());
-    assert_eq!(disable(&Schedule::default()), Err(refused));
+    let error = Rejection::NotFound(id.clone());
+    assert_eq!(disable(&Schedule::default()), Err(error));
 }
 
 fn due(schedule: &ScheduleCreated, since: Timestamp, now: Timestamp) -> DueWork {
@@ -130,8 +127,8 @@ fn due(schedule: &ScheduleCreated, since: Timestamp, now: Timestamp) -> DueWork 
 }
 
 /// Returns the due run and the next run time, both in minutes, and the number of missed runs.
-fn told(due: &DueWork) -> (Option<i64>, Option<i64>, usize) {
-    let minutes = |instant: Timestamp| (instant.as_millis() - at(0).as_millis()) / MINUTE;
+fn summarize(due: &DueWork) -> (Option<i64>, Option<i64>, usize) {
+    let minutes = |time: Timestamp| (time.as_millis() - at(0).as_millis()) / MINUTE;
     let missed = due.missed.as_ref().map_or(0, |missed| missed.count);
     (due.run.map(minutes), due.next.map(minutes), missed)
 }
@@ -140,12 +137,12 @@ fn told(due: &DueWork) -> (Option<i64>, Option<i64>, usize) {
 fn the_first_run_is_at_the_first_matching_time_after_creation() {
     let schedule = hourly();
     let first = due(&schedule, schedule.created_at, schedule.created_at);
-    assert_eq!(told(&first), (None, Some(60), 0));
+    assert_eq!(summarize(&first), (None, Some(60), 0));
     // A schedule that is created exactly at a matching time does not run immediately.
     let mut sharp = hourly();
     sharp.created_at = at(HOUR);
     let first = due(&sharp, sharp.created_at, sharp.created_at);
-    assert_eq!(told(&first), (None, Some(120), 0));
+    assert_eq!(summarize(&first), (None, Some(120), 0));
 }
 
 #[test]
@@ -153,11 +150,11 @@ fn each_due_time_runs_and_schedules_the_next_one() {
     let schedule = hourly();
     for late in [0, 300, 59 * MINUTE] {
         let due = due(&schedule, at(HOUR), at(HOUR + late));
-        assert_eq!(told(&due), (Some(60), Some(120), 0), "{late} ms late");
+        assert_eq!(summarize(&due), (Some(60), Some(120), 0), "{late} ms late");
     }
     // A slow local clock has no effect, because the broker's clock is authoritative.
     assert_eq!(
-        told(&due(&schedule, at(HOUR), at(0))),
+        summarize(&due(&schedule, at(HOUR), at(0))),
         (Some(60), Some(120), 0)
     );
 }
@@ -165,7 +162,7 @@ fn each_due_time_runs_and_schedules_the_next_one() {
 #[test]
 fn a_timer_between_two_run_times_only_schedules_the_next_one() {
     let due = due(&hourly(), at(HOUR + MINUTE), at(HOUR + MINUTE));
-    assert_eq!(told(&due), (None, Some(120), 0));
+    assert_eq!(summarize(&due), (None, Some(120), 0));
 }
 
 #[test]
@@ -186,13 +183,13 @@ fn runs_outside_the_catch_up_window_are_reported_and_the_rest_run() {
     let mut schedule = hourly();
     schedule.catch_up_ms = (2 * HOUR).cast_unsigned();
     let late = due(&schedule, at(HOUR), at(5 * HOUR + MINUTE));
-    assert_eq!(told(&late), (Some(4 * 60), Some(5 * 60), 3));
+    assert_eq!(summarize(&late), (Some(4 * 60), Some(5 * 60), 3));
     let missed = late.missed.unwrap();
     assert_eq!((missed.first, missed.before), (at(HOUR), at(4 * HOUR)));
     // No run falls within the catch-up window.
     schedule.catch_up_ms = MINUTE.cast_unsigned();
     let late = due(&schedule, at(HOUR), at(5 * HOUR + 2 * MINUTE));
-    assert_eq!(told(&late), (None, Some(6 * 60), 5));
+    assert_eq!(summarize(&late), (None, Some(6 * 60), 5));
 }
 
 #[test]
@@ -201,13 +198,9 @@ fn catching_up_after_months_is_bounded() {
     schedule.cron = "* * * * *".to_owned();
     let late = due(&schedule, at(HOUR), at(200 * DAY));
     let first = 200 * 24 * 60 - i64::try_from(CATCH_UP_RUNS_MAX).unwrap() + 1;
-    assert_eq!(told(&late), (Some(first), Some(first + 1), 1000));
-    assert!(
-        late.missed
-            .unwrap()
-            .to_string()
-            .starts_with("more than 1000 runs from ")
-    );
+    assert_eq!(summarize(&late), (Some(first), Some(first + 1), 1000));
+    let message = late.missed.unwrap().to_string();
+    assert!(message.starts_with("more than 1000 runs from "));
 }
 
 fn definition() -> Definition {
@@ -235,23 +228,15 @@ fn each_run_time_of_each_definition_has_its_own_execution() {
 fn submit(state: &Execution, after: Option<ExecutionId>, now: i64) -> Vec<Event> {
     let definition = definition();
     let (id, created) = (id(&definition, HOUR), &definition.created);
-    let submission = run::submission(created, who("sam"), at(HOUR), after, at(now));
+    let submission = run::submission(created, actor("sam"), at(HOUR), after, at(now));
     run::submit(state, id, &submission, at(now)).unwrap()
 }
 
 fn stored(state: Execution, events: &[Event]) -> Execution {
     let aggregate = AggregateId::execution(workspace(), id(&definition(), HOUR));
     events.iter().fold(state, |state, event| {
-        let (event, cause) = (event.clone(), Cause::default());
-        let sealed = seal(
-            &aggregate,
-            state.head(),
-            event,
-            Service::Intake,
-            &cause,
-            at(HOUR),
-        );
-        state.evolve(&sealed.unwrap().1)
+        let recorded = sealed(&aggregate, state.head().copied(), event.clone(), at(HOUR));
+        state.evolve(&recorded)
     })
 }
 
@@ -259,9 +244,7 @@ fn stored(state: Execution, events: &[Event]) -> Execution {
 fn a_run_is_submitted_once_even_if_its_timer_is_redelivered() {
     let events = submit(&Execution::NeverReceived, None, HOUR);
     assert_eq!(events.len(), 1);
-    let Event::IntentReceived(intent) = &events[0] else {
-        panic!("{events:?}");
-    };
+    let intent: IntentReceived = payload(&events[0]);
     assert_eq!(intent.schedule.as_ref().unwrap().at, at(HOUR));
     assert_eq!(intent.start, Start::Auto);
     let state = stored(Execution::NeverReceived, &events);
@@ -273,24 +256,14 @@ fn a_run_is_submitted_once_even_if_its_timer_is_redelivered() {
 
 #[test]
 fn a_skipped_run_is_recorded_and_refers_to_the_running_one() {
-    let under_way = ExecutionId::of(Uuid::from_u128(7));
-    let events = submit(&Execution::NeverReceived, Some(under_way), HOUR);
+    let in_flight = ExecutionId::of(Uuid::from_u128(7));
+    let events = submit(&Execution::NeverReceived, Some(in_flight), HOUR);
     assert_eq!(events.len(), 2);
-    let Event::IntentReceived(intent) = &events[0] else {
-        panic!("{events:?}");
-    };
+    let intent: IntentReceived = payload(&events[0]);
     assert_eq!(intent.start, Start::Manual);
-    assert_eq!(intent.schedule.as_ref().unwrap().after, Some(under_way));
-    let Event::CancelRequested(cancel) = &events[1] else {
-        panic!("{events:?}");
-    };
-    assert!(
-        cancel
-            .reason
-            .as_ref()
-            .unwrap()
-            .contains(&under_way.to_string())
-    );
+    assert_eq!(intent.schedule.as_ref().unwrap().after, Some(in_flight));
+    let cancel: CancelRequested = payload(&events[1]);
+    assert!(cancel.reason.unwrap().contains(&in_flight.to_string()));
     // If a process crashes between the two events, the next one stores the second event.
     let half = stored(Execution::NeverReceived, &events[..1]);
     let rest = submit(&half, None, 2 * HOUR);
@@ -301,22 +274,22 @@ fn a_skipped_run_is_recorded_and_refers_to_the_running_one() {
 #[test]
 fn only_an_unfinished_execution_counts_as_running() {
     assert!(!run::is_in_flight(&Execution::NeverReceived));
-    let running = given(&[step("a")]).driven();
+    let running = given_running(&[step("a")]);
     assert!(run::is_in_flight(&running.state));
-    let ended = running.when_succeeded("a").when_woken(1);
+    let ended = running.after_success("a");
     assert!(!run::is_in_flight(&ended.state));
 }
 
 #[test]
 fn a_draft_that_would_always_be_rejected_is_reported_in_advance() {
-    let catalogue = Shop::stocked().catalogue;
-    let faults = |schedule: &ScheduleCreated| run::validate(&workspace(), schedule, &catalogue);
+    let catalogue = Registry::standard().catalogue;
+    let findings = |schedule: &ScheduleCreated| run::validate(&workspace(), schedule, &catalogue);
     let mut schedule = hourly();
-    assert_eq!(faults(&schedule), []);
+    assert_eq!(findings(&schedule), []);
     let unknown = json!({ "steps": [{ "id": "a", "uses": "nobody/act" }] });
     schedule.draft = unknown.as_object().cloned();
-    assert_eq!(faults(&schedule)[0].path, "/steps/0/uses");
+    assert_eq!(findings(&schedule)[0].path, "/steps/0/uses");
     // Without a draft, an external planner drafts each run.
     schedule.draft = None;
-    assert_eq!(faults(&schedule), []);
+    assert_eq!(findings(&schedule), []);
 }

@@ -3,13 +3,13 @@
 use compiler::schema::{PATTERNS_BYTES_MAX, check, findings::nearest};
 use serde_json::{Map, Value, json};
 
-fn refused(schema: &Value) -> String {
+fn error_of(schema: &Value) -> String {
     check(schema, &mut PATTERNS_BYTES_MAX.clone())
         .unwrap_err()
         .0
 }
 
-fn taken(schema: &Value) {
+fn assert_accepted(schema: &Value) {
     let mut room = PATTERNS_BYTES_MAX;
     check(schema, &mut room).unwrap();
 }
@@ -27,28 +27,28 @@ fn chain(length: usize, refer: impl Fn(Value) -> Value) -> Value {
 #[test]
 fn a_schema_whose_cost_doubles_with_each_reference_is_rejected() {
     let beside = |next: Value| json!({ "allOf": [next.clone(), next] });
-    taken(&chain(8, beside));
-    assert!(refused(&chain(50, beside)).contains("may apply to a single value"));
+    assert_accepted(&chain(8, beside));
+    assert!(error_of(&chain(50, beside)).contains("may apply to a single value"));
     // The same applies to instances that are as deep as the schema.
     let below = |next: Value| json!({ "properties": { "x": { "anyOf": [next.clone(), next] } } });
-    assert!(refused(&chain(50, below)).contains("may apply to a single value"));
+    assert!(error_of(&chain(50, below)).contains("may apply to a single value"));
     let tree = json!({ "items": { "allOf": [{ "$ref": "#" }, { "$ref": "#" }] } });
-    assert!(refused(&tree).contains("may apply to a single value"));
+    assert!(error_of(&tree).contains("may apply to a single value"));
 }
 
 #[test]
 fn reference_cycles_and_long_chains_are_rejected() {
     let without_end = "infinite reference cycle";
-    assert!(refused(&json!({ "$ref": "#" })).contains(without_end));
+    assert!(error_of(&json!({ "$ref": "#" })).contains(without_end));
     let round = json!({ "$ref": "#/$defs/a", "$defs": { "a": { "not": { "$ref": "#" } } } });
-    assert!(refused(&round).contains(without_end));
+    assert!(error_of(&round).contains(without_end));
     let long = chain(5_000, |next| next);
-    assert!(refused(&long).contains("nested or referenced subschemas"));
+    assert!(error_of(&long).contains("nested or referenced subschemas"));
 }
 
 #[test]
 fn ordinary_recursive_schemas_are_accepted() {
-    taken(&json!({
+    assert_accepted(&json!({
         "properties": {
             "name": { "type": "string" },
             "parts": { "items": { "$ref": "#" } },
@@ -56,7 +56,7 @@ fn ordinary_recursive_schemas_are_accepted() {
             "right": { "$ref": "#" },
         },
     }));
-    taken(&json!({
+    assert_accepted(&json!({
         "$ref": "#/$defs/any",
         "$defs": { "any": { "anyOf": [
             { "type": "string" },
@@ -65,7 +65,7 @@ fn ordinary_recursive_schemas_are_accepted() {
         ] } },
     }));
     let list = json!({ "type": "array", "items": { "$ref": "#" } });
-    taken(&json!({ "oneOf": [
+    assert_accepted(&json!({ "oneOf": [
         { "properties": { "not": { "$ref": "#" } }, "required": ["not"] },
         { "properties": { "and": list }, "required": ["and"] },
         { "properties": { "or": list }, "required": ["or"] },
@@ -75,7 +75,7 @@ fn ordinary_recursive_schemas_are_accepted() {
     let sides =
         |name: &str| json!({ "properties": { "op": { "const": name }, "left": { "$ref": "#" } } });
     assert!(
-        refused(&json!({ "anyOf": [sides("+"), sides("-")] }))
+        error_of(&json!({ "anyOf": [sides("+"), sides("-")] }))
             .contains("define each recursive field in only one subschema")
     );
 }
@@ -91,22 +91,22 @@ fn references_must_resolve_within_the_schema() {
         "#/$defs/%ff",
     ] {
         let schema = json!({ "$ref": reference, "$defs": { "a": {} } });
-        assert!(refused(&schema).contains(reference), "{reference}");
+        assert!(error_of(&schema).contains(reference), "{reference}");
     }
-    taken(&json!({ "$ref": "#/$defs/%61", "$defs": { "a": {} } }));
+    assert_accepted(&json!({ "$ref": "#/$defs/%61", "$defs": { "a": {} } }));
     // References inside a subschema with an `$id` are relative to that subschema.
     let inner = json!({ "properties": { "a": { "$id": "urn:a", "$ref": "#" } } });
-    assert!(refused(&inner).contains("infinite reference cycle"));
+    assert!(error_of(&inner).contains("infinite reference cycle"));
     let part = |inside: Value| json!({ "$id": "urn:a", "items": inside });
     let twice = json!({ "properties": { "a": part(json!(true)), "b": part(json!(false)) } });
-    assert!(refused(&twice).contains("two different subschemas"));
+    assert!(error_of(&twice).contains("two different subschemas"));
 }
 
 #[test]
 fn the_number_and_size_of_patterns_are_limited() {
-    taken(&json!({ "pattern": r"^[\w.+-]+@[\w-]+(\.[\w-]+)+$" }));
-    taken(&json!({ "pattern": r"^\p{Lu}[\p{L} '-]{0,60}$" }));
-    refused(&json!({ "pattern": r"(\pL\w|x){999}y" }));
+    assert_accepted(&json!({ "pattern": r"^[\w.+-]+@[\w-]+(\.[\w-]+)+$" }));
+    assert_accepted(&json!({ "pattern": r"^\p{Lu}[\p{L} '-]{0,60}$" }));
+    error_of(&json!({ "pattern": r"(\pL\w|x){999}y" }));
     let many = |count: usize, pattern: &str| {
         let each = (0..count).map(|number| json!({ "pattern": format!("^{number}{pattern}$") }));
         json!({ "anyOf": each.collect::<Vec<_>>() })
@@ -115,8 +115,8 @@ fn the_number_and_size_of_patterns_are_limited() {
     check(&many(400, ""), &mut room).unwrap();
     check(&many(112, ""), &mut room).unwrap();
     assert_eq!(room, 0);
-    refused(&many(513, ""));
-    refused(&many(20, r"\p{L}{60}"));
+    error_of(&many(513, ""));
+    error_of(&many(20, r"\p{L}{60}"));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use domain::{execution::intake, record};
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::kit::{DAY, Input, World, at, given, step, who};
+use super::kit::{DAY, World, actor, at, given, given_running, step};
 
 fn gate(within_ms: Option<i64>) -> Value {
     let mut with = json!({ "name": "delivered" });
@@ -20,17 +20,7 @@ fn gate(within_ms: Option<i64>) -> Value {
 }
 
 fn signalled(mut world: World, name: &str, data: &Value) -> World {
-    let now = at(world.now);
-    let decided = intake::signal(
-        world.known(),
-        &name.parse().unwrap(),
-        Some(data),
-        &who("ann"),
-        now,
-    );
-    for event in decided.unwrap() {
-        world.store(event, Service::Intake, None);
-    }
+    world.store_all(world.signal(name, Some(data), "ann").unwrap());
     world
 }
 
@@ -40,27 +30,21 @@ fn output(world: &World) -> Option<&Value> {
 
 #[test]
 fn a_step_waits_for_its_signal() {
-    let world = given(&[gate(None)])
-        .driven()
+    let world = given_running(&[gate(None)])
         .then(["run 1 started", "gate started #1"])
-        .again()
-        .then_nothing();
-    let waits = record::record(world.known()).waiting_for;
+        .then_idempotent();
+    let waits = world.record().waiting_for;
     assert_eq!(waits, Some(vec![WaitingFor::Signal]));
     let world = signalled(world, "delivered", &json!({ "door": 7 }))
         .when_woken(2)
         .then(["gate completed #1", "completed"]);
-    let steps = world.known().steps().unwrap();
-    assert_eq!(
-        steps[&"gate".parse().unwrap()].output(),
-        Some(&json!({ "data": { "door": 7 } }))
-    );
+    assert_eq!(output(&world), Some(&json!({ "data": { "door": 7 } })));
 }
 
 #[test]
 fn a_signal_that_arrives_before_its_step_counts() {
     let early = signalled(given(&[gate(None), step("b")]), "delivered", &json!(null));
-    let world = early.driven().then([
+    let world = early.started().then([
         "run 1 started",
         "b started #1",
         "gate started #1",
@@ -71,33 +55,29 @@ fn a_signal_that_arrives_before_its_step_counts() {
 
 #[test]
 fn a_step_fails_if_its_signal_never_arrives() {
-    let waiting = given(&[gate(Some(5000))]).driven();
+    let waiting = given_running(&[gate(Some(5000))]);
     assert_eq!(waiting.waits()[0].due, at(5000));
     waiting
-        .at(5000)
-        .when_timer(1)
+        .when_timer_at(1, 5000)
         .then(["gate failed #1: NO_SIGNAL", "failed: STEP_FAILED"]);
     // The default timeout is 30 days.
-    let patient = given(&[gate(None)]).driven();
+    let patient = given_running(&[gate(None)]);
     assert_eq!(patient.waits()[0].due, at(30 * DAY));
 }
 
 #[test]
 fn a_cancelled_run_stops_waiting_for_signals() {
-    given(&[gate(None)])
-        .driven()
-        .when(Input::Cancel("sam"))
-        .when_woken(1)
+    given_running(&[gate(None)])
+        .after_cancellation()
         .then(["gate failed #1: CANCELLED", "failed: CANCELLED"])
-        .is(Status::Failed);
+        .has_status(Status::Failed);
 }
 
 #[test]
 fn the_first_signal_with_a_given_name_counts() {
     let world = signalled(given(&[gate(None)]), "delivered", &json!(1));
     let again = |name: &str, data: &Value| {
-        let name = name.parse().unwrap();
-        let decided = intake::signal(world.known(), &name, Some(data), &who("bob"), at(0));
+        let decided = world.signal(name, Some(data), "bob");
         decided
             .map(|events| events.len())
             .map_err(|it| it.to_string())
@@ -116,9 +96,8 @@ fn an_execution_accepts_at_most_100_signals() {
     for number in 0..100 {
         world = signalled(world, &format!("m-{number}"), &json!(number));
     }
-    let name = "one-more".parse().unwrap();
-    let refused = intake::signal(world.known(), &name, None, &who("ann"), at(0)).unwrap_err();
-    expect!["the execution has reached the limit of 100 signals"].assert_eq(&refused.to_string());
+    let error = world.signal("one-more", None, "ann").unwrap_err();
+    expect!["the execution has reached the limit of 100 signals"].assert_eq(&error.to_string());
 }
 
 #[test]
@@ -126,10 +105,10 @@ fn the_record_shows_the_latest_comments() {
     let mut world = given(&[step("a")]);
     for number in 0..60 {
         let text = format!("comment {number}");
-        let events = intake::comment(world.known(), &text, &who("sam"), at(0)).unwrap();
+        let events = intake::comment(world.execution(), &text, &actor("sam"), at(0)).unwrap();
         world.store(events[0].clone(), Service::Intake, None);
     }
-    let mut record = record::record(world.known());
+    let mut record = world.record();
     record::progress::Progress::of(&world.log).annotate(&mut record);
     let comments = record.comments.unwrap();
     assert_eq!(comments.len(), 50);

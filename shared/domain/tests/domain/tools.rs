@@ -36,15 +36,17 @@ fn schemas_from_common_tools_are_accepted_and_validate_correctly() {
 fn older_rules_still_reject_the_same_schemas() {
     assert_eq!(SchemaDialect::of_rules(1), SchemaDialect::Strict);
     assert_eq!(SchemaDialect::of_rules(2), SchemaDialect::Extended);
-    let refused = |schema: &Value| {
+    let is_rejected = |schema: &Value| {
         let mut room = PATTERNS_BYTES_MAX;
         check_with_dialect(SchemaDialect::Strict, schema, &mut room).is_err()
     };
-    assert!(refused(&json!({ "pattern": "(?=a)b" })));
+    assert!(is_rejected(&json!({ "pattern": "(?=a)b" })));
     let encoded = json!({ "$ref": "#/$defs/%61", "$defs": { "a": {} } });
-    assert!(refused(&encoded));
-    assert!(refused(&json!({ "properties": { "a": { "$id": "a" } } })));
-    assert!(!refused(
+    assert!(is_rejected(&encoded));
+    assert!(is_rejected(
+        &json!({ "properties": { "a": { "$id": "a" } } })
+    ));
+    assert!(!is_rejected(
         &json!({ "$ref": "#/$defs/a", "$defs": { "a": {} } })
     ));
 }
@@ -53,7 +55,7 @@ fn older_rules_still_reject_the_same_schemas() {
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test measures real time")]
 fn lookaround_cost_is_bounded() {
-    let refused = |pattern: &str| {
+    let error_of = |pattern: &str| {
         let schema = json!({ "pattern": pattern });
         check(&schema, &mut PATTERNS_BYTES_MAX.clone())
             .unwrap_err()
@@ -66,7 +68,7 @@ fn lookaround_cost_is_bounded() {
         r"(?>a)b",
         r"(a)?(?(1)b|c)",
     ] {
-        assert!(refused(pattern).contains("the pattern"), "{pattern}");
+        assert!(error_of(pattern).contains("the pattern"), "{pattern}");
     }
     let texts = ["a", "ab", "a.", "a@", "-"];
     for pattern in [

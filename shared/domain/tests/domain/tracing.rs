@@ -7,7 +7,7 @@ use contracts::{
     operations::trace::Stage,
     plan::Status,
     position::{Position, StreamId},
-    record::{Cause, RecordedEvent, seal},
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use domain::{
@@ -16,11 +16,13 @@ use domain::{
 };
 use serde_json::Value;
 
-use super::kit::{at, execution_id, given, samples::sample, step};
+use super::kit::{
+    at, execution_id, given, given_running, samples::sample, sealed, step, workspace,
+};
 
 /// String fields that are shown anyway: text from policies and from the code, and the names that services and
 /// planners report. None of them is written by a requester, an approver or a person who is mentioned.
-const WORDS: [&str; 16] = [
+const SYSTEM_TEXT: [&str; 16] = [
     "about",
     "approval",
     "artifactDigest",
@@ -43,12 +45,8 @@ const WORDS: [&str; 16] = [
 const PEOPLE: [&str; 2] = ["by", "actor"];
 
 fn recorded(event: Event) -> RecordedEvent {
-    let workspace = "acme".parse().unwrap();
-    let aggregate = AggregateId::execution(workspace, execution_id());
-    let writer = event.name().writers()[0];
-    let cause = Cause::default();
-    let sealed = seal(&aggregate, None, event, writer, &cause, at(0));
-    sealed.unwrap().1
+    let aggregate = AggregateId::execution(workspace(), execution_id());
+    sealed(&aggregate, None, event, at(0))
 }
 
 /// Returns whether a schema allows only IDs, timestamps, digests, numbers and enumerations.
@@ -65,7 +63,7 @@ fn is_closed(root: &Value, schema: &Value) -> bool {
         }
     }
     if let Some(properties) = schema.get("properties").and_then(Value::as_object) {
-        return properties.values().all(|member| is_closed(root, member));
+        return properties.values().all(|field| is_closed(root, field));
     }
     let of = |name: &str| schema.get(name);
     let is_text = match of("type") {
@@ -89,40 +87,40 @@ fn masked_events_contain_no_user_written_text() {
             stream: StreamId::Log(0),
             sequence: 1,
         };
-        let told = |payloads| cloud_event_json(position, &recorded, payloads).unwrap();
-        let (masked, whole) = (told(Payloads::Masked), told(Payloads::Full));
+        let render = |payloads| cloud_event_json(position, &recorded, payloads).unwrap();
+        let (masked, whole) = (render(Payloads::Masked), render(Payloads::Full));
         assert_eq!(masked["masked"], true, "{name}");
         assert_eq!(whole.get("masked"), None, "{name}");
         assert_eq!(whole["data"], recorded.event.to_json().unwrap());
         let schema = name.schema().to_value();
         let shown = masked["data"].as_object().unwrap();
-        for (member, value) in shown {
-            assert_eq!(whole["data"][member], *value, "{name}: {member}");
-            let described = &schema["properties"][member];
-            let known = WORDS.contains(&member.as_str()) || PEOPLE.contains(&member.as_str());
+        for (field, value) in shown {
+            assert_eq!(whole["data"][field], *value, "{name}: {field}");
+            let described = &schema["properties"][field];
+            let known = SYSTEM_TEXT.contains(&field.as_str()) || PEOPLE.contains(&field.as_str());
             if !known && !is_closed(&schema, described) {
-                open.push(format!("{name}: {member}: {described}"));
+                open.push(format!("{name}: {field}: {described}"));
             }
-            assert_ne!(described["x-pii"], true, "{name}: {member}");
+            assert_ne!(described["x-pii"], true, "{name}: {field}");
         }
         let hidden = [
             "text", "draft", "inputs", "output", "note", "plan", "problem", "facts",
         ];
-        for member in hidden {
-            assert!(!shown.contains_key(member), "{name}: {member}");
+        for field in hidden {
+            assert!(!shown.contains_key(field), "{name}: {field}");
         }
         // The trace must show the same fields.
-        let told = &entries(std::slice::from_ref(&recorded), Payloads::Masked)[0];
-        assert_eq!(told.payload, None, "{name}");
-        assert_eq!(told.stage, Stage::of(name), "{name}");
-        for member in told.metadata.iter().flat_map(serde_json::Map::keys) {
+        let entry = &entries(std::slice::from_ref(&recorded), Payloads::Masked)[0];
+        assert_eq!(entry.payload, None, "{name}");
+        assert_eq!(entry.stage, Stage::of(name), "{name}");
+        for field in entry.metadata.iter().flat_map(serde_json::Map::keys) {
             assert!(
-                shown.contains_key(member) || member == "causationId",
-                "{name}: {member}"
+                shown.contains_key(field) || field == "causationId",
+                "{name}: {field}"
             );
         }
-        let told = &entries(std::slice::from_ref(&recorded), Payloads::Full)[0];
-        let payload = told.payload.clone().map(Value::Object);
+        let entry = &entries(std::slice::from_ref(&recorded), Payloads::Full)[0];
+        let payload = entry.payload.clone().map(Value::Object);
         assert_eq!(payload, Some(whole["data"].clone()), "{name}");
     }
     assert!(open.is_empty(), "{open:#?}");
@@ -146,11 +144,8 @@ fn sequences_sort_correctly_as_strings() {
 /// The status of each entry is the result of folding the history up to its event.
 #[test]
 fn each_trace_entry_has_the_status_after_its_event() {
-    let world = given(&[step("a")])
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1);
-    assert_eq!(world.known().status(), Status::Completed);
+    let world = given_running(&[step("a")]).after_success("a");
+    assert_eq!(world.execution().status(), Status::Completed);
     let trace = entries(&world.log, Payloads::Masked);
     assert_eq!(trace.len(), world.log.len());
     let mut seen = BTreeSet::new();

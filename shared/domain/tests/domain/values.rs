@@ -2,36 +2,29 @@
 
 use compiler::{
     binding::{StepResult, resolve},
-    compile::{Source, compile, compile_with_rules},
     rules::Rules,
 };
-use contracts::{events::planner::PlanSource, plan::Finding};
-use domain::execution::{StepState, attempt_outcome::Outcome};
+use contracts::plan::Finding;
+use domain::execution::StepState;
 use expect_test::{Expect, expect};
 use proptest::{prop_assert_eq, proptest};
 use serde_json::{Value, json};
 
-use super::kit::{Input, Shop, draft, given, shop, step, submission, submitted, workspace};
+use super::kit::{
+    Input, Registry, codes_and_paths, describe_findings, draft, given, given_running, registry,
+    step, step_with, submission, submitted,
+};
 
-fn taking(with: &Value) -> Value {
-    let mut taker = step("b");
-    taker["with"] = with.clone();
-    taker
+fn step_b(with: &Value) -> Value {
+    step_with("b", &json!({ "with": with }))
 }
 
 /// Returns the inputs that the worker receives for `with`, after step `a` has completed with this output.
 fn inputs(with: &Value, output: &Value) -> Result<Value, String> {
-    let ended = Outcome::completed(output.clone());
-    let world = given(&[step("a"), taking(with)])
-        .driven()
-        .when(Input::Result("a".parse().unwrap(), 1, ended))
-        .when_woken(1);
-    match &world.state.valid_state().unwrap().steps().unwrap()[&"b".parse().unwrap()].state {
+    let world = given_running(&[step("a"), step_b(with)]).after_output("a", output.clone());
+    match &world.step("b").state {
         StepState::Proposed { inputs, .. } => Ok((**inputs).clone()),
-        _ => Err(domain::record::record(world.known())
-            .failure
-            .and_then(|failure| failure.message)
-            .unwrap_or_default()),
+        _ => Err(world.failure_message()),
     }
 }
 
@@ -41,29 +34,19 @@ fn check(with: &Value, output: &Value, expected: &Expect) {
     expected.assert_eq(&inputs.map_or_else(|why| why, |inputs| inputs.to_string()));
 }
 
+/// Returns a plan in which a lookup `a` precedes this step.
+fn after_lookup(step: Value) -> [Value; 2] {
+    let lookup = json!({ "id": "a", "uses": "ops/lookup", "with": { "order": "1" } });
+    [lookup, step]
+}
+
 fn findings(rules: Rules, with: &Value) -> Vec<Finding> {
-    let draft = draft(&[
-        json!({ "id": "a", "uses": "ops/lookup", "with": { "order": "1" } }),
-        taking(with),
-    ]);
-    let source = Source::Draft {
-        draft: &draft,
-        origin: PlanSource::Intent,
-    };
-    compile_with_rules(rules, source, &workspace(), &Shop::stocked().catalogue)
-        .err()
-        .map(|refused| refused.findings)
-        .unwrap_or_default()
+    Registry::standard().findings(rules, &draft(&after_lookup(step_b(with))))
 }
 
 #[track_caller]
-fn refused(with: &Value, expected: &Expect) {
-    let found = findings(Rules::NEWEST, with);
-    let found: Vec<String> = found
-        .iter()
-        .map(|it| format!("{} {}: {}", it.code, it.path, it.message))
-        .collect();
-    expected.assert_eq(&found.join("\n"));
+fn assert_rejected(with: &Value, expected: &Expect) {
+    expected.assert_eq(&describe_findings(&after_lookup(step_b(with))));
 }
 
 #[test]
@@ -148,24 +131,24 @@ fn literals_are_passed_through_unchanged() {
             r#"{"filter":{"$gte":21,"$from":"/steps/a/output","deep":[{"$text":"{{x}}"}]},"x":1}"#
         ]],
     );
-    let world = given(&[taking(&json!({ "filter": { "$literal": filter } }))]).driven();
-    let planned = &world.known().compiled().unwrap().plan.steps[0];
+    let world = given_running(&[step_b(&json!({ "filter": { "$literal": filter } }))]);
+    let planned = &world.plan().steps[0];
     assert!(!planned.has_bindings() && planned.needs.is_empty());
-    let given = world.known().effective_for(planned).inputs();
+    let given = world.execution().effective_for(planned).inputs();
     assert_eq!(given, Ok(json!({ "filter": filter })));
 }
 
 #[test]
 fn a_plan_stores_inputs_in_their_simplest_form() {
     let with = json!({ "a": { "$literal": { "b": [1] } }, "c": { "$text": "{{{{d" } });
-    let world = given(&[taking(&with)]).planned();
-    let planned = &world.known().compiled().unwrap().plan.steps[0];
+    let world = given(&[step_b(&with)]).planned();
+    let planned = &world.plan().steps[0];
     assert_eq!(planned.with, json!({ "a": { "b": [1] }, "c": "{{d" }));
 }
 
 #[test]
 fn errors_in_templates_literals_and_defaults_are_reported() {
-    refused(
+    assert_rejected(
         &json!({
             "a": { "$text": "{{/steps/a/output/lines}}" },
             "b": { "$text": "{{/steps/a/output/none}}" },
@@ -198,17 +181,8 @@ fn errors_in_templates_literals_and_defaults_are_reported() {
 fn inputs_are_validated_as_far_as_they_are_known() {
     let refund = |with: Value| {
         let step = json!({ "id": "b", "uses": "ops/refund", "with": with });
-        let draft = draft(&[
-            json!({ "id": "a", "uses": "ops/lookup", "with": { "order": "1" } }),
-            step,
-        ]);
-        let source = Source::Draft {
-            draft: &draft,
-            origin: PlanSource::Intent,
-        };
-        let refused = compile(source, &workspace(), &Shop::stocked().catalogue).unwrap_err();
-        let told = |it: &Finding| format!("{} {}", it.code, it.path);
-        refused.findings.iter().map(told).collect::<Vec<_>>()
+        let draft = draft(&after_lookup(step));
+        codes_and_paths(&Registry::standard().findings(Rules::NEWEST, &draft))
     };
     let name = json!({ "$text": "{{/steps/a/output/name}}" });
     assert_eq!(
@@ -247,18 +221,16 @@ fn older_rules_reject_the_same_drafts_for_the_same_reasons() {
     assert!(findings(Rules::NEWEST, &with).is_empty());
 }
 
-fn with_playbook(with: &Value) -> Shop {
-    let mut metadata = shop::ops();
+fn with_playbook(with: &Value) -> Registry {
+    let mut metadata = registry::ops();
     metadata["playbooks"] = json!({ "greet": {
         "params": { "type": "object", "required": ["name"], "properties": {
             "name": { "type": "string", "default": "nobody" },
             "tone": { "properties": { "loud": { "default": false } }, "default": {} },
         } },
-        "draft": { "steps": [step("a"), taking(with)] },
+        "draft": { "steps": [step("a"), step_b(with)] },
     } });
-    let mut shop = Shop::stocked();
-    shop.install("ops", "1.1.0", &metadata);
-    shop
+    Registry::with_ops(&metadata)
 }
 
 /// Returns the inputs in the playbook's plan, or its findings.
@@ -268,16 +240,13 @@ fn filled(with: &Value, params: &Value) -> Result<Value, Vec<String>> {
         .as_object()
         .cloned();
     let world = submitted(submission)
-        .catalogue(|shop| *shop = with_playbook(with))
+        .catalogue(|registry| *registry = with_playbook(with))
         .when(Input::Planner);
-    match world.known().compiled() {
+    match world.execution().compiled() {
         Some(compiled) => Ok(compiled.plan.steps[1].with.clone()),
-        None => Err(domain::record::record(world.known())
-            .findings
-            .into_iter()
-            .flatten()
-            .map(|it| format!("{} {}", it.code, it.path))
-            .collect()),
+        None => Err(codes_and_paths(
+            &world.record().findings.unwrap_or_default(),
+        )),
     }
 }
 

@@ -1,20 +1,21 @@
 //! Tests for the timers that each state needs, and for timers that fire early, late or twice.
 
-use contracts::plan::Start;
+use contracts::plan::Mode;
 use domain::execution::waits::{self, RemoteAttempt};
 
 use super::kit::{
-    DAY, HOUR, Input, MINUTE, SECOND, World, after, assist, at, draft, given, paused, process,
-    step, submission, submitted, tried, wait,
+    DAY, HOUR, Input, MINUTE, SECOND, World, after, assist, at, draft, elapsed_ms, given,
+    given_awaiting_start, given_blocked, given_running, paused, process, retrying, step,
+    submission, submitted, wait,
 };
 
 /// Checks the timers' due times, in milliseconds since the start of the test.
 #[track_caller]
-fn waits_for<const N: usize>(world: &World, expected: [(&str, i64); N]) {
+fn assert_timers<const N: usize>(world: &World, expected: [(&str, i64); N]) {
     let waits: Vec<(String, i64)> = world
         .waits()
         .into_iter()
-        .map(|wait| (wait.kind.key(), wait.due.as_millis() - at(0).as_millis()))
+        .map(|wait| (wait.kind.key(), elapsed_ms(wait.due)))
         .collect();
     let expected = expected.map(|(key, due)| (key.to_owned(), due));
     assert_eq!(waits, expected);
@@ -22,19 +23,22 @@ fn waits_for<const N: usize>(world: &World, expected: [(&str, i64); N]) {
 
 #[test]
 fn a_running_step_needs_no_timer_in_its_own_process() {
-    waits_for(&given(&[step("a")]).driven(), []);
+    assert_timers(&given_running(&[step("a")]), []);
 }
 
 /// Checks the attempts that a process leaves to other processes, and the timers that it sets for them.
 #[track_caller]
-fn leaves<const N: usize>(world: &World, number: u128, expected: [(&str, i64, u64); N]) {
+fn assert_remote_attempts<const N: usize>(
+    world: &World,
+    number: u128,
+    expected: [(&str, i64, u64); N],
+) {
     let left = waits::remote_attempts(&world.state, process(number));
     let left: Vec<(String, i64, u64)> = left
         .into_iter()
         .map(|left| {
             let key = RemoteAttempt::key(&left.step, left.attempt);
-            let due = left.due.as_millis() - at(0).as_millis();
-            (key, due, left.after_ms)
+            (key, elapsed_ms(left.due), left.after_ms)
         })
         .collect();
     let expected = expected.map(|(key, due, after_ms)| (key.to_owned(), due, after_ms));
@@ -45,34 +49,32 @@ fn leaves<const N: usize>(world: &World, number: u128, expected: [(&str, i64, u6
 fn an_attempt_of_another_process_gets_a_timer_for_its_full_timeout() {
     let world = given(&[step("a"), wait("b", HOUR), after("c", &["a"])])
         .at(SECOND)
-        .driven();
-    leaves(&world, 1, []);
-    leaves(&world, 2, [("left-a-1", 51 * SECOND, 50_000)]);
+        .started();
+    assert_remote_attempts(&world, 1, []);
+    assert_remote_attempts(&world, 2, [("left-a-1", 51 * SECOND, 50_000)]);
     let world = world.at(2 * SECOND).when_delivered(2, "a");
-    leaves(&world, 2, []);
-    leaves(&world, 1, [("left-a-2", 52 * SECOND, 50_000)]);
-    let world = world.when(Input::Cancel("sam"));
-    leaves(&world, 1, [("left-a-2", 52 * SECOND, 50_000)]);
-    leaves(&world.when_failed("a"), 1, []);
+    assert_remote_attempts(&world, 2, []);
+    assert_remote_attempts(&world, 1, [("left-a-2", 52 * SECOND, 50_000)]);
+    let world = world.when_cancelled();
+    assert_remote_attempts(&world, 1, [("left-a-2", 52 * SECOND, 50_000)]);
+    assert_remote_attempts(&world.when_failed("a"), 1, []);
 }
 
 #[test]
 fn the_start_timer_lasts_until_the_manual_start() {
-    let mut submission = submission(Some(draft(&[step("a")])));
-    submission.start = Start::Manual;
-    let world = submitted(submission).judged();
-    waits_for(&world, [("start", 7 * DAY)]);
-    waits_for(&world.when(Input::Start(None)), []);
+    let world = given_awaiting_start(Mode::Autonomous);
+    assert_timers(&world, [("start", 7 * DAY)]);
+    assert_timers(&world.when(Input::Start(None)), []);
 }
 
 #[test]
 fn every_open_block_has_a_timer() {
     let world = given(&[step("a"), step("b"), step("c")])
-        .says("a", assist())
-        .driven()
-        .says("b", assist());
-    waits_for(&world, [("approval-a", HOUR)]);
-    waits_for(&world.when_approved("a", "ann"), []);
+        .with_verdict("a", assist())
+        .started()
+        .with_verdict("b", assist());
+    assert_timers(&world, [("approval-a", HOUR)]);
+    assert_timers(&world.when_approved("a", "ann"), []);
 }
 
 #[test]
@@ -81,57 +83,49 @@ fn the_deadline_timer_lasts_until_the_execution_finishes() {
     submission.deadline_at = Some(at(MINUTE));
     let world = submitted(submission);
     assert_eq!(waits::deadline(&world.state).unwrap().due, at(MINUTE));
-    let world = world.driven();
-    waits_for(&world, [("deadline", MINUTE)]);
-    let world = world.when_succeeded("a").when_woken(1).then(["completed"]);
-    waits_for(&world, []);
+    let world = world.started();
+    assert_timers(&world, [("deadline", MINUTE)]);
+    let world = world.after_success("a").then(["completed"]);
+    assert_timers(&world, []);
     assert_eq!(waits::deadline(&world.state), None);
 }
 
 #[test]
 fn a_timer_that_fires_early_has_no_effect_and_is_set_again() {
-    let world = given(&[wait("a", HOUR)]).driven();
-    waits_for(&world, [("elapsed-a", HOUR)]);
-    let world = world.at(HOUR - 1).when_timer(1).then_nothing();
-    waits_for(&world, [("elapsed-a", HOUR)]);
+    let world = given_running(&[wait("a", HOUR)]);
+    assert_timers(&world, [("elapsed-a", HOUR)]);
+    let world = world.when_timer_at(1, HOUR - 1).then_nothing();
+    assert_timers(&world, [("elapsed-a", HOUR)]);
     world
-        .at(HOUR)
-        .when_timer(1)
+        .when_timer_at(1, HOUR)
         .then(["a completed #1", "completed"]);
 }
 
 #[test]
 fn a_redelivered_timer_has_no_effect() {
-    given(&[wait("a", HOUR), step("b")])
-        .driven()
-        .at(HOUR)
-        .when_timer(1)
+    given_running(&[wait("a", HOUR), step("b")])
+        .when_timer_at(1, HOUR)
         .then(["a completed #1"])
-        .again()
-        .then_nothing();
+        .then_idempotent();
 }
 
 #[test]
 fn a_stale_timer_has_no_effect() {
     // The expiry timer of a block that has already been approved.
-    given(&[step("a")])
-        .says("a", assist())
-        .driven()
-        .when_approved("a", "ann")
-        .when_woken(1)
-        .at(HOUR)
-        .when_timer(1)
+    given_blocked(assist())
+        .after_approval("a", "ann")
+        .when_timer_at(1, HOUR)
         .then_nothing();
 }
 
 #[test]
 fn a_retry_has_a_timer_except_during_a_pause() {
-    let world = given(&[tried("a", 2)]).driven().when_failed("a");
+    let world = given_running(&[retrying("a", 2)]).when_failed("a");
     let [due] = world.waits().try_into().unwrap();
     assert_eq!(due.kind.key(), "retry-a");
     assert!(due.due > at(0) && due.due <= at(SECOND));
     // Resuming records an event, which itself wakes the executor.
-    waits_for(&paused(world), []);
+    assert_timers(&paused(world), []);
 }
 
 #[test]
@@ -142,8 +136,8 @@ fn timers_are_sorted_by_due_time() {
         wait("c", 10 * MINUTE),
     ])));
     submission.deadline_at = Some(at(2 * HOUR));
-    let world = submitted(submission).says("a", assist()).driven();
-    waits_for(
+    let world = submitted(submission).with_verdict("a", assist()).started();
+    assert_timers(
         &world,
         [
             ("elapsed-c", 10 * MINUTE),
@@ -157,9 +151,9 @@ fn timers_are_sorted_by_due_time() {
 #[test]
 fn a_stopping_execution_has_no_timers() {
     let world = given(&[step("a"), step("b")])
-        .says("a", assist())
-        .driven()
-        .when(Input::Cancel("sam"));
-    waits_for(&world, []);
-    waits_for(&World::empty(), []);
+        .with_verdict("a", assist())
+        .started()
+        .when_cancelled();
+    assert_timers(&world, []);
+    assert_timers(&World::empty(), []);
 }

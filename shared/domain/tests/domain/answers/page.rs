@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 use contracts::{plan::Status, problem::Code, registry::OperationName};
 use serde_json::{Value, json};
 
-use super::asks::Answer;
+use super::requests::Response;
 
 /// The responses of one operation: one column per request variant, one row per state.
 pub struct Section {
     pub operation: OperationName,
-    pub ways: Vec<&'static str>,
-    pub lines: Vec<(&'static str, Vec<Answer>)>,
+    pub labels: Vec<&'static str>,
+    pub lines: Vec<(&'static str, Vec<Response>)>,
 }
 
 const HEAD: &str = "\
@@ -64,7 +64,7 @@ The table shows the status that `execution.get` returns for each state.
 ";
 
 /// The largest row of a section is abbreviated if it has more states than this.
-const ALIKE_MAX: usize = 10;
+const GROUP_SIZE_MAX: usize = 10;
 
 pub fn markdown(states: &[(&str, Option<Status>)], sections: &[Section]) -> String {
     let mut page = HEAD.to_owned();
@@ -74,26 +74,26 @@ pub fn markdown(states: &[(&str, Option<Status>)], sections: &[Section]) -> Stri
     }
     for section in sections {
         let key = section.operation.entry().key;
-        writeln!(page, "\n## `{key}`\n\n{}\n", about(section.operation)).unwrap();
-        writeln!(page, "| State | {} |", section.ways.join(" | ")).unwrap();
-        writeln!(page, "|{}", " --- |".repeat(section.ways.len() + 1)).unwrap();
-        let mut rows = alike(&section.lines);
+        writeln!(page, "\n## `{key}`\n\n{}\n", description(section.operation)).unwrap();
+        writeln!(page, "| State | {} |", section.labels.join(" | ")).unwrap();
+        writeln!(page, "|{}", " --- |".repeat(section.labels.len() + 1)).unwrap();
+        let mut rows = group_states(&section.lines);
         let largest = (0..rows.len())
             .max_by_key(|row| rows[*row].0.len())
             .unwrap();
-        if rows[largest].0.len() > ALIKE_MAX {
-            let (_, answers) = rows.remove(largest);
-            rows.push((vec!["*all other states*"], answers));
+        if rows[largest].0.len() > GROUP_SIZE_MAX {
+            let (_, responses) = rows.remove(largest);
+            rows.push((vec!["*all other states*"], responses));
         }
-        for (states, answers) in rows {
-            let cells: Vec<_> = answers.iter().map(cell).collect();
+        for (states, responses) in rows {
+            let cells: Vec<_> = responses.iter().map(cell).collect();
             writeln!(page, "| {} | {} |", states.join("<br>"), cells.join(" | ")).unwrap();
         }
     }
     page
 }
 
-fn about(operation: OperationName) -> &'static str {
+fn description(operation: OperationName) -> &'static str {
     match operation {
         OperationName::IntentSubmit => {
             "Creates an execution from an intent. Repeating the request with the same `Idempotency-Key` \
@@ -162,37 +162,36 @@ fn about(operation: OperationName) -> &'static str {
 }
 
 /// Groups the states that have the same responses, in order of first appearance.
-fn alike<'a>(lines: &'a [(&'static str, Vec<Answer>)]) -> Vec<(Vec<&'static str>, &'a [Answer])> {
-    let mut groups: Vec<(Vec<&'static str>, &[Answer], Vec<String>)> = Vec::new();
-    for (state, answers) in lines {
-        let cells: Vec<_> = answers.iter().map(cell).collect();
+fn group_states<'a>(
+    lines: &'a [(&'static str, Vec<Response>)],
+) -> Vec<(Vec<&'static str>, &'a [Response])> {
+    let mut groups: Vec<(Vec<&'static str>, &[Response], Vec<String>)> = Vec::new();
+    for (state, responses) in lines {
+        let cells: Vec<_> = responses.iter().map(cell).collect();
         match groups.iter_mut().find(|(_, _, other)| *other == cells) {
             Some((states, ..)) => states.push(state),
-            None => groups.push((vec![state], answers, cells)),
+            None => groups.push((vec![state], responses, cells)),
         }
     }
     groups
         .into_iter()
-        .map(|(states, answers, _)| (states, answers))
+        .map(|(states, responses, _)| (states, responses))
         .collect()
 }
 
-fn cell(answer: &Answer) -> String {
-    match answer {
-        Answer::Appends(events) => {
-            let names: Vec<_> = events
-                .iter()
-                .map(|event| format!("**`{}`**", event.name()))
-                .collect();
-            names.join(", ")
+fn cell(response: &Response) -> String {
+    match response {
+        Response::Appends(events) => {
+            let names = events.iter().map(|event| format!("**`{}`**", event.name()));
+            names.collect::<Vec<_>>().join(", ")
         }
-        Answer::Same => "same response".to_owned(),
-        Answer::Waits(service) => format!("waits for the {}", service.as_str()),
-        Answer::Refused(rejection) => {
+        Response::Same => "same response".to_owned(),
+        Response::Waits(service) => format!("waits for the {}", service.as_str()),
+        Response::Rejected(rejection) => {
             let code = code(rejection.code());
             format!("{} `{code}`", code.http())
         }
-        Answer::NoSuchThing => "–".to_owned(),
+        Response::Impossible => "–".to_owned(),
     }
 }
 
@@ -206,49 +205,48 @@ pub fn json(sections: &[Section]) -> String {
     // Rows are compared across releases by their labels, so reworded labels keep their released keys.
     let keys: Value = serde_json::from_str(include_str!("keys.json")).unwrap();
     let key = |group: &str, label: &str| keys[group][label].as_str().unwrap_or(label).to_owned();
-    let mut ways = Vec::new();
+    let mut labels = Vec::new();
     for section in sections {
-        for (index, how) in section.ways.iter().enumerate() {
-            let mut answers: Vec<(Value, Vec<String>)> = Vec::new();
+        for (index, label) in section.labels.iter().enumerate() {
+            let mut responses: Vec<(Value, Vec<String>)> = Vec::new();
             for (state, cells) in &section.lines {
-                let Some(answer) = value(&cells[index]) else {
+                let Some(response) = value(&cells[index]) else {
                     continue;
                 };
-                match answers.iter_mut().find(|(other, _)| *other == answer) {
+                match responses.iter_mut().find(|(other, _)| *other == response) {
                     Some((_, states)) => states.push(key("states", state)),
-                    None => answers.push((answer, vec![key("states", state)])),
+                    None => responses.push((response, vec![key("states", state)])),
                 }
             }
-            let lines: Vec<_> = answers
+            let lines: Vec<_> = responses
                 .into_iter()
-                .map(|(answer, states)| json!({ "answer": answer, "states": states }).to_string())
+                .map(|(response, states)| {
+                    json!({ "answer": response, "states": states }).to_string()
+                })
                 .collect();
             let operation = json!(section.operation.entry().key);
-            let how = json!(key(section.operation.entry().key, how));
-            ways.push(format!(
-                "{{\"operation\":{operation},\"how\":{how},\"answers\":[\n{}\n]}}",
+            let label = json!(key(section.operation.entry().key, label));
+            labels.push(format!(
+                "{{\"operation\":{operation},\"how\":{label},\"answers\":[\n{}\n]}}",
                 lines.join(",\n")
             ));
         }
     }
-    format!("[\n{}\n]\n", ways.join(",\n"))
+    format!("[\n{}\n]\n", labels.join(",\n"))
 }
 
-fn value(answer: &Answer) -> Option<Value> {
-    match answer {
-        Answer::Appends(events) => {
-            let names: Vec<_> = events
-                .iter()
-                .map(|event| event.name().to_string())
-                .collect();
-            Some(json!({ "appends": names }))
+fn value(response: &Response) -> Option<Value> {
+    match response {
+        Response::Appends(events) => {
+            let names = events.iter().map(|event| event.name().to_string());
+            Some(json!({ "appends": names.collect::<Vec<_>>() }))
         }
-        Answer::Same => Some(json!("same")),
-        Answer::Waits(service) => Some(json!({ "waitsFor": service.as_str() })),
-        Answer::Refused(rejection) => {
+        Response::Same => Some(json!("same")),
+        Response::Waits(service) => Some(json!({ "waitsFor": service.as_str() })),
+        Response::Rejected(rejection) => {
             let code = code(rejection.code());
             Some(json!({ "refused": code, "status": code.http() }))
         }
-        Answer::NoSuchThing => None,
+        Response::Impossible => None,
     }
 }

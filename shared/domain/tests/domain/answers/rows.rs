@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use contracts::{
     event::{Event, EventName, Service},
-    plan::{Mode, Start},
+    plan::Mode,
 };
-use serde_json::json;
 
 use super::super::kit::{
-    HOUR, Input, World, after, assist, draft, given, silent,
+    HOUR, Input, World, after, assist, compensable, given, given_awaiting_draft,
+    given_awaiting_start, given_blocked, given_in_mode, given_running,
     states::{states, with},
-    step, submission, submitted,
+    step,
 };
 
 pub fn rows() -> Vec<(&'static str, World)> {
@@ -26,103 +26,86 @@ pub fn rows() -> Vec<(&'static str, World)> {
     rows
 }
 
-fn awaiting() -> World {
-    submitted(submission(None)).when(Input::Planner)
-}
-
 fn offered() -> World {
-    awaiting()
-        .when(Input::Offer(draft(&[step("a")])))
+    given_awaiting_draft()
+        .when_offered(&[step("a")])
         .then(["drafted"])
 }
 
-fn by_hand(mode: Mode) -> World {
-    let mut submission = submission(Some(draft(&[step("a")])));
-    submission.start = Start::Manual;
-    submission.mode = mode;
-    submitted(submission).judged()
-}
-
 fn before_a_run() -> Vec<(&'static str, World)> {
-    let refused = || {
-        awaiting()
-            .when(Input::Offer(draft(&[])))
+    let after_rejected_draft = || {
+        given_awaiting_draft()
+            .when_offered(&[])
             .when(Input::Planner)
             .then(["rejected: compile"])
             .when(Input::Planner)
             .then(["draft requested #2"])
     };
     vec![
-        ("awaiting a draft after a rejected draft", refused()),
-        ("awaiting a draft, timed out", awaiting().at(HOUR)),
+        (
+            "awaiting a draft after a rejected draft",
+            after_rejected_draft(),
+        ),
+        (
+            "awaiting a draft, timed out",
+            given_awaiting_draft().at(HOUR),
+        ),
         (
             "awaiting a draft, stopping",
-            awaiting().when(Input::Cancel("sam")),
+            given_awaiting_draft().when_cancelled(),
         ),
         ("compiled from a submitted draft", offered().planned()),
         (
             "compiled, stopping",
-            given(&[step("a")]).planned().when(Input::Cancel("sam")),
+            given(&[step("a")]).planned().when_cancelled(),
         ),
         (
             "verified, manual start, in assist mode",
-            by_hand(Mode::Assist),
+            given_awaiting_start(Mode::Assist),
         ),
         (
             "verified, start requested",
-            by_hand(Mode::Autonomous)
+            given_awaiting_start(Mode::Autonomous)
                 .when(Input::Start(None))
                 .then(["start requested: Autonomous"]),
         ),
         (
             "verified, start requested in assist mode",
-            by_hand(Mode::Autonomous)
+            given_awaiting_start(Mode::Autonomous)
                 .when(Input::Start(Some(Mode::Assist)))
                 .then(["start requested: Assist"]),
         ),
         (
             "verified, start requested, stopping",
-            by_hand(Mode::Autonomous)
+            given_awaiting_start(Mode::Autonomous)
                 .when(Input::Start(None))
-                .when(Input::Cancel("sam")),
+                .when_cancelled(),
         ),
     ]
 }
 
 fn votes() -> Vec<(&'static str, World)> {
-    let blocked = || given(&[step("a")]).says("a", assist()).driven();
-    let of_two = || {
-        given(&[step("a")])
-            .says("a", assist().quorum(2))
-            .driven()
-            .when_approved("a", "ann")
-            .then(["a approved by ann"])
-    };
+    let blocked = || given_blocked(assist());
+    let one_of_two = || given_blocked(assist().quorum(2)).approved("a", "ann");
     vec![
-        (
-            "a is blocked, high risk",
-            given(&[step("a")]).says("a", assist().high()).driven(),
-        ),
-        ("a is blocked, one of two approvals", of_two()),
+        ("a is blocked, high risk", given_blocked(assist().high())),
+        ("a is blocked, one of two approvals", one_of_two()),
         (
             "a is blocked, one of two approvals, stopping",
-            of_two().when(Input::Cancel("sam")),
+            one_of_two().when_cancelled(),
         ),
         ("a is blocked, approval expired", blocked().at(HOUR)),
         (
             "a is blocked, one of two approvals, approval expired",
-            of_two().at(HOUR),
+            one_of_two().at(HOUR),
         ),
         (
             "a is running, reported as completed",
-            with(given(&[step("a")]).driven(), EventName::StepReported),
+            with(given_running(&[step("a")]), EventName::StepReported),
         ),
         (
             "a was approved and is running",
-            blocked()
-                .when_approved("a", "ann")
-                .when_woken(1)
-                .then(["a started #1"]),
+            blocked().after_approval("a", "ann").then(["a started #1"]),
         ),
         (
             "a was rejected, stopping",
@@ -133,37 +116,31 @@ fn votes() -> Vec<(&'static str, World)> {
         (
             "failed, a was rejected",
             blocked()
-                .when_rejected("a", "ann")
-                .when_woken(1)
+                .after_rejection("a", "ann")
                 .then(["failed: APPROVAL_REJECTED"]),
         ),
-        ("stopping, a-undo is waiting for approval", undoing()),
+        ("stopping, a-undo is waiting for approval", compensating()),
         (
             "failed, approval of a expired",
             blocked()
-                .at(HOUR)
-                .when_timer(1)
+                .when_timer_at(1, HOUR)
                 .then(["failed: APPROVAL_EXPIRED"]),
         ),
     ]
 }
 
 /// A run that failed after `a` completed, and whose compensation requires approval.
-fn undoing() -> World {
-    let mut undone = step("a");
-    undone["compensate"] = json!({ "uses": "ops/act" });
-    given(&[undone, after("b", &["a"])])
-        .says("a-undo", assist())
-        .driven()
-        .when_succeeded("a")
-        .when_woken(1)
-        .when_failed("b")
-        .when_woken(1)
+fn compensating() -> World {
+    given(&[compensable("a"), after("b", &["a"])])
+        .with_verdict("a-undo", assist())
+        .started()
+        .after_success("a")
+        .after_failure("b")
         .then(["a-undo blocked"])
 }
 
 /// A draft that an earlier release rejected because it used an unsupported feature.
-fn refused_by_an_earlier_release() -> World {
+fn rejected_by_an_earlier_release() -> World {
     let mut world = given(&[step("a"), step("a")]);
     let mut events = world.decide(&Input::Planner).unwrap();
     let Some(Event::PlanRejected(rejected)) = events.first_mut() else {
@@ -178,18 +155,14 @@ fn refused_by_an_earlier_release() -> World {
 
 fn ends() -> Vec<(&'static str, World)> {
     let observed = || {
-        let mut submission = submission(Some(draft(&[step("a")])));
-        submission.mode = Mode::Observe;
-        submitted(submission)
-            .judged()
+        given_in_mode(Mode::Observe, &[step("a")])
+            .evaluated()
             .when_woken(1)
             .then(["completed: observed"])
     };
     let failed = || {
-        given(&[step("a"), after("b", &["a"])])
-            .driven()
-            .when_failed("a")
-            .when_woken(1)
+        given_running(&[step("a"), after("b", &["a"])])
+            .after_failure("a")
             .then(["failed: STEP_FAILED"])
     };
     vec![
@@ -197,63 +170,51 @@ fn ends() -> Vec<(&'static str, World)> {
             "rejected, draft does not compile",
             given(&[])
                 .when(Input::Planner)
-                .then(["rejected: compile for good"]),
+                .then(["rejected: compile (final)"]),
         ),
         (
             "rejected, draft uses unsupported features",
-            refused_by_an_earlier_release(),
+            rejected_by_an_earlier_release(),
         ),
         (
             "rejected, no draft submitted in time",
-            awaiting()
+            given_awaiting_draft()
                 .at(HOUR)
                 .when(Input::Planner)
-                .then(["rejected: draft_timeout for good"]),
+                .then(["rejected: draft_timeout (final)"]),
         ),
         ("completed in observe mode", observed()),
         (
             "completed, from a submitted draft",
-            offered()
-                .driven()
-                .when_succeeded("a")
-                .when_woken(1)
-                .then(["completed"]),
+            offered().started().after_success("a").then(["completed"]),
         ),
         (
             "completed in assist mode, manual start",
-            by_hand(Mode::Autonomous)
+            given_awaiting_start(Mode::Autonomous)
                 .when(Input::Start(Some(Mode::Assist)))
                 .when_woken(1)
-                .when_approved("a", "ann")
-                .when_woken(1)
-                .when_succeeded("a")
-                .when_woken(1)
+                .after_approval("a", "ann")
+                .after_success("a")
                 .then(["completed"]),
         ),
         (
             "cancelled before it had a plan",
             given(&[step("a")])
-                .when(Input::Cancel("sam"))
-                .when_woken(1)
+                .after_cancellation()
                 .then(["failed: CANCELLED"]),
         ),
         (
             "cancelled before it ran",
             given(&[step("a")])
-                .judged()
-                .when(Input::Cancel("sam"))
-                .when_woken(1)
+                .evaluated()
+                .after_cancellation()
                 .then(["failed: CANCELLED"]),
         ),
         (
             "failed, a was approved and has an unknown outcome",
-            given(&[step("a")])
-                .says("a", assist())
-                .driven()
-                .when_approved("a", "ann")
-                .when_woken(1)
-                .when(silent("a", 1))
-                .when_woken(1)
+            given_blocked(assist())
+                .after_approval("a", "ann")
+                .after_timeout("a", 1)
                 .then(["failed: STEP_FAILED"]),
         ),
         (
@@ -267,13 +228,12 @@ fn ends() -> Vec<(&'static str, World)> {
             "failed in its second run",
             with(failed(), EventName::RetryRequested)
                 .when_woken(1)
-                .when_failed("a")
-                .when_woken(1)
+                .after_failure("a")
                 .then(["failed: STEP_FAILED"]),
         ),
         (
             "retried, stopping",
-            with(failed(), EventName::RetryRequested).when(Input::Cancel("sam")),
+            with(failed(), EventName::RetryRequested).when_cancelled(),
         ),
     ]
 }

@@ -1,7 +1,6 @@
 //! Helpers for deadlines, and for storing pauses, resumes and retries as the intake service would.
 
 use contracts::{
-    event::Service,
     events::{
         RULES_VERSION,
         intake::{Paused, Resumed, RetryRequested},
@@ -10,7 +9,7 @@ use contracts::{
 };
 use serde_json::Value;
 
-use super::{MINUTE, World, at, draft, execution_id, submission, submitted, who};
+use super::{MINUTE, World, actor, at, draft, execution_id, submission, submitted};
 
 pub const DEADLINE: i64 = 10 * MINUTE;
 
@@ -21,50 +20,60 @@ pub fn with_deadline(steps: &[Value]) -> World {
     submitted(submission)
 }
 
-fn run_id(world: &World) -> RunId {
-    world.known().run_id().unwrap_or(RunId {
+/// Returns the ID of the last run, or of the first one if none has started.
+pub fn run_id(world: &World) -> RunId {
+    world.run_id().unwrap_or(RunId {
         execution: execution_id(),
         number: 1,
     })
 }
 
-pub fn paused(mut world: World) -> World {
-    let event = Paused {
+pub fn pause_event(world: &World) -> Paused {
+    Paused {
         execution_id: execution_id(),
-        run_id: run_id(&world),
-        by: who("ann"),
+        run_id: run_id(world),
+        by: actor("ann"),
         reason: None,
-        paused_at: at(world.now),
+        paused_at: world.time(),
         rules: RULES_VERSION,
-    };
-    world.store(event.into(), Service::Intake, None);
+    }
+}
+
+pub fn paused(mut world: World) -> World {
+    world.store_all(vec![pause_event(&world).into()]);
     world
+}
+
+pub fn resume_event(world: &World) -> Resumed {
+    Resumed {
+        execution_id: execution_id(),
+        run_id: run_id(world),
+        by: actor("ann"),
+        resumed_at: world.time(),
+        rules: RULES_VERSION,
+    }
 }
 
 pub fn resumed(mut world: World) -> World {
-    let event = Resumed {
-        execution_id: execution_id(),
-        run_id: run_id(&world),
-        by: who("ann"),
-        resumed_at: at(world.now),
-        rules: RULES_VERSION,
-    };
-    world.store(event.into(), Service::Intake, None);
+    world.store_all(vec![resume_event(&world).into()]);
     world
 }
 
-pub fn retried(mut world: World) -> World {
-    let event = RetryRequested {
+pub fn retry_event(world: &World) -> RetryRequested {
+    RetryRequested {
         compensations: Vec::new(),
         execution_id: execution_id(),
-        run_id: run_id(&world),
-        by: who("ann"),
+        run_id: run_id(world),
+        by: actor("ann"),
         reason: None,
         from: None,
         confirmed: Vec::new(),
-        requested_at: at(world.now),
+        requested_at: world.time(),
         rules: RULES_VERSION,
-    };
-    world.store(event.into(), Service::Intake, None);
+    }
+}
+
+pub fn retried(mut world: World) -> World {
+    world.store_all(vec![retry_event(&world).into()]);
     world
 }

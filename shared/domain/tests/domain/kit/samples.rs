@@ -7,7 +7,7 @@ use contracts::{
     event::{Event, EventName},
     events::{RULES_VERSION, executor, host, intake, notifier, planner, verifier},
     hold::{HeldSteps, Hold, HoldScope},
-    ids::{BlockId, DraftId, InstallationId, PlanId, RunId, StepId},
+    ids::{BlockId, DraftId, InstallationId, StepId},
     plan::{Mode, Start, Status},
     schedule::Overlap,
 };
@@ -16,45 +16,34 @@ use serde_json::json;
 use uuid::Uuid;
 
 use super::{
-    World, after, at, digest, execution_id, given, judge, policy, process, rule, shop, step, who,
+    World, actor, after, control, execution_id, fake_verifier, given, policy, process, registry,
+    rule,
 };
-
-fn honest() -> World {
-    given(&[step("a"), after("b", &["a"])]).judged()
-}
 
 /// Returns an event of this type that matches the state as closely as possible.
 pub fn sample(name: EventName, world: &World) -> Event {
-    let known = world.state.valid_state();
+    let state = world.state.valid_state();
     let execution_id = execution_id();
-    let run_id = known
-        .and_then(domain::execution::ExecutionState::run_id)
-        .unwrap_or(RunId {
-            execution: execution_id,
-            number: 1,
-        });
-    let compiled = known.and_then(|known| known.compiled());
-    let plan_id = compiled.map_or(PlanId::of(Uuid::nil()), |compiled| compiled.plan_id);
+    let (run_id, plan_id) = (control::run_id(world), world.plan_id());
     let step_id: StepId = "a".parse().unwrap();
-    let step = known
-        .and_then(|known| known.steps())
-        .and_then(|steps| steps.get(&step_id));
+    let step = world.find_step("a");
     let attempts = step.map_or(0, |step| step.attempts);
     let block = step.and_then(|step| step.block.as_ref());
-    let ends_by = known.and_then(|known| known.stop.as_ref());
-    let time = at(world.now);
+    let block_id = block.map_or(BlockId::of(Uuid::nil()), |block| block.opened.block_id);
+    let stopping = state.and_then(|state| state.stop.as_ref());
+    let time = world.time();
     let facts_digest = Digest::of(b"facts");
-    let inputs_digest = digest(&json!({}));
+    let inputs_digest = contracts::facts::facts_digest(&json!({}));
     let rules = RULES_VERSION;
-    let by = who("ann");
-    let honest = honest();
-    let plan = honest.known().compiled().unwrap();
+    let by = actor("ann");
+    let reference = given(&[super::step("a"), after("b", &["a"])]).evaluated();
+    let plan = reference.execution().compiled().unwrap();
     let hash = plan.deterministic_hash;
-    let verdict = world.judge.step(Some(policy("base")), &step_id, false);
+    let verdict = world.verifier.step(Some(policy("base")), &step_id, false);
     let skill_key = "ops".parse().unwrap();
     let installation_id = InstallationId::of(Uuid::nil());
     match name {
-        EventName::IntentReceived => honest.log[0].event.clone(),
+        EventName::IntentReceived => reference.log[0].event.clone(),
         EventName::PlanDrafted => intake::PlanDrafted {
             execution_id,
             draft_id: DraftId::of(Uuid::nil()),
@@ -86,7 +75,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             execution_id,
             run_id,
             step_id,
-            block_id: block.map_or(BlockId::of(Uuid::nil()), |block| block.opened.block_id),
+            block_id,
             by,
             plan_hash: None,
             inputs_digest: None,
@@ -99,7 +88,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             execution_id,
             run_id,
             step_id,
-            block_id: block.map_or(BlockId::of(Uuid::nil()), |block| block.opened.block_id),
+            block_id,
             by,
             plan_hash: None,
             inputs_digest: None,
@@ -131,35 +120,9 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
-        EventName::Paused => intake::Paused {
-            execution_id,
-            run_id,
-            by,
-            reason: None,
-            paused_at: time,
-            rules,
-        }
-        .into(),
-        EventName::Resumed => intake::Resumed {
-            execution_id,
-            run_id,
-            by,
-            resumed_at: time,
-            rules,
-        }
-        .into(),
-        EventName::RetryRequested => intake::RetryRequested {
-            compensations: Vec::new(),
-            execution_id,
-            run_id,
-            by,
-            reason: None,
-            from: None,
-            confirmed: Vec::new(),
-            requested_at: time,
-            rules,
-        }
-        .into(),
+        EventName::Paused => control::pause_event(world).into(),
+        EventName::Resumed => control::resume_event(world).into(),
+        EventName::RetryRequested => control::retry_event(world).into(),
         EventName::StepResolved => intake::StepResolved {
             execution_id,
             run_id,
@@ -223,7 +186,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             skill_key,
             version: "1.0.0".parse().unwrap(),
             artifact_digest: String::new(),
-            manifest: shop::manifest("ops", "1.0.0", &shop::ops()),
+            manifest: registry::manifest("ops", "1.0.0", &registry::ops()),
             by,
             requested_at: time,
             rules,
@@ -240,7 +203,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         .into(),
         EventName::PolicyActivationRequested => intake::PolicyActivationRequested {
             hash,
-            bundle: shop::bundle("base"),
+            bundle: registry::bundle("base"),
             by,
             requested_at: time,
             rules,
@@ -319,7 +282,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         .into(),
         EventName::DraftRequested => planner::DraftRequested {
             execution_id,
-            attempt: match known.map(|known| &known.stage) {
+            attempt: match state.map(|state| &state.stage) {
                 Some(domain::execution::Stage::DraftRejected { attempt, .. }) => attempt + 1,
                 _ => 1,
             },
@@ -334,7 +297,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             plan_id: None,
             rejected_at: time,
             reasons: None,
-            cause: match known.map(domain::execution::ExecutionState::status) {
+            cause: match state.map(domain::execution::ExecutionState::status) {
                 Some(Status::AwaitingDraft) => planner::RejectionCause::DraftTimeout,
                 Some(Status::Verified) => planner::RejectionCause::Policy,
                 _ => planner::RejectionCause::Compile,
@@ -347,15 +310,15 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::PlanVerified => {
-            let answer = world.judge.plan(Some(policy("base")), &plan.plan);
+            let evaluation = world.verifier.plan(Some(policy("base")), &plan.plan);
             verifier::PlanVerified {
                 execution_id,
                 plan_id,
-                verdict: answer.verdict,
+                verdict: evaluation.verdict,
                 requires_approval: false,
-                risk_tier: answer.risk_tier,
-                steps: answer.steps,
-                facts: answer.facts,
+                risk_tier: evaluation.risk_tier,
+                steps: evaluation.steps,
+                facts: evaluation.facts,
                 policy_version: None,
                 engine_version: String::new(),
                 verified_at: time,
@@ -376,7 +339,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             },
             inputs_digest,
             verdict,
-            facts: judge::step_facts(&plan.plan.steps[0], true),
+            facts: fake_verifier::step_facts(&plan.plan.steps[0], true),
             policy_version: None,
             engine_version: String::new(),
             judged_at: time,
@@ -394,7 +357,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             provenance: None,
             manifest_digest: None,
             trust_digest: hash,
-            report: report(),
+            report: registry::verification_report(true),
             catalogue: 0,
             rules,
         }
@@ -409,7 +372,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             manifest_digest: None,
             issues: None,
             trust_digest: hash,
-            report: report(),
+            report: registry::verification_report(true),
             catalogue: 0,
             rules,
         }
@@ -581,7 +544,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             execution_id,
             run_id,
             completed_at: time,
-            outcome: match known.map(domain::execution::ExecutionState::status) {
+            outcome: match state.map(domain::execution::ExecutionState::status) {
                 Some(Status::Verified) => Some(executor::CompletionOutcome::Observed),
                 _ => None,
             },
@@ -590,9 +553,9 @@ pub fn sample(name: EventName, world: &World) -> Event {
         .into(),
         EventName::ExecutionFailed => executor::ExecutionFailed {
             execution_id,
-            run_id: known.and_then(|known| known.run()).map(|_| run_id),
+            run_id: state.and_then(|state| state.run()).map(|_| run_id),
             failed_at: time,
-            error_code: ends_by.map_or(executor::FailureCode::DeadlineExceeded, |stop| stop.code),
+            error_code: stopping.map_or(executor::FailureCode::DeadlineExceeded, |stop| stop.code),
             error_message: None,
             problem: None,
             step_id: None,
@@ -608,7 +571,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             reserved: contracts::limit::Tally::default(),
             imported: [].into(),
             updated_at: time,
-            rules: RULES_VERSION,
+            rules,
         }
         .into(),
         EventName::IncidentRaised => host::IncidentRaised {
@@ -621,15 +584,5 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
-    }
-}
-
-fn report() -> contracts::manifest::VerificationReport {
-    contracts::manifest::VerificationReport {
-        verified: true,
-        signature_verified: true,
-        publisher_trusted: true,
-        compatibility_verified: true,
-        issues: Vec::new(),
     }
 }

@@ -5,7 +5,7 @@ use contracts::{
     events::{executor::CompletionOutcome, planner::RejectionCause},
 };
 
-pub fn words(event: &Event) -> String {
+pub fn describe(event: &Event) -> String {
     match event {
         Event::DraftRequested(event) => format!("draft requested #{}", event.attempt),
         Event::PlanDrafted(_) => "drafted".to_owned(),
@@ -16,7 +16,7 @@ pub fn words(event: &Event) -> String {
                 RejectionCause::DraftTimeout => "draft_timeout",
                 RejectionCause::Policy => "policy",
             };
-            let end = if event.is_final { " for good" } else { "" };
+            let end = if event.is_final { " (final)" } else { "" };
             format!("rejected: {cause}{end}")
         }
         Event::PlanVerified(event) => format!("verified: {}", event.verdict.as_str()),
@@ -32,7 +32,7 @@ pub fn words(event: &Event) -> String {
         Event::StepProposed(event) => format!("{} proposed: {:?}", event.step_id, event.reason),
         Event::StepJudged(event) => {
             format!(
-                "{} judged: {}",
+                "{} evaluated: {}",
                 event.step_id,
                 event.verdict.verdict.as_str()
             )
@@ -61,7 +61,7 @@ pub fn words(event: &Event) -> String {
             )
         }
         Event::StepSkipped(event) => format!("{} skipped", event.step_id),
-        Event::StepCompensated(event) => format!("{} undone", event.step_id),
+        Event::StepCompensated(event) => format!("{} compensated", event.step_id),
         Event::ExecutionStopping(event) => format!("stopping: {}", event.code.as_str()),
         Event::ExecutionFailed(event) => format!("failed: {}", event.error_code.as_str()),
         Event::ExecutionCompleted(event) => match event.outcome {

@@ -23,7 +23,7 @@ pub fn at(ms: i64) -> Timestamp {
 
 /// Returns the actor with this name. `sam` is the requester, `eve` has no grants, names that start with `bot` are
 /// agents, and all others can approve. `ann/bob` is bob acting under ann's name.
-pub fn who(name: &str) -> Actor {
+pub fn actor(name: &str) -> Actor {
     let (name, via) = match name.split_once('/') {
         Some((name, via)) => (name, Some(via.parse().unwrap())),
         None => (name, None),
@@ -47,4 +47,9 @@ pub fn who(name: &str) -> Actor {
 /// The identity of one executor process, from startup to exit.
 pub fn process(number: u128) -> Incarnation {
     Incarnation::of(Uuid::from_u128(number))
+}
+
+/// Returns the milliseconds since the start of the test.
+pub fn elapsed_ms(time: Timestamp) -> i64 {
+    time.as_millis() - at(0).as_millis()
 }

@@ -2,37 +2,46 @@
 
 use std::collections::BTreeMap;
 
+use compiler::{
+    compile::{CompileError, CompiledPlan, Source, compile, compile_with_rules},
+    rules::Rules,
+};
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
-    event::{Event, Service},
+    event::Event,
     events::{
         RULES_VERSION,
         intake::{
             HoldLifted, HoldPlaced, PolicyActivationRequested, SkillDisabled, SkillInstallRequested,
         },
+        planner::PlanSource,
         verifier::{PolicyActivated, SkillInstalled},
     },
     hold::HoldScope,
     ids::{InstallationId, SkillKey, WorkspaceId},
     manifest::{SkillManifest, VerificationReport},
-    record::{Cause, Head, RecordedEvent, seal},
+    plan::Finding,
+    record::Head,
     subject::AggregateId,
 };
 use domain::catalogue::Catalogue;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::people::{at, who, workspace};
+use super::{
+    actors::{actor, at, workspace},
+    draft, sealed, with_fields,
+};
 
 #[derive(Clone)]
-pub struct Shop {
+pub struct Registry {
     pub catalogue: Catalogue,
     sequence: u64,
     heads: BTreeMap<AggregateId, Head>,
 }
 
-impl Shop {
+impl Registry {
     /// A catalog with only the built-in skills.
     pub fn empty() -> Self {
         Self {
@@ -43,11 +52,18 @@ impl Shop {
     }
 
     /// A catalog with the skill `ops` and the policy `base`.
-    pub fn stocked() -> Self {
-        let mut shop = Self::empty();
-        shop.install("ops", "1.0.0", &ops());
-        shop.activate("base");
-        shop
+    pub fn standard() -> Self {
+        let mut registry = Self::empty();
+        registry.install("ops", "1.0.0", &ops());
+        registry.activate("base");
+        registry
+    }
+
+    /// The default catalog, plus version 1.1.0 of `ops` with this metadata.
+    pub fn with_ops(metadata: &Value) -> Self {
+        let mut registry = Self::standard();
+        registry.install("ops", "1.1.0", metadata);
+        registry
     }
 
     pub fn install(&mut self, key: &str, version: &str, metadata: &Value) {
@@ -73,7 +89,7 @@ impl Shop {
             version: version.parse().unwrap(),
             artifact_digest: "sha256:00".to_owned(),
             manifest,
-            by: who("ann"),
+            by: actor("ann"),
             requested_at: at(0),
             rules: RULES_VERSION,
         };
@@ -86,18 +102,12 @@ impl Shop {
             provenance: None,
             manifest_digest: Some(digest),
             trust_digest: Digest::of(b"trust"),
-            report: VerificationReport {
-                verified: true,
-                signature_verified: true,
-                publisher_trusted: true,
-                compatibility_verified: true,
-                issues: Vec::new(),
-            },
+            report: verification_report(true),
             catalogue: self.sequence + 1,
             rules: RULES_VERSION,
         };
-        self.append(&aggregate, requested.into(), Service::Intake);
-        self.append(&aggregate, installed.into(), Service::Verifier);
+        self.append(&aggregate, requested.into());
+        self.append(&aggregate, installed.into());
     }
 
     pub fn disable(&mut self, key: &str, version: Option<&str>) {
@@ -105,13 +115,13 @@ impl Shop {
         let disabled = SkillDisabled {
             skill_key: skill.clone(),
             version: version.map(|version| version.parse().unwrap()),
-            by: who("ann"),
+            by: actor("ann"),
             reason: None,
             disabled_at: at(0),
             rules: RULES_VERSION,
         };
         let aggregate = AggregateId::skill(workspace(), &skill);
-        self.append(&aggregate, disabled.into(), Service::Intake);
+        self.append(&aggregate, disabled.into());
     }
 
     /// Places a hold, such as `skill:ops`.
@@ -119,27 +129,27 @@ impl Shop {
         let scope: HoldScope = scope.parse().unwrap();
         let placed = HoldPlaced {
             scope: scope.clone(),
-            by: who("ann"),
+            by: actor("ann"),
             reason: Some("a bad day".to_owned()),
             placed_at: at(0),
             rules: RULES_VERSION,
         };
         let aggregate = AggregateId::hold(workspace(), &scope);
-        self.append(&aggregate, placed.into(), Service::Intake);
+        self.append(&aggregate, placed.into());
     }
 
     pub fn lift(&mut self, scope: &str) {
         let scope: HoldScope = scope.parse().unwrap();
         let lifted = HoldLifted {
             scope: scope.clone(),
-            by: who("ann"),
+            by: actor("ann"),
             reason: None,
             per_second: None,
             lifted_at: at(0),
             rules: RULES_VERSION,
         };
         let aggregate = AggregateId::hold(workspace(), &scope);
-        self.append(&aggregate, lifted.into(), Service::Intake);
+        self.append(&aggregate, lifted.into());
     }
 
     /// Activates the named bundle.
@@ -150,7 +160,7 @@ impl Shop {
         let requested = PolicyActivationRequested {
             hash,
             bundle,
-            by: who("ann"),
+            by: actor("ann"),
             requested_at: at(0),
             rules: RULES_VERSION,
         };
@@ -161,22 +171,56 @@ impl Shop {
             activated_at: at(0),
             rules: RULES_VERSION,
         };
-        self.append(&aggregate, requested.into(), Service::Intake);
-        self.append(&aggregate, activated.into(), Service::Verifier);
+        self.append(&aggregate, requested.into());
+        self.append(&aggregate, activated.into());
     }
 
-    pub fn append(
-        &mut self,
-        aggregate: &AggregateId,
-        event: Event,
-        writer: Service,
-    ) -> RecordedEvent {
-        let head = self.heads.get(aggregate);
-        let (_, recorded) = seal(aggregate, head, event, writer, &Cause::default(), at(0)).unwrap();
+    pub fn append(&mut self, aggregate: &AggregateId, event: Event) {
+        let recorded = sealed(aggregate, self.heads.get(aggregate).copied(), event, at(0));
         self.heads.insert(aggregate.clone(), recorded.head());
         self.sequence += 1;
         self.catalogue.apply(self.sequence, &recorded);
-        recorded
+    }
+
+    pub fn compile(&self, draft: &Value) -> Result<CompiledPlan, CompileError> {
+        compile(intent_source(draft), &workspace(), &self.catalogue)
+    }
+
+    /// Returns the findings for a draft under these rules. There are none if it compiles.
+    pub fn findings(&self, rules: Rules, draft: &Value) -> Vec<Finding> {
+        let result = compile_with_rules(rules, intent_source(draft), &workspace(), &self.catalogue);
+        result.err().map(|error| error.findings).unwrap_or_default()
+    }
+}
+
+fn intent_source(draft: &Value) -> Source<'_> {
+    Source::Draft {
+        draft,
+        origin: PlanSource::Intent,
+    }
+}
+
+/// Formats each finding as `CODE /path`.
+pub fn codes_and_paths(findings: &[Finding]) -> Vec<String> {
+    let format = |it: &Finding| format!("{} {}", it.code, it.path);
+    findings.iter().map(format).collect()
+}
+
+/// Compiles the steps against the default catalog, and returns one `CODE /path: message` line per finding.
+pub fn describe_findings(steps: &[Value]) -> String {
+    let findings = Registry::standard().findings(Rules::NEWEST, &draft(steps));
+    let format = |it: &Finding| format!("{} {}: {}", it.code, it.path, it.message);
+    findings.iter().map(format).collect::<Vec<_>>().join("\n")
+}
+
+/// A report without issues.
+pub fn verification_report(verified: bool) -> VerificationReport {
+    VerificationReport {
+        verified,
+        signature_verified: verified,
+        publisher_trusted: verified,
+        compatibility_verified: true,
+        issues: Vec::new(),
     }
 }
 
@@ -250,11 +294,8 @@ pub fn ops() -> Value {
 /// Actions with different rules for repeating a call.
 pub fn bank() -> Value {
     let action = |effect: &str, more: Value| {
-        let mut action = json!({ "input": {}, "output": {}, "effect": effect, "risk": "low" });
-        for (name, value) in more.as_object().unwrap() {
-            action[name] = value.clone();
-        }
-        action
+        let action = json!({ "input": {}, "output": {}, "effect": effect, "risk": "low" });
+        with_fields(action, &more)
     };
     let often = json!({ "retry": { "maxAttempts": 3 } });
     json!({ "actions": {

@@ -13,23 +13,23 @@ use contracts::{
 };
 use domain::execution::verification::PlanEvaluation;
 
-use super::people::{HOUR, who};
+use super::actors::{HOUR, actor};
 
 /// The verdicts that a test has set, by policy and step. All other steps run automatically.
 #[derive(Clone, Default)]
-pub struct Judge {
-    by_policy: BTreeMap<(Digest, StepId), Ruling>,
+pub struct FakeVerifier {
+    by_policy: BTreeMap<(Digest, StepId), FakeVerdict>,
 }
 
 #[derive(Clone)]
-pub struct Ruling {
+pub struct FakeVerdict {
     pub verdict: Verdict,
     pub tier: RiskTier,
     pub approval: Option<ApprovalRule>,
 }
 
-pub fn autonomous() -> Ruling {
-    Ruling {
+pub fn autonomous() -> FakeVerdict {
+    FakeVerdict {
         verdict: Verdict::Autonomous,
         tier: RiskTier::Low,
         approval: None,
@@ -37,16 +37,16 @@ pub fn autonomous() -> Ruling {
 }
 
 /// A verdict that requires one approval within an hour.
-pub fn assist() -> Ruling {
-    Ruling {
+pub fn assist() -> FakeVerdict {
+    FakeVerdict {
         verdict: Verdict::Assist,
         tier: RiskTier::Medium,
         approval: Some(rule(1)),
     }
 }
 
-pub fn blocked() -> Ruling {
-    Ruling {
+pub fn blocked() -> FakeVerdict {
+    FakeVerdict {
         verdict: Verdict::Blocked,
         tier: RiskTier::Blocked,
         approval: None,
@@ -64,7 +64,7 @@ pub fn rule(quorum: u32) -> ApprovalRule {
     }
 }
 
-impl Ruling {
+impl FakeVerdict {
     pub fn quorum(mut self, quorum: u32) -> Self {
         self.approval = Some(rule(quorum));
         self
@@ -97,15 +97,15 @@ impl Ruling {
     }
 }
 
-impl Judge {
-    pub fn set(&mut self, policy: Digest, step: &str, ruling: Ruling) {
+impl FakeVerifier {
+    pub fn set(&mut self, policy: Digest, step: &str, verdict: FakeVerdict) {
         self.by_policy
-            .insert((policy, step.parse().unwrap()), ruling);
+            .insert((policy, step.parse().unwrap()), verdict);
     }
 
     /// Returns the verdict for a step. Without a policy, every step is blocked.
     pub fn step(&self, policy: Option<Digest>, step: &StepId, dynamic: bool) -> StepVerdict {
-        let ruling = match policy {
+        let verdict = match policy {
             None => blocked(),
             Some(policy) => self
                 .by_policy
@@ -114,15 +114,15 @@ impl Judge {
                 .unwrap_or_else(autonomous),
         };
         StepVerdict {
-            verdict: ruling.verdict,
-            tier: ruling.tier,
-            reasons: match ruling.verdict {
+            verdict: verdict.verdict,
+            tier: verdict.tier,
+            reasons: match verdict.verdict {
                 Verdict::Autonomous => Vec::new(),
                 Verdict::Assist => vec!["a human decides".to_owned()],
                 Verdict::Blocked => vec!["forbidden".to_owned()],
             },
             policy_ids: Vec::new(),
-            approval: ruling.approval,
+            approval: verdict.approval,
             dynamic,
         }
     }
@@ -153,7 +153,7 @@ impl Judge {
 fn facts(plan: &Plan) -> Facts {
     Facts {
         version: FACTS_VERSION,
-        actor: who("sam"),
+        actor: actor("sam"),
         channel: None,
         mode: contracts::plan::Mode::Autonomous,
         signals: BTreeSet::new(),
