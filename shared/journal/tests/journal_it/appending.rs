@@ -8,8 +8,7 @@ use contracts::{
     envelope::{Envelope, Headers},
     event::EventName,
     ids::EventId,
-    position::Position,
-    record::{Head, RecordedEvent},
+    record::Head,
     subject::AggregateId,
 };
 use futures::future::join_all;
@@ -24,7 +23,8 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::{
-    samples::{KINDS, append_each, caused, execution, history, sealed},
+    samples::{KINDS, append_each, caused, execution, history, sealed, sized_history, workspace},
+    stored::{corruption, load, load_pages, positions_of},
     world::World,
 };
 
@@ -49,10 +49,7 @@ pub async fn exactly_one_of_64_concurrent_writers_of_a_version_wins(world: &Worl
         }
         assert_eq!(won.len(), 1);
         head = Some(won[0].head());
-        let stored = journals[0]
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        let stored = load(&*journals[0], &aggregate).await;
         assert_eq!(stored.last().map(|(_, event)| event), won.first());
     }
 }
@@ -73,10 +70,7 @@ pub async fn a_repeated_append_is_recognized_by_its_bytes(world: &World) {
     }
     // This still holds after later events have been stored.
     let again = other.append(&events[0]).await.unwrap();
-    let stored = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
+    let stored = load(&*journal, &aggregate).await;
     assert_eq!(stored.len(), 3);
     assert_eq!(stored[0].0, again);
 }
@@ -101,8 +95,7 @@ pub async fn the_same_event_id_in_two_workspaces_is_two_events(world: &World) {
     let mut positions = Vec::new();
     let mut ids = Vec::new();
     for name in ["acme", "globex"] {
-        let aggregate =
-            contracts::subject::AggregateId::execution(crate::samples::workspace(name), id);
+        let aggregate = AggregateId::execution(workspace(name), id);
         let (sealed, recorded) = caused(&aggregate, None, EventName::Paused, "same", cause);
         let mut attributes = recorded.attributes;
         attributes.id = EventId::of(id.uuid());
@@ -111,10 +104,7 @@ pub async fn the_same_event_id_in_two_workspaces_is_two_events(world: &World) {
             ..sealed
         };
         positions.push(journal.append(&envelope).await.unwrap());
-        let stored = journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        let stored = load(&*journal, &aggregate).await;
         assert_eq!(stored.len(), 1);
         ids.push(stored[0].1.id());
     }
@@ -142,7 +132,7 @@ pub async fn a_multi_event_append_stops_at_the_first_conflict(world: &World) {
     assert_eq!(failed.stored, 2);
     assert!(matches!(failed.source, AppendError::Conflict { .. }));
     assert_eq!(journal.append_all(&events, None).await.unwrap(), 4);
-    assert_eq!(count(&*journal, &aggregate).await, 4);
+    assert_eq!(load(&*journal, &aggregate).await.len(), 4);
 }
 
 /// When the events are pipelined, the later ones may reach the broker before the rejection is received.
@@ -165,14 +155,6 @@ pub async fn no_event_is_stored_after_a_rejected_one(world: &World) {
     assert_eq!(journal.last_sequence(stream).await.unwrap(), before + 3);
 }
 
-async fn count(journal: &dyn Journal, aggregate: &AggregateId) -> usize {
-    journal
-        .load(aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap()
-        .len()
-}
-
 pub async fn only_the_first_event_is_sent_after_the_deadline(world: &World) {
     let journal = world.journal().await;
     let events = history(&execution(), 3);
@@ -187,8 +169,7 @@ pub async fn an_aggregate_of_2000_events_loads(world: &World) {
     let aggregate = execution();
     let written = append_each(&*journal, &history(&aggregate, 2000)).await;
     for read in [ReadConsistency::Nearest, ReadConsistency::Confirmed] {
-        let stored = journal.load(&aggregate, read).await.unwrap();
-        let positions: Vec<Position> = stored.into_iter().map(|(position, _)| position).collect();
+        let positions = positions_of(&journal.load(&aggregate, read).await.unwrap());
         if read == ReadConsistency::Nearest && matches!(world, World::Three { .. }) {
             // A replica may lag by any number of events.
             assert!(written.starts_with(&positions));
@@ -203,20 +184,9 @@ pub async fn an_aggregate_of_2000_events_loads(world: &World) {
 pub async fn an_unknown_aggregate_has_an_empty_history(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
-    assert!(
-        journal
-            .load(&aggregate, ReadConsistency::Nearest)
-            .await
-            .unwrap()
-            .is_empty()
-    );
-    assert!(
-        journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap()
-            .is_empty()
-    );
+    for read in [ReadConsistency::Nearest, ReadConsistency::Confirmed] {
+        assert!(journal.load(&aggregate, read).await.unwrap().is_empty());
+    }
     assert!(journal.head(&aggregate).await.unwrap().is_none());
 }
 
@@ -228,23 +198,14 @@ pub async fn a_confirmed_read_has_the_last_event(world: &World) {
     }
     for (index, envelope) in history(&aggregate, 20).iter().enumerate() {
         writer.append(envelope).await.unwrap();
-        let stored = reader
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        let stored = load(&*reader, &aggregate).await;
         assert_eq!(stored.len(), index + 1);
         let (_, head) = reader.head(&aggregate).await.unwrap().unwrap();
         assert_eq!(head, stored[index].1.head());
     }
     if let World::Memory(memory) = world {
-        assert_eq!(
-            reader
-                .load(&aggregate, ReadConsistency::Nearest)
-                .await
-                .unwrap()
-                .len(),
-            19
-        );
+        let nearest = reader.load(&aggregate, ReadConsistency::Nearest).await;
+        assert_eq!(nearest.unwrap().len(), 19);
         memory.lag(0);
     }
 }
@@ -253,10 +214,7 @@ pub async fn before_returns_a_prefix_of_the_preceding_events(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     append_each(&*journal, &history(&aggregate, 40)).await;
-    let all = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
+    let all = load(&*journal, &aggregate).await;
     for version in [1, 2, 3, 16, 17, 40] {
         let before = journal.load_before(&aggregate, version).await.unwrap();
         assert!(before.len() < usize::try_from(version).unwrap());
@@ -269,14 +227,10 @@ pub async fn before_returns_a_prefix_of_the_preceding_events(world: &World) {
     let unknown = journal.load_before(&execution(), 3).await.unwrap();
     assert!(unknown.is_empty());
 
-    let broken = execution();
-    let (first, other) = (history(&broken, 1), history(&broken, 2));
-    journal.append(&first[0]).await.unwrap();
-    journal.append(&other[1]).await.unwrap();
+    let broken = broken_chain(&*journal).await;
     if !matches!(world, World::Three { .. }) {
-        let refused = journal.load_before(&broken, 3).await.unwrap_err();
-        let at = HistoryError::BrokenChain { version: 2 };
-        assert!(matches!(refused, LoadError::Corrupt { fault, .. } if fault == at));
+        let error = corruption(journal.load_before(&broken, 3).await);
+        assert_eq!(error, HistoryError::BrokenChain { version: 2 });
     }
 }
 
@@ -287,55 +241,25 @@ pub async fn a_gap_and_a_broken_chain_are_reported_as_corruption(world: &World) 
     append_each(&*journal, &events[..2]).await;
     journal.append(&events[3]).await.unwrap();
     // A confirmed read is required, because a replica may be missing the last event.
-    let hole = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap_err();
-    assert!(matches!(
-        hole,
-        LoadError::Corrupt {
-            fault: HistoryError::VersionGap {
-                expected: 3,
-                found: 4
-            },
-            ..
-        }
-    ));
+    let gap = journal.load(&aggregate, ReadConsistency::Confirmed).await;
+    let (expected, found) = (3, 4);
+    assert_eq!(
+        corruption(gap),
+        HistoryError::VersionGap { expected, found }
+    );
 
-    let aggregate = execution();
-    let first = history(&aggregate, 1);
-    let other = history(&aggregate, 2);
-    journal.append(&first[0]).await.unwrap();
-    journal.append(&other[1]).await.unwrap();
-    let broken = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap_err();
-    assert!(matches!(
-        broken,
-        LoadError::Corrupt {
-            fault: HistoryError::BrokenChain { version: 2 },
-            ..
-        }
-    ));
+    let aggregate = broken_chain(&*journal).await;
+    let broken = journal.load(&aggregate, ReadConsistency::Confirmed).await;
+    assert_eq!(corruption(broken), HistoryError::BrokenChain { version: 2 });
 }
 
-/// Reads an aggregate page by page. Returns its events and the number of events in each page.
-async fn by_pages(
-    journal: &dyn Journal,
-    aggregate: &AggregateId,
-) -> (Vec<(Position, RecordedEvent)>, Vec<usize>) {
-    let (mut all, mut lengths) = (Vec::<(Position, RecordedEvent)>::new(), Vec::new());
-    loop {
-        let head = all.last().map(|(_, recorded)| recorded.head());
-        let page = journal.page(aggregate, head.as_ref()).await.unwrap();
-        assert!(page.is_last || !page.events.is_empty());
-        lengths.push(page.events.len());
-        all.extend(page.events);
-        if page.is_last {
-            return (all, lengths);
-        }
-    }
+/// Stores an execution whose second event belongs to a different hash chain.
+async fn broken_chain(journal: &dyn Journal) -> AggregateId {
+    let aggregate = execution();
+    let (first, other) = (history(&aggregate, 1), history(&aggregate, 2));
+    journal.append(&first[0]).await.unwrap();
+    journal.append(&other[1]).await.unwrap();
+    aggregate
 }
 
 pub async fn history_pages_are_limited_in_events_and_bytes(world: &World) {
@@ -345,31 +269,18 @@ pub async fn history_pages_are_limited_in_events_and_bytes(world: &World) {
 
     let (many, count) = (execution(), 3 * PAGE_EVENTS_MAX);
     append_each(&*journal, &history(&many, count)).await;
-    let whole = journal
-        .load(&many, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
-    let (all, lengths) = by_pages(&*journal, &many).await;
+    let whole = load(&*journal, &many).await;
+    let (all, lengths) = load_pages(&*journal, &many).await;
     assert_eq!(all, whole);
     assert!(lengths.iter().all(|length| *length <= PAGE_EVENTS_MAX));
 
     // Some payloads are stored inline and some in the object store. A page exceeds its size limit by at most one
     // event.
     let large = execution();
-    let (mut head, mut envelopes) = (None::<Head>, Vec::new());
-    for number in 0..24 {
-        let bytes = if number % 6 == 5 { 400_000 } else { 150_000 };
-        let text = "x".repeat(bytes);
-        let (envelope, recorded) = sealed(&large, head.as_ref(), EventName::Paused, &text);
-        head = Some(recorded.head());
-        envelopes.push(envelope);
-    }
-    append_each(&*journal, &envelopes).await;
-    let whole = journal
-        .load(&large, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
-    let (all, lengths) = by_pages(&*journal, &large).await;
+    let sizes = [150_000, 150_000, 150_000, 150_000, 150_000, 400_000].repeat(4);
+    append_each(&*journal, &sized_history(&large, &sizes)).await;
+    let whole = load(&*journal, &large).await;
+    let (all, lengths) = load_pages(&*journal, &large).await;
     assert_eq!(all, whole);
     let largest = lengths.iter().max().unwrap();
     assert!(*largest <= PAGE_BYTES / 150_000 + 1, "{lengths:?}");
@@ -380,8 +291,7 @@ pub async fn history_pages_are_limited_in_events_and_bytes(world: &World) {
         hash: other.hash,
         ..all[4].1.head()
     };
-    let fault = journal.page(&large, Some(&wrong)).await.unwrap_err();
-    assert!(matches!(fault, LoadError::Corrupt { .. }), "{fault}");
+    corruption(journal.page(&large, Some(&wrong)).await);
 
     // The last event must also match the given head.
     let head = all.last().unwrap().1.head();
@@ -391,25 +301,17 @@ pub async fn history_pages_are_limited_in_events_and_bytes(world: &World) {
         hash: other.hash,
         ..head
     };
-    let fault = journal.page(&large, Some(&wrong)).await.unwrap_err();
-    let LoadError::Corrupt { fault, .. } = fault else {
-        panic!("{fault}");
-    };
+    let error = corruption(journal.page(&large, Some(&wrong)).await);
     let version = head.version;
-    assert_eq!(fault, HistoryError::Forked { version });
+    assert_eq!(error, HistoryError::Forked { version });
 }
 
 /// The broker closes a connection that has more than 64 MiB pending. A verifier that reads the histories for all
 /// steps of one plan could reach this limit.
 pub async fn many_large_histories_can_be_read_concurrently(world: &World) {
     let journal = world.journal().await;
-    let (large, text) = (execution(), "x".repeat(200_000));
-    let (mut head, mut envelopes) = (None::<Head>, Vec::new());
-    for _ in 0..40 {
-        let (envelope, recorded) = sealed(&large, head.as_ref(), EventName::Paused, &text);
-        head = Some(recorded.head());
-        envelopes.push(envelope);
-    }
+    let large = execution();
+    let envelopes = sized_history(&large, &[200_000; 40]);
     append_each(&*journal, &envelopes).await;
     let epoch = journal.epoch();
     let reads = (0..24).map(|_| journal.load(&large, ReadConsistency::Confirmed));
@@ -429,11 +331,8 @@ pub async fn an_event_of_a_newer_version_is_not_poison(world: &World) {
         ..Raw::from(envelope)
     };
     store_raw(world, &aggregate, raw).await;
-    let newer = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap_err();
-    assert!(matches!(newer, LoadError::Newer { .. }));
+    let newer = journal.load(&aggregate, ReadConsistency::Confirmed).await;
+    assert!(matches!(newer, Err(LoadError::Newer { .. })));
 }
 
 pub async fn a_large_payload_round_trips_through_the_object_store(world: &World) {
@@ -450,10 +349,7 @@ pub async fn a_large_payload_round_trips_through_the_object_store(world: &World)
     assert!(one.attributes.data_ref.is_some());
     let positions = append_each(&*journal, &[first.clone(), second]).await;
     assert_eq!(journal.append(&first).await.unwrap(), positions[0]);
-    let stored = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
+    let stored = load(&*journal, &aggregate).await;
     assert_eq!(stored[0].1, one);
     assert_eq!(stored[1].1, two);
     let at = positions[0];
@@ -488,7 +384,7 @@ pub async fn objects_are_stored_under_their_digest(world: &World) {
 }
 
 /// Stores a message that no writer of this version would produce.
-pub async fn store_raw(world: &World, aggregate: &contracts::subject::AggregateId, raw: Raw) {
+pub async fn store_raw(world: &World, aggregate: &AggregateId, raw: Raw) {
     let Some(client) = world.raw_client().await else {
         let World::Memory(memory) = world else {
             panic!("only the in-memory log has no client");

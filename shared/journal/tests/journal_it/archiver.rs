@@ -30,8 +30,10 @@ use serde_json::{Value, json};
 use tokio::sync::Notify;
 
 use crate::{
-    archiving::{execution_in, write_on},
-    samples::{KINDS, append_each, execution, history, sealed},
+    archiving::{append_filler, execution_in},
+    samples::{KINDS, append_each, execution, history, sized_history},
+    servers::{request, stream_info},
+    stored::load_positions,
     world::{WINDOW, World, archiver, live, soon},
 };
 
@@ -50,20 +52,30 @@ pub async fn archiver_of(world: &World) -> Archiver {
 }
 
 /// Sends a request to the broker's API directly, without going through a service.
-async fn ask(world: &World, operation: &str, request: Value) -> Value {
+async fn api(world: &World, operation: &str, body: Value) -> Value {
     let client = world.raw_client().await.unwrap();
-    let request = if request.is_null() {
-        String::new()
-    } else {
-        request.to_string()
-    };
-    let subject = format!("$JS.API.{operation}");
-    let answer = client.request(subject, request.into()).await.unwrap();
-    serde_json::from_slice(&answer.payload).unwrap()
+    request(&client, &format!("$JS.API.{operation}"), body.to_string()).await
+}
+
+/// Returns the common prefix of the subjects of an aggregate's archived parts.
+fn part_prefix(aggregate: &AggregateId) -> String {
+    let prefix = aggregate.prefix();
+    prefix.replacen("controlPlane.", "cp.archive.", 1)
+}
+
+async fn seal(archiver: &Archiver, index: u64) {
+    let sealing = archiver.open(STREAM, index).await.unwrap();
+    sealing.seal().await.unwrap();
+}
+
+async fn verify_and_purge(archiver: &Archiver, index: u64) -> Result<PurgeOutcome, ArchiveError> {
+    let verified = archiver.verify(STREAM, index).await.unwrap();
+    archiver.purge(verified).await
 }
 
 async fn archived_messages(world: &World) -> u64 {
-    let info = ask(world, "STREAM.INFO.CONTROL_PLANE_ARCHIVE", Value::Null).await;
+    let client = world.raw_client().await.unwrap();
+    let info = stream_info(&client, "CONTROL_PLANE_ARCHIVE").await;
     info["state"]["messages"].as_u64().unwrap()
 }
 
@@ -79,29 +91,22 @@ pub async fn written(world: &World, windows: u64) -> Vec<(AggregateId, Vec<Posit
     all
 }
 
-async fn all_is_there(journal: &dyn Journal, all: &[(AggregateId, Vec<Position>)]) {
+async fn assert_complete(journal: &dyn Journal, all: &[(AggregateId, Vec<Position>)]) {
     for (aggregate, positions) in all {
-        let loaded = journal
-            .load(aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
-        let loaded: Vec<_> = loaded.into_iter().map(|(position, _)| position).collect();
-        assert_eq!(loaded, *positions);
+        assert_eq!(load_positions(journal, aggregate).await, *positions);
     }
 }
 
 /// Runs all stages for all windows that are due. Returns the last purged sequence.
 pub async fn run(archiver: &Archiver) -> u64 {
-    let mut standing = archiver.progress(STREAM).await.unwrap();
-    let due = async |index| archiver.due(STREAM, index, standing.last).await.unwrap();
-    while due(standing.sealed).await == SealDue::Now {
-        let sealing = archiver.open(STREAM, standing.sealed).await.unwrap();
-        sealing.seal().await.unwrap();
-        standing.sealed += 1;
+    let mut progress = archiver.progress(STREAM).await.unwrap();
+    let due = async |index| archiver.due(STREAM, index, progress.last).await.unwrap();
+    while due(progress.sealed).await == SealDue::Now {
+        seal(archiver, progress.sealed).await;
+        progress.sealed += 1;
     }
-    for index in archiver.first_live(&standing)..standing.sealed {
-        let verified = archiver.verify(STREAM, index).await.unwrap();
-        let purged = archiver.purge(verified).await.unwrap();
+    for index in archiver.first_live(&progress)..progress.sealed {
+        let purged = verify_and_purge(archiver, index).await.unwrap();
         assert_eq!(purged, PurgeOutcome::UpTo((index + 1) * WINDOW.get()));
     }
     archiver.progress(STREAM).await.unwrap().first - 1
@@ -114,8 +119,7 @@ async fn only_consecutive_windows_are_purged_together() {
     let archiver = archiver_of(&world).await;
     let mut verified = Vec::new();
     for index in 0..3 {
-        let sealing = archiver.open(STREAM, index).await.unwrap();
-        sealing.seal().await.unwrap();
+        seal(&archiver, index).await;
         verified.push(archiver.verify(STREAM, index).await.unwrap());
     }
     let [first, second, third] = verified.try_into().unwrap();
@@ -124,8 +128,8 @@ async fn only_consecutive_windows_are_purged_together() {
     assert_eq!(purged, PurgeOutcome::UpTo(WINDOW.get()));
     let purged = archiver.purge(second.extended_by(&third)).await.unwrap();
     assert_eq!(purged, PurgeOutcome::UpTo(3 * WINDOW.get()));
-    let standing = archiver.progress(STREAM).await.unwrap();
-    assert_eq!(standing.first, 3 * WINDOW.get() + 1);
+    let progress = archiver.progress(STREAM).await.unwrap();
+    assert_eq!(progress.first, 3 * WINDOW.get() + 1);
     assert_eq!(archiver.complete_windows(3 * WINDOW.get()), 3);
     assert_eq!(archiver.complete_windows(3 * WINDOW.get() - 1), 2);
 }
@@ -136,47 +140,34 @@ async fn sealing_a_window_is_idempotent() {
     written(&world, 2).await;
     let first = archiver_of(&world).await;
     for index in [0, 0, 1, 0] {
-        first
-            .open(STREAM, index)
-            .await
-            .unwrap()
-            .seal()
-            .await
-            .unwrap();
+        seal(&first, index).await;
     }
     let messages = archived_messages(&world).await;
     let second = archiver_of(&world).await;
     for index in [0, 1] {
-        second
-            .open(STREAM, index)
-            .await
-            .unwrap()
-            .seal()
-            .await
-            .unwrap();
+        seal(&second, index).await;
         assert!(second.verify(STREAM, index).await.is_ok());
     }
     assert_eq!(archived_messages(&world).await, messages);
-    let standing = second.progress(STREAM).await.unwrap();
-    assert_eq!(standing.sealed, 2);
+    let progress = second.progress(STREAM).await.unwrap();
+    assert_eq!(progress.sealed, 2);
     let Err(early) = second.open(STREAM, 3).await else {
         panic!("a window that is not full was opened");
     };
     assert!(matches!(early, ArchiveError::OutOfOrder { index: 3, .. }));
 }
 
-async fn several_at_once(world: &World) {
+async fn archive_concurrently(world: &World) {
     let all = written(world, 4).await;
     let archivers = join_all((0..3).map(|_| archiver_of(world))).await;
     let running = archivers.iter().map(|archiver| async {
         for index in 0..4 {
-            let sealing = archiver.open(STREAM, index).await.unwrap();
-            sealing.seal().await.unwrap();
+            seal(archiver, index).await;
         }
     });
     join_all(running).await;
-    let standing = archivers[0].progress(STREAM).await.unwrap();
-    assert_eq!((standing.first, standing.sealed), (1, 4));
+    let progress = archivers[0].progress(STREAM).await.unwrap();
+    assert_eq!((progress.first, progress.sealed), (1, 4));
     for index in 0..4 {
         let verified = join_all(archivers.iter().map(|it| it.verify(STREAM, index))).await;
         let verified = verified.into_iter().map(Result::unwrap);
@@ -190,17 +181,17 @@ async fn several_at_once(world: &World) {
             );
         }
     }
-    all_is_there(&*world.journal().await, &all).await;
+    assert_complete(&*world.journal().await, &all).await;
 }
 
 #[tokio::test]
 async fn concurrent_archivers_seal_and_purge_consistently_on_one_server() {
-    several_at_once(&World::one_server(1).await).await;
+    archive_concurrently(&World::one_server(1).await).await;
 }
 
 #[tokio::test]
 async fn concurrent_archivers_seal_and_purge_consistently_on_three_servers() {
-    several_at_once(&World::three_servers(1).await).await;
+    archive_concurrently(&World::three_servers(1).await).await;
 }
 
 /// The next archiver resumes the work of one that was killed.
@@ -214,7 +205,7 @@ async fn archiving_resumes_after_an_interruption_at_any_point() {
         let archiver = archiver_of(&world).await;
         let mut sealing = archiver.open(STREAM, 0).await.unwrap();
         let (stored, is_cut) = (AtomicUsize::new(0), Notify::new());
-        let told = || {
+        let on_part_stored = || {
             if stored.fetch_add(1, Ordering::Relaxed) + 1 == parts {
                 is_cut.notify_one();
             }
@@ -223,41 +214,29 @@ async fn archiving_resumes_after_an_interruption_at_any_point() {
             tokio::select! {
                 biased;
                 () = is_cut.notified() => {}
-                written = sealing.write_next(told) => assert!(written.unwrap()),
+                written = sealing.write_next(on_part_stored) => assert!(written.unwrap()),
             }
         }
         drop(sealing);
         assert_eq!(archiver.progress(STREAM).await.unwrap().sealed, 0);
-        all_is_there(&*journal, &all).await;
+        assert_complete(&*journal, &all).await;
     }
     // Now the window is sealed but not verified, and then verified but not purged.
     let archiver = archiver_of(&world).await;
-    archiver
-        .open(STREAM, 0)
-        .await
-        .unwrap()
-        .seal()
-        .await
-        .unwrap();
+    seal(&archiver, 0).await;
     drop(archiver);
     let archiver = archiver_of(&world).await;
     archiver.verify(STREAM, 0).await.unwrap();
-    all_is_there(&*journal, &all).await;
+    assert_complete(&*journal, &all).await;
     // Purge up to the middle of a window, as if the broker had been killed during the purge.
-    archiver
-        .open(STREAM, 1)
-        .await
-        .unwrap()
-        .seal()
-        .await
-        .unwrap();
-    let answer = ask(&world, "STREAM.PURGE.CONTROL_PLANE_00", json!({ "seq": 6 })).await;
-    assert_eq!(answer["success"], json!(true));
-    all_is_there(&*journal, &all).await;
+    seal(&archiver, 1).await;
+    let response = api(&world, "STREAM.PURGE.CONTROL_PLANE_00", json!({ "seq": 6 })).await;
+    assert_eq!(response["success"], json!(true));
+    assert_complete(&*journal, &all).await;
     drop(archiver);
     let archiver = archiver_of(&world).await;
     assert_eq!(run(&archiver).await, 3 * WINDOW.get());
-    all_is_there(&*journal, &all).await;
+    assert_complete(&*journal, &all).await;
     let again = archived_messages(&world).await;
     assert_eq!(run(&archiver).await, 3 * WINDOW.get());
     assert_eq!(archived_messages(&world).await, again);
@@ -268,19 +247,8 @@ async fn conflicting_archive_content_is_detected_and_nothing_is_purged() {
     let world = World::one_server(1).await;
     let all = written(&world, 2).await;
     let client = world.raw_client().await.unwrap();
-    let prefix = all[0]
-        .0
-        .prefix()
-        .replacen("controlPlane.", "cp.archive.", 1);
-    let store = async |subject: String, bytes: &str| {
-        let answer = client
-            .request(subject, bytes.to_owned().into())
-            .await
-            .unwrap();
-        let answer: Value = serde_json::from_slice(&answer.payload).unwrap();
-        assert!(answer.get("error").is_none(), "{answer}");
-    };
-    store(format!("{prefix}.1"), "something else").await;
+    let prefix = part_prefix(&all[0].0);
+    request(&client, &format!("{prefix}.1"), "something else").await;
     let archiver = archiver_of(&world).await;
     let forked = archiver.open(STREAM, 0).await.unwrap().seal().await;
     let Err(ArchiveError::Forked { subject }) = forked else {
@@ -294,27 +262,13 @@ async fn conflicting_archive_content_is_detected_and_nothing_is_purged() {
     let world = World::one_server(1).await;
     written(&world, 2).await;
     let archiver = archiver_of(&world).await;
-    archiver
-        .open(STREAM, 0)
-        .await
-        .unwrap()
-        .seal()
-        .await
-        .unwrap();
+    seal(&archiver, 0).await;
     let subject = "cp.sealed.CONTROL_PLANE_00";
-    let seal = ask(
-        &world,
-        "STREAM.MSG.GET.CONTROL_PLANE_ARCHIVE",
-        json!({ "last_by_subj": format!("{subject}.0") }),
-    )
-    .await;
-    let seal = seal["message"]["data"].as_str().unwrap().to_owned();
+    let query = json!({ "last_by_subj": format!("{subject}.0") });
+    let first = api(&world, "STREAM.MSG.GET.CONTROL_PLANE_ARCHIVE", query).await;
+    let content = first["message"]["data"].as_str().unwrap().to_owned();
     let client = world.raw_client().await.unwrap();
-    let answer = client
-        .request(format!("{subject}.1"), seal.into())
-        .await
-        .unwrap();
-    assert!(!answer.payload.windows(7).any(|it| it == b"\"error\""));
+    request(&client, &format!("{subject}.1"), content).await;
     assert!(archiver.verify(STREAM, 1).await.is_err());
     let forked = archiver.open(STREAM, 1).await.unwrap().seal().await;
     assert!(matches!(forked, Err(ArchiveError::Forked { .. })));
@@ -356,24 +310,22 @@ async fn parts_in_an_older_format_are_left_unchanged() {
     let journal = world.journal().await;
     let (aggregate, positions) = &all[0];
     let events = journal.read(STREAM, 0, positions.len()).await.unwrap();
-    let prefix = aggregate.prefix();
-    let subject = prefix.replacen("controlPlane.", "cp.archive.", 1) + ".1";
+    let subject = part_prefix(aggregate) + ".1";
     let part = plain_part(&events);
     let client = world.raw_client().await.unwrap();
-    let stored = client.request(subject.clone(), part.clone().into()).await;
-    let stored: Value = serde_json::from_slice(&stored.unwrap().payload).unwrap();
+    let stored = request(&client, &subject, part.clone()).await;
     assert_eq!(stored["seq"], json!(1), "{stored}");
 
     let archiver = archiver_of(&world).await;
     assert_eq!(run(&archiver).await, 2 * WINDOW.get());
-    let request = json!({ "last_by_subj": subject });
-    let found = ask(&world, "STREAM.MSG.GET.CONTROL_PLANE_ARCHIVE", request).await;
+    let query = json!({ "last_by_subj": subject });
+    let found = api(&world, "STREAM.MSG.GET.CONTROL_PLANE_ARCHIVE", query).await;
     let found = STANDARD.decode(found["message"]["data"].as_str().unwrap());
     assert_eq!(found.unwrap(), part);
     // An archiver that did not write the part can read it too.
     let again = archiver_of(&world).await.verify(STREAM, 0).await;
     assert!(again.is_ok(), "{again:?}");
-    all_is_there(&*journal, &all).await;
+    assert_complete(&*journal, &all).await;
 }
 
 /// No event is purged before every service has consumed it.
@@ -385,19 +337,11 @@ async fn a_lagging_or_missing_consumer_blocks_the_purge() {
     let options = ConnectOptions::new(url(&world), "archiver");
     // This is how a projector connects its archiver.
     let archiver = Archiver::connect(&options, live(1)).await.unwrap();
-    archiver
-        .open(STREAM, 0)
-        .await
-        .unwrap()
-        .seal()
-        .await
-        .unwrap();
-    let purge = async || {
-        let verified = archiver.verify(STREAM, 0).await.unwrap();
-        archiver.purge(verified).await.unwrap()
-    };
+    seal(&archiver, 0).await;
+    let purge = async || verify_and_purge(&archiver, 0).await.unwrap();
+    let client = world.raw_client().await.unwrap();
     let mut seen = BTreeSet::new();
-    let mut standing = purge().await;
+    let mut outcome = purge().await;
     for (service, purpose, event) in execution_consumers() {
         let spec = ConsumerSpec::events(service, purpose, [event]);
         let name = spec.name_for(event);
@@ -406,13 +350,13 @@ async fn a_lagging_or_missing_consumer_blocks_the_purge() {
             consumer,
             floor: None,
         };
-        assert_eq!(standing, missing);
+        assert_eq!(outcome, missing);
         let mut deliveries = journal.consume(spec).await.unwrap();
-        standing = purge().await;
+        outcome = purge().await;
         while let PurgeOutcome::AwaitingConsumer {
             consumer,
             floor: Some(floor),
-        } = &standing
+        } = &outcome
         {
             assert_eq!(*consumer, name);
             assert!(*floor < WINDOW.get());
@@ -425,8 +369,8 @@ async fn a_lagging_or_missing_consumer_blocks_the_purge() {
             // Acknowledgements are not confirmed, so the test waits until the broker has processed this one.
             soon(async {
                 loop {
-                    let info = format!("CONSUMER.INFO.CONTROL_PLANE_00.{name}");
-                    let info = ask(&world, &info, Value::Null);
+                    let subject = format!("$JS.API.CONSUMER.INFO.CONTROL_PLANE_00.{name}");
+                    let info = request(&client, &subject, "");
                     let floor = info.await["ack_floor"]["stream_seq"].as_u64();
                     if floor.unwrap() >= position.sequence {
                         return;
@@ -434,10 +378,10 @@ async fn a_lagging_or_missing_consumer_blocks_the_purge() {
                 }
             })
             .await;
-            standing = purge().await;
+            outcome = purge().await;
         }
     }
-    assert_eq!(standing, PurgeOutcome::UpTo(WINDOW.get()));
+    assert_eq!(outcome, PurgeOutcome::UpTo(WINDOW.get()));
     let wanted: Vec<_> = execution_consumers().map(|(_, _, event)| event).collect();
     for (sequence, kind) in (1..).zip(window_kinds()) {
         assert_eq!(seen.contains(&sequence), wanted.contains(&kind), "{kind}");
@@ -472,9 +416,8 @@ async fn events_within_the_age_or_count_limit_stay_live() {
     };
     let hour = Duration::from_hours(1);
     assert!(left <= hour && left > Duration::from_mins(59), "{left:?}");
-    old.open(STREAM, 0).await.unwrap().seal().await.unwrap();
-    let verified = old.verify(STREAM, 0).await.unwrap();
-    let purged = old.purge(verified).await.unwrap();
+    seal(&old, 0).await;
+    let purged = verify_and_purge(&old, 0).await.unwrap();
     assert!(matches!(
         purged,
         PurgeOutcome::StillLive(SealDue::AfterTime(_))
@@ -482,9 +425,8 @@ async fn events_within_the_age_or_count_limit_stay_live() {
     // Windows must be purged in order.
     written(&world, 2).await;
     let any = keeping(1, Duration::ZERO).await;
-    any.open(STREAM, 1).await.unwrap().seal().await.unwrap();
-    let verified = any.verify(STREAM, 1).await.unwrap();
-    let purged = any.purge(verified).await;
+    seal(&any, 1).await;
+    let purged = verify_and_purge(&any, 1).await;
     assert!(matches!(
         purged,
         Err(ArchiveError::OutOfOrder { index: 1, .. })
@@ -506,30 +448,17 @@ async fn messages_are_archived_unchanged_regardless_of_their_content() {
     let world = World::one_server(1).await;
     let journal = world.journal().await;
     let client = world.raw_client().await.unwrap();
-    let store = async |subject: &str, bytes: &str| {
-        let subject = subject.to_owned();
-        let answer = client
-            .request(subject, bytes.to_owned().into())
-            .await
-            .unwrap();
-        let answer: Value = serde_json::from_slice(&answer.payload).unwrap();
-        assert!(answer.get("error").is_none(), "{answer}");
-    };
+    let store = async |subject: &str, body: &'static str| request(&client, subject, body).await;
     let (newer, holed) = (execution(), execution());
     let large = execution();
     store("controlPlane.acme.execution.x", "no aggregate").await;
     store("controlPlane.acme.execution.zz.some-id.01.x", "no version").await;
     store(&format!("{}.1.invented", newer.prefix()), "newer").await;
     store(&format!("{}.3.execution.paused", holed.prefix()), "a hole").await;
-    let (mut head, mut sent) = (None, Vec::new());
     // The events are too large for one part, and one payload is stored separately.
-    for size in [200_000, 200_000, 200_000, 400_000, 1] {
-        let text = "x".repeat(size);
-        let (envelope, recorded) = sealed(&large, head.as_ref(), EventName::Paused, &text);
-        sent.push(journal.append(&envelope).await.unwrap());
-        head = Some(recorded.head());
-    }
-    write_on(&*journal, STREAM, 16).await;
+    let events = sized_history(&large, &[200_000, 200_000, 200_000, 400_000, 1]);
+    let sent = append_each(&*journal, &events).await;
+    append_filler(&*journal, STREAM, 16).await;
     let end = journal.last_sequence(STREAM).await.unwrap();
     let before = journal.read(STREAM, 0, 9).await.unwrap();
     let archiver = archiver_of(&world).await;
@@ -551,28 +480,15 @@ async fn messages_are_archived_unchanged_regardless_of_their_content() {
         assert_eq!(entry.recorded.is_ok(), known.recorded.is_ok());
         after = entry.position.sequence;
     }
-    let loaded = journal
-        .load(&large, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
-    let positions: Vec<_> = loaded.iter().map(|(position, _)| *position).collect();
-    assert_eq!(positions, sent);
-    let subjects = ask(
-        &world,
-        "STREAM.INFO.CONTROL_PLANE_ARCHIVE",
-        json!({ "subjects_filter": ">" }),
-    )
-    .await;
+    assert_eq!(load_positions(&*journal, &large).await, sent);
+    let filter = json!({ "subjects_filter": ">" });
+    let subjects = api(&world, "STREAM.INFO.CONTROL_PLANE_ARCHIVE", filter).await;
     let subjects = subjects["state"]["subjects"].as_object().unwrap();
-    let parts = large.prefix().replacen("controlPlane.", "cp.archive.", 1);
+    let parts = part_prefix(&large);
     let parts = subjects.keys().filter(|it| it.starts_with(&parts));
     assert_eq!(parts.count(), 2);
     for aggregate in [newer, holed] {
-        assert!(
-            journal
-                .load(&aggregate, ReadConsistency::Confirmed)
-                .await
-                .is_err()
-        );
+        let loaded = journal.load(&aggregate, ReadConsistency::Confirmed).await;
+        assert!(loaded.is_err());
     }
 }

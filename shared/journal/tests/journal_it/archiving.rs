@@ -8,12 +8,13 @@ use contracts::{
 };
 use journal::{
     Journal,
-    history::{HistoryError, LoadError, ReadConsistency},
-    tail::{Scope, Tail},
+    history::{HistoryError, ReadConsistency},
+    tail::Scope,
 };
 
 use crate::{
     samples::{append_each, execution, history, sealed},
+    stored::{corruption, load, load_pages, load_positions, next_positions, positions_of},
     world::{World, soon},
 };
 
@@ -28,7 +29,7 @@ pub fn execution_in(journal: &dyn Journal, stream: StreamId) -> AggregateId {
 }
 
 /// Writes events of another execution, so that all earlier events can be archived.
-pub async fn write_on(journal: &dyn Journal, stream: StreamId, events: usize) {
+pub async fn append_filler(journal: &dyn Journal, stream: StreamId, events: usize) {
     let filler = execution_in(journal, stream);
     append_each(journal, &history(&filler, events)).await;
 }
@@ -41,7 +42,7 @@ async fn split(world: &World, events: usize, archived: usize) -> (AggregateId, V
     let envelopes = history(&aggregate, events);
     let mut positions = append_each(&*journal, &envelopes[..archived]).await;
     let window = usize::try_from(World::window()).unwrap();
-    write_on(&*journal, stream, window).await;
+    append_filler(&*journal, stream, window).await;
     let purged = world.archive(stream).await;
     assert!(purged >= positions.last().unwrap().sequence);
     let rest = append_each(&*journal, &envelopes[archived..]).await;
@@ -53,50 +54,22 @@ async fn is_live(world: &World, position: Position) -> bool {
     position.sequence > world.purged(position.stream).await
 }
 
-/// Reads an aggregate page by page.
-pub async fn paged(journal: &dyn Journal, aggregate: &AggregateId) -> Vec<Position> {
-    let (mut read, mut after): (Vec<Position>, Option<Head>) = (Vec::new(), None);
-    loop {
-        let page = journal.page(aggregate, after.as_ref()).await.unwrap();
-        assert!(page.is_last || !page.events.is_empty());
-        after = page.events.last().map(|(_, event)| event.head()).or(after);
-        read.extend(page.events.iter().map(|(position, _)| *position));
-        if page.is_last {
-            return read;
-        }
-    }
-}
-
-async fn loaded(
-    journal: &dyn Journal,
-    aggregate: &AggregateId,
-    read: ReadConsistency,
-) -> Vec<Position> {
-    let events = journal.load(aggregate, read).await.unwrap();
-    events.into_iter().map(|(position, _)| position).collect()
-}
-
 pub async fn an_aggregate_loads_completely_wherever_the_tier_boundary_is(world: &World) {
     let journal = world.journal().await;
     for archived in [1, 3, 5] {
         let (aggregate, positions) = split(world, 5, archived).await;
         assert!(!is_live(world, positions[archived - 1]).await);
         assert!(archived == 5 || is_live(world, positions[archived]).await);
-        assert_eq!(
-            loaded(&*journal, &aggregate, ReadConsistency::Confirmed).await,
-            positions
-        );
+        assert_eq!(load_positions(&*journal, &aggregate).await, positions);
         // A replica may lag, but its events are always in order.
-        let near = loaded(&*journal, &aggregate, ReadConsistency::Nearest).await;
+        let near = journal.load(&aggregate, ReadConsistency::Nearest).await;
+        let near = positions_of(&near.unwrap());
         assert!(positions.starts_with(&near));
         assert!(near == positions || matches!(world, World::Three { .. }));
         let (position, head) = journal.head(&aggregate).await.unwrap().unwrap();
         assert_eq!((position, head.version), (positions[4], 5));
         assert!(journal.exists(&aggregate).await.unwrap());
-        let confirmed = journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        let confirmed = load(&*journal, &aggregate).await;
         assert_eq!(confirmed[4].1.head(), head);
     }
 }
@@ -122,20 +95,16 @@ pub async fn paging_crosses_the_tier_boundary(world: &World) {
     let journal = world.journal().await;
     for (events, archived) in [(150, 100), (70, 70), (3, 2)] {
         let (aggregate, positions) = split(world, events, archived).await;
-        assert_eq!(paged(&*journal, &aggregate).await, positions);
-        let after = journal
-            .head(&aggregate)
-            .await
-            .unwrap()
-            .map(|(_, head)| head);
-        let again = journal.page(&aggregate, after.as_ref()).await.unwrap();
+        let (paged, _) = load_pages(&*journal, &aggregate).await;
+        assert_eq!(positions_of(&paged), positions);
+        let (_, head) = journal.head(&aggregate).await.unwrap().unwrap();
+        let again = journal.page(&aggregate, Some(&head)).await.unwrap();
         assert!(again.events.is_empty() && again.is_last);
         let other = Head {
             hash: contracts::canonical::Digest::of(b"another event"),
-            ..after.unwrap()
+            ..head
         };
-        let forked = journal.page(&aggregate, Some(&other)).await;
-        assert!(matches!(forked, Err(LoadError::Corrupt { .. })));
+        corruption(journal.page(&aggregate, Some(&other)).await);
     }
 }
 
@@ -143,10 +112,8 @@ pub async fn reading_covers_both_tiers_without_gaps(world: &World) {
     let journal = world.journal().await;
     let (_, positions) = split(world, 6, 4).await;
     let stream = positions[0].stream;
-    let (purged, end) = (
-        world.purged(stream).await,
-        journal.last_sequence(stream).await.unwrap(),
-    );
+    let purged = world.purged(stream).await;
+    let end = journal.last_sequence(stream).await.unwrap();
     assert!(purged > 0 && purged < end);
     for batch in [1, 7, 1_000] {
         let (mut after, mut seen) = (0, Vec::new());
@@ -164,14 +131,6 @@ pub async fn reading_covers_both_tiers_without_gaps(world: &World) {
     }
 }
 
-async fn takes(tail: &mut dyn Tail, events: usize) -> Vec<Position> {
-    let mut seen = Vec::new();
-    while seen.len() < events {
-        seen.push(soon(tail.next()).await.position);
-    }
-    seen
-}
-
 pub async fn a_tail_starts_in_the_archive_and_continues_live(world: &World) {
     let journal = world.journal().await;
     let (aggregate, positions) = split(world, 6, 4).await;
@@ -186,7 +145,7 @@ pub async fn a_tail_starts_in_the_archive_and_continues_live(world: &World) {
         });
     }
     let mut everything = journal.tail(&from, Scope::Everything).await.unwrap();
-    let seen = takes(&mut *everything, usize::try_from(end).unwrap()).await;
+    let seen = next_positions(&mut *everything, usize::try_from(end).unwrap()).await;
     let sequences: Vec<_> = seen.iter().map(|position| position.sequence).collect();
     assert_eq!(sequences, (1..=end).collect::<Vec<_>>());
 
@@ -195,30 +154,26 @@ pub async fn a_tail_starts_in_the_archive_and_continues_live(world: &World) {
         let from = after.checked_sub(1).map(|index| positions[index].into());
         let from = from.unwrap_or_else(Positions::start);
         let mut tail = journal.tail(&from, scope.clone()).await.unwrap();
-        assert_eq!(takes(&mut *tail, 6 - after).await, positions[after..]);
+        assert_eq!(
+            next_positions(&mut *tail, 6 - after).await,
+            positions[after..]
+        );
     }
     let mut tail = journal.tail(&positions[5].into(), scope).await.unwrap();
     let head = journal.head(&aggregate).await.unwrap().unwrap().1;
     let (envelope, _) = sealed(&aggregate, Some(&head), EventName::Paused, "");
     let position = journal.append(&envelope).await.unwrap();
-    assert_eq!(takes(&mut *tail, 1).await, [position]);
-    assert_eq!(takes(&mut *everything, 1).await, [position]);
+    assert_eq!(next_positions(&mut *tail, 1).await, [position]);
+    assert_eq!(next_positions(&mut *everything, 1).await, [position]);
 }
 
 /// The optimistic concurrency check passes again once a version has been purged (`shared/docs/internals/event-log.md`, "Appending"). This is why writers never append on a stale fold.
 pub async fn an_append_on_a_purged_version_is_stored_and_detected_as_a_fork(world: &World) {
     let journal = world.journal().await;
     let (aggregate, positions) = split(world, 4, 3).await;
-    let events = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
-    let (second, _) = sealed(
-        &aggregate,
-        Some(&events[0].1.head()),
-        EventName::Paused,
-        "2'",
-    );
+    let events = load(&*journal, &aggregate).await;
+    let head = events[0].1.head();
+    let (second, _) = sealed(&aggregate, Some(&head), EventName::Paused, "2'");
     let forged = journal.append(&second).await.unwrap();
     assert!(forged > positions[3]);
     for read in [ReadConsistency::Nearest, ReadConsistency::Confirmed] {
@@ -227,28 +182,19 @@ pub async fn an_append_on_a_purged_version_is_stored_and_detected_as_a_fork(worl
                 // A replica may lag.
                 match journal.load(&aggregate, read).await {
                     Ok(_) => tokio::task::yield_now().await,
-                    Err(error) => return error,
+                    failed => return failed,
                 }
             }
         };
-        let LoadError::Corrupt { fault, .. } = soon(loaded).await else {
-            panic!("the history is not corrupt");
-        };
-        assert_eq!(fault, HistoryError::Forked { version: 2 });
+        let error = corruption(soon(loaded).await);
+        assert_eq!(error, HistoryError::Forked { version: 2 });
     }
     // The error persists after the second event has been archived too.
-    write_on(
-        &*journal,
-        forged.stream,
-        usize::try_from(World::window()).unwrap(),
-    )
-    .await;
+    let window = usize::try_from(World::window()).unwrap();
+    append_filler(&*journal, forged.stream, window).await;
     assert!(world.archive(forged.stream).await >= forged.sequence);
     let archived = journal.load(&aggregate, ReadConsistency::Confirmed).await;
-    let Err(LoadError::Corrupt { fault, .. }) = archived else {
-        panic!("the history is not corrupt");
-    };
-    assert_eq!(fault, HistoryError::Forked { version: 2 });
+    assert_eq!(corruption(archived), HistoryError::Forked { version: 2 });
     // If an aggregate has no live events, the concurrency check for its first version passes too. A writer that
     // has not loaded the aggregate must therefore call `exists`.
     let (aggregate, _) = split(world, 2, 2).await;

@@ -8,7 +8,6 @@ use contracts::{
     canonical::Digest,
     event::{EventName, Service},
     ids::{ExecutionId, Incarnation, WorkspaceId},
-    position::Positions,
     subject::AggregateId,
 };
 use futures::StreamExt as _;
@@ -18,23 +17,24 @@ use journal::{
     archive::PurgeOutcome,
     broker::{Durability, ServerConfig, User},
     delivery::{ConsumerSpec, execution_consumers, triggering_events},
-    history::ReadConsistency,
     jetstream::{Archiver, ConnectOptions, InstallOptions, JetStreamJournal, install},
     permissions::{self, OPERATOR, Permissions, SERVERS_QUERY, caller_name, inbox_prefix},
     request::{Reply, Request, skill_subject},
-    tail::Scope,
     timer::Timer,
     turn::{Turn, TurnState},
 };
 use serde_json::Value;
 use testkit::{
-    nats::{DATA_DIRECTORY, NatsServer, ServerOptions},
+    nats::{DATA_DIRECTORY, NatsServer},
     user_client::UserClient,
 };
 use uuid::Uuid;
 
 use crate::{
-    samples::{KINDS, execution, sealed, workspace},
+    durable_timers::{timer, timers},
+    samples::{KINDS, append_each, execution, sealed, sized_history, workspace},
+    servers::server_with,
+    stored::{load, tail_all},
     world::{WINDOW, count, live, now, soon},
 };
 
@@ -105,11 +105,7 @@ pub async fn empty_broker_with(
         users,
         callers: callers.into(),
     };
-    let options = ServerOptions {
-        config: config.render(),
-        sync_always: false,
-    };
-    NatsServer::start(options).await
+    server_with(config.render()).await
 }
 
 pub fn wanted() -> InstallOptions {
@@ -141,6 +137,21 @@ pub async fn guest(server: &NatsServer, user: &str) -> UserClient {
 pub fn event_subject(event: EventName) -> String {
     let kind = event.aggregate().as_str();
     format!("controlPlane.acme.{kind}.2a.some-id.1.{event}")
+}
+
+/// Checks that a user cannot publish any event, or to any of the other subjects.
+pub async fn assert_cannot_write(user: &mut UserClient, others: &[&str]) {
+    let events = EventName::ALL.map(event_subject);
+    let events = events.iter().map(String::as_str);
+    for subject in events.chain(others.iter().copied()) {
+        assert!(!user.may_publish(subject).await, "{subject}");
+    }
+}
+
+pub async fn assert_cannot_subscribe(user: &mut UserClient, subjects: &[&str]) {
+    for subject in subjects {
+        assert!(!user.may_subscribe(subject).await, "{subject}");
+    }
 }
 
 #[tokio::test]
@@ -253,10 +264,7 @@ async fn a_service_can_do_everything_that_its_role_requires() {
             let large = "x".repeat(400_000);
             let (envelope, recorded) = sealed(&aggregate, None, kind, &large);
             journal.append(&envelope).await.unwrap();
-            let stored = journal
-                .load(&aggregate, ReadConsistency::Confirmed)
-                .await
-                .unwrap();
+            let stored = load(&journal, &aggregate).await;
             assert_eq!(stored[0].1, recorded);
         }
         let foreign = KINDS
@@ -273,13 +281,8 @@ async fn a_service_can_do_everything_that_its_role_requires() {
 
         if service == Service::Verifier {
             let count = Digest::of(b"refunds");
-            assert!(
-                journal
-                    .legacy_budget_totals(&acme(), &[count])
-                    .await
-                    .unwrap()
-                    .is_empty()
-            );
+            let totals = journal.legacy_budget_totals(&acme(), &[count]).await;
+            assert!(totals.unwrap().is_empty());
         }
         if service != Service::Projector {
             for (purpose, _) in triggering_events(service) {
@@ -288,23 +291,14 @@ async fn a_service_can_do_everything_that_its_role_requires() {
                     .await
                     .unwrap();
             }
-            let mut timers = journal
-                .consume(ConsumerSpec::timers(service))
-                .await
-                .unwrap();
+            let mut deliveries = timers(&journal, service).await;
             let timer = Timer {
                 service,
-                aggregate: aggregate.clone(),
-                key: "x".to_owned(),
-                version: 1,
-                due: now(),
-                after_ms: 0,
-                wake: None,
-                keep_existing: false,
+                ..timer(&aggregate, "x", 1, now(), 0)
             };
             journal.arm(&timer).await.unwrap();
             journal.armed(service, &acme(), "x").await.unwrap();
-            soon(timers.next()).await.handle.ack().await.unwrap();
+            soon(deliveries.next()).await.handle.ack().await.unwrap();
         }
         for stream in journal.streams() {
             journal.last_sequence(stream).await.unwrap();
@@ -312,8 +306,7 @@ async fn a_service_can_do_everything_that_its_role_requires() {
         }
         assert!(journal.head(&execution()).await.unwrap().is_none());
         if matches!(service, Service::Intake | Service::Projector) {
-            let beginning = Positions::start();
-            let mut tail = journal.tail(&beginning, Scope::Everything).await.unwrap();
+            let mut tail = tail_all(&journal).await;
             soon(tail.next()).await;
         }
         journal.close().await;
@@ -328,21 +321,11 @@ async fn a_reader_can_read_but_not_write() {
     let (envelope, _) = sealed(&aggregate, None, EventName::Paused, "");
     intake.append(&envelope).await.unwrap();
     let reader = connect(&server, OPERATOR).await;
-    assert_eq!(
-        reader
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap()
-            .len(),
-        1
-    );
-    let beginning = Positions::start();
-    let mut tail = reader.tail(&beginning, Scope::Everything).await.unwrap();
+    assert_eq!(load(&reader, &aggregate).await.len(), 1);
+    let mut tail = tail_all(&reader).await;
     soon(tail.next()).await;
     let mut intruder = guest(&server, OPERATOR).await;
-    for event in EventName::ALL {
-        assert!(!intruder.may_publish(&event_subject(event)).await);
-    }
+    assert_cannot_write(&mut intruder, &[]).await;
 }
 
 /// Services can write and read with their generated permissions, and the archiver can archive and
@@ -353,12 +336,8 @@ async fn an_archiver_can_archive_but_not_write_events() {
     let intake = connect(&server, "intake").await;
     let aggregate = execution();
     let stream = intake.stream_count().stream_of(&aggregate);
-    let mut head = None;
-    for _ in 0..=WINDOW.get() {
-        let (envelope, recorded) = sealed(&aggregate, head.as_ref(), EventName::Paused, "");
-        intake.append(&envelope).await.unwrap();
-        head = Some(recorded.head());
-    }
+    let sizes = vec![0; usize::try_from(WINDOW.get()).unwrap() + 1];
+    append_each(&intake, &sized_history(&aggregate, &sizes)).await;
     let mut consuming = Vec::new();
     for (service, purpose, event) in execution_consumers() {
         let spec = ConsumerSpec::events(service, purpose, [event]);
@@ -389,35 +368,26 @@ async fn an_archiver_can_archive_but_not_write_events() {
         "archiver",
     ] {
         let reader = connect(&server, user).await;
-        let loaded = reader
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        let loaded = load(&reader, &aggregate).await;
         assert_eq!(loaded.len() as u64, WINDOW.get() + 1);
         assert_eq!(reader.read(stream, 0, 3).await.unwrap().len(), 3);
     }
     let mut intruder = guest(&server, "archiver").await;
-    let mut subjects: Vec<_> = EventName::ALL.into_iter().map(event_subject).collect();
-    subjects.extend(
-        [
-            "$JS.API.STREAM.PURGE.CONTROL_PLANE_ARCHIVE",
-            "$JS.API.STREAM.PURGE.CONTROL_PLANE_CATALOGUE",
-            "$JS.API.STREAM.PURGE.CONTROL_PLANE_TIMERS",
-            "$JS.API.STREAM.UPDATE.CONTROL_PLANE_00",
-            "$JS.API.STREAM.DELETE.CONTROL_PLANE_00",
-            "$JS.API.STREAM.MSG.DELETE.CONTROL_PLANE_00",
-            "$JS.API.STREAM.MSG.DELETE.CONTROL_PLANE_ARCHIVE",
-            "$JS.API.CONSUMER.DELETE.CONTROL_PLANE_00.executor-drive-plan-verified",
-            "$JS.ACK.CONTROL_PLANE_00.executor-drive-plan-verified.1.1.1.1.0",
-            "cp.timer.arm.executor.acme.execution.2a.some-id.x",
-            "cp.api.acme.ada.intent.submit",
-            "cp.object.x",
-        ]
-        .map(str::to_owned),
-    );
-    for subject in subjects {
-        assert!(!intruder.may_publish(&subject).await, "{subject}");
-    }
+    let forbidden = [
+        "$JS.API.STREAM.PURGE.CONTROL_PLANE_ARCHIVE",
+        "$JS.API.STREAM.PURGE.CONTROL_PLANE_CATALOGUE",
+        "$JS.API.STREAM.PURGE.CONTROL_PLANE_TIMERS",
+        "$JS.API.STREAM.UPDATE.CONTROL_PLANE_00",
+        "$JS.API.STREAM.DELETE.CONTROL_PLANE_00",
+        "$JS.API.STREAM.MSG.DELETE.CONTROL_PLANE_00",
+        "$JS.API.STREAM.MSG.DELETE.CONTROL_PLANE_ARCHIVE",
+        "$JS.API.CONSUMER.DELETE.CONTROL_PLANE_00.executor-drive-plan-verified",
+        "$JS.ACK.CONTROL_PLANE_00.executor-drive-plan-verified.1.1.1.1.0",
+        "cp.timer.arm.executor.acme.execution.2a.some-id.x",
+        "cp.api.acme.ada.intent.submit",
+        "cp.object.x",
+    ];
+    assert_cannot_write(&mut intruder, &forbidden).await;
 }
 
 #[tokio::test]
@@ -426,32 +396,28 @@ async fn a_worker_can_only_respond_to_its_calls() {
     let own = skill_subject(&acme(), SKILL);
     let mut worker = guest(&server, "worker").await;
     assert!(worker.may_subscribe(&own).await);
-    for subject in [
-        skill_subject(&acme(), "another"),
-        skill_subject(&workspace("globex"), SKILL),
-        "cp.skill.>".to_owned(),
-        "cp.api.>".to_owned(),
-        "controlPlane.>".to_owned(),
-        "_INBOX_executor.>".to_owned(),
-    ] {
-        assert!(!worker.may_subscribe(&subject).await, "{subject}");
-    }
-    let mut subjects: Vec<_> = EventName::ALL.into_iter().map(event_subject).collect();
-    subjects.extend([
-        own.clone(),
-        "cp.timer.arm.executor.x".to_owned(),
-        "cp.object.x".to_owned(),
-        "$JS.API.INFO".to_owned(),
-        "_INBOX_executor.x".to_owned(),
-    ]);
-    for subject in subjects {
-        assert!(!worker.may_publish(&subject).await, "{subject}");
-    }
+    let forbidden = [
+        "cp.skill.>",
+        &skill_subject(&acme(), "another"),
+        &skill_subject(&globex(), SKILL),
+        "cp.api.>",
+        "controlPlane.>",
+        "_INBOX_executor.>",
+    ];
+    assert_cannot_subscribe(&mut worker, &forbidden).await;
+    let forbidden = [
+        own.as_str(),
+        "cp.timer.arm.executor.x",
+        "cp.object.x",
+        "$JS.API.INFO",
+        "_INBOX_executor.x",
+    ];
+    assert_cannot_write(&mut worker, &forbidden).await;
 
     let mut calls = worker.client.subscribe(own.clone()).await.unwrap();
     worker.client.flush().await.unwrap();
     let executor = connect(&server, "executor").await;
-    let asking = executor.request(Request {
+    let requesting = executor.request(Request {
         subject: own,
         headers: Vec::new(),
         payload: Bytes::from_static(b"order 7"),
@@ -466,7 +432,7 @@ async fn a_worker_can_only_respond_to_its_calls() {
             .await
             .unwrap();
     };
-    let (reply, ()) = tokio::join!(asking, answering);
+    let (reply, ()) = tokio::join!(requesting, answering);
     assert_eq!(
         reply.unwrap(),
         Reply {
@@ -527,29 +493,21 @@ async fn an_events_reader_receives_its_workspace_events_and_cannot_publish() {
             }
         }
     }
-    let mut subjects: Vec<_> = EventName::ALL.into_iter().map(event_subject).collect();
-    subjects.extend(
-        [
-            "events.acme.x",
-            "cp.api.acme.ada.intent.submit",
-            "cp.timer.arm.executor.x",
-            "cp.object.x",
-            "$JS.API.INFO",
-            "$JS.API.STREAM.MSG.GET.CONTROL_PLANE_00",
-            "_INBOX_events-reader.x",
-        ]
-        .map(str::to_owned),
-    );
-    for subject in subjects {
-        assert!(!reader.may_publish(&subject).await, "{subject}");
-        assert!(!all.may_publish(&subject).await, "{subject}");
-    }
-    for subject in ["events.>", "events.globex.>", "events.*.execution.>", ">"] {
-        assert!(!reader.may_subscribe(subject).await, "{subject}");
-    }
-    for subject in ["controlPlane.>", "cp.>", "$JS.>", "_INBOX.>", ">"] {
-        assert!(!all.may_subscribe(subject).await, "{subject}");
-    }
+    let forbidden = [
+        "events.acme.x",
+        "cp.api.acme.ada.intent.submit",
+        "cp.timer.arm.executor.x",
+        "cp.object.x",
+        "$JS.API.INFO",
+        "$JS.API.STREAM.MSG.GET.CONTROL_PLANE_00",
+        "_INBOX_events-reader.x",
+    ];
+    assert_cannot_write(&mut reader, &forbidden).await;
+    assert_cannot_write(&mut all, &forbidden).await;
+    let forbidden = ["events.>", "events.globex.>", "events.*.execution.>", ">"];
+    assert_cannot_subscribe(&mut reader, &forbidden).await;
+    let forbidden = ["controlPlane.>", "cp.>", "$JS.>", "_INBOX.>", ">"];
+    assert_cannot_subscribe(&mut all, &forbidden).await;
 }
 
 #[tokio::test]

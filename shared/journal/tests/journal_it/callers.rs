@@ -16,20 +16,22 @@ use journal::{
 };
 use serde_json::{Value, json};
 use testkit::{
-    nats::{DATA_DIRECTORY, NatsServer, ServerOptions},
+    nats::{DATA_DIRECTORY, NatsServer},
     user_client::UserClient,
 };
 
 use crate::{
     broker_permissions::{
-        SKILL, acme, broker, connect, empty_broker, event_subject, guest, options_of, wanted,
+        SKILL, acme, assert_cannot_subscribe, assert_cannot_write, broker, connect, empty_broker,
+        event_subject, guest, options_of, wanted,
     },
     samples::workspace,
-    starting::as_it_has_to_be,
+    servers::{request, server_with, server_with_store, stream_config, update_stream},
+    starting::unchanged_report,
     world::{count, soon},
 };
 
-async fn calling(server: &NatsServer, user: &str) -> UserClient {
+async fn connect_caller(server: &NatsServer, user: &str) -> UserClient {
     let password = format!("{user}-password");
     UserClient::connect(&server.url(), user, &password, CALLER_INBOX_PREFIX).await
 }
@@ -39,34 +41,31 @@ async fn a_caller_can_only_send_requests_in_its_own_name() {
     let server = broker().await;
     let ada = "ada".parse().unwrap();
     let user = caller_name(&acme(), &ada);
-    let mut caller = calling(&server, &user).await;
+    let mut caller = connect_caller(&server, &user).await;
     let own = "cp.api.acme.ada.intent.submit".to_owned();
     assert!(caller.may_publish(&own).await);
     assert!(caller.may_publish("cp.inbox.acme.ada").await);
-    let mut subjects: Vec<_> = EventName::ALL.into_iter().map(event_subject).collect();
-    subjects.extend([
-        "cp.api.acme.bob.intent.submit".to_owned(),
-        "cp.inbox.acme.bob".to_owned(),
-        "cp.inbox.acme.ada.x".to_owned(),
-        "cp.inbox.globex.ada".to_owned(),
-        "cp.refused.acme.ada.1".to_owned(),
-        "cp.api.acme.adam.intent.submit".to_owned(),
-        "cp.api.globex.ada.intent.submit".to_owned(),
-        "cp.api.acme.ada".to_owned(),
-        "cp.timer.arm.executor.x".to_owned(),
-        "cp.object.x".to_owned(),
-        skill_subject(&acme(), SKILL),
-        "$JS.API.STREAM.MSG.GET.CONTROL_PLANE_00".to_owned(),
-        "$JS.API.DIRECT.GET.CONTROL_PLANE_00".to_owned(),
-        "$SRV.INFO".to_owned(),
-        "_INBOX.x".to_owned(),
-        "_INBOX_intake.x".to_owned(),
-    ]);
-    for subject in subjects {
-        assert!(!caller.may_publish(&subject).await, "{subject}");
-    }
+    let forbidden = [
+        "cp.api.acme.bob.intent.submit",
+        "cp.inbox.acme.bob",
+        "cp.inbox.acme.ada.x",
+        "cp.inbox.globex.ada",
+        "cp.refused.acme.ada.1",
+        "cp.api.acme.adam.intent.submit",
+        "cp.api.globex.ada.intent.submit",
+        "cp.api.acme.ada",
+        "cp.timer.arm.executor.x",
+        "cp.object.x",
+        &skill_subject(&acme(), SKILL),
+        "$JS.API.STREAM.MSG.GET.CONTROL_PLANE_00",
+        "$JS.API.DIRECT.GET.CONTROL_PLANE_00",
+        "$SRV.INFO",
+        "_INBOX.x",
+        "_INBOX_intake.x",
+    ];
+    assert_cannot_write(&mut caller, &forbidden).await;
     assert!(caller.may_subscribe("_INBOX.x").await);
-    for subject in [
+    let forbidden = [
         "cp.api.>",
         "cp.api.acme.ada.>",
         "controlPlane.>",
@@ -75,9 +74,8 @@ async fn a_caller_can_only_send_requests_in_its_own_name() {
         "_INBOX_intake.>",
         "_R_.>",
         ">",
-    ] {
-        assert!(!caller.may_subscribe(subject).await, "{subject}");
-    }
+    ];
+    assert_cannot_subscribe(&mut caller, &forbidden).await;
 }
 
 /// Returns reply subjects that do not belong to the caller.
@@ -102,8 +100,8 @@ async fn a_caller_cannot_redirect_a_service_response() {
     let server = broker().await;
     let intake = connect(&server, "intake").await;
     let mut requests = intake.serve("cp.api.>", "intake").await.unwrap();
-    let caller = calling(&server, "acme.ada").await;
-    let bob = calling(&server, "acme.bob").await;
+    let caller = connect_caller(&server, "acme.ada").await;
+    let bob = connect_caller(&server, "acme.bob").await;
     let mut heard_by_bob = bob.client.subscribe("_INBOX.bobs").await.unwrap();
     bob.client.flush().await.unwrap();
     let subject = "cp.api.acme.ada.intent.submit";
@@ -112,40 +110,35 @@ async fn a_caller_cannot_redirect_a_service_response() {
         payload: Bytes::from_static(b"done"),
     };
     for reply in elsewhere() {
-        let asking = caller.client.publish_with_reply(subject, reply, "x".into());
-        asking.await.unwrap();
-        let asked = soon(requests.next()).await.unwrap();
-        assert_eq!(asked.subject, subject);
-        assert!(
-            asked
-                .reply
-                .as_ref()
-                .unwrap()
-                .starts_with(CROSS_ACCOUNT_PREFIX)
-        );
-        asked.respond(answer()).await.unwrap();
+        let requesting = caller.client.publish_with_reply(subject, reply, "x".into());
+        requesting.await.unwrap();
+        let incoming = soon(requests.next()).await.unwrap();
+        assert_eq!(incoming.subject, subject);
+        let reply = incoming.reply.as_ref().unwrap();
+        assert!(reply.starts_with(CROSS_ACCOUNT_PREFIX));
+        incoming.respond(answer()).await.unwrap();
     }
-    let asking = caller.client.request(subject, "x".into());
+    let requesting = caller.client.request(subject, "x".into());
     let answering = async {
         let request = soon(requests.next()).await.unwrap();
         // None of the earlier responses arrived as a request, from this caller or another.
         assert_eq!(request.subject, subject);
         request.respond(answer()).await.unwrap();
     };
-    let (answered, ()) = tokio::join!(asking, answering);
+    let (answered, ()) = tokio::join!(requesting, answering);
     assert_eq!(answered.unwrap().payload, "done");
     for stream in intake.streams() {
         assert_eq!(intake.last_sequence(stream).await.unwrap(), 0);
     }
     // Bob receives his own response, and nothing before it.
-    let asking = bob.client.publish_with_reply(
+    let requesting = bob.client.publish_with_reply(
         "cp.api.acme.bob.intent.submit",
         "_INBOX.bobs",
         "bob's".into(),
     );
-    asking.await.unwrap();
-    let asked = soon(requests.next()).await.unwrap();
-    asked.respond(answer()).await.unwrap();
+    requesting.await.unwrap();
+    let incoming = soon(requests.next()).await.unwrap();
+    incoming.respond(answer()).await.unwrap();
     let heard = soon(heard_by_bob.next()).await.unwrap();
     assert_eq!(heard.payload, "done");
 }
@@ -155,7 +148,7 @@ async fn a_caller_cannot_redirect_a_service_response() {
 async fn a_caller_cannot_redirect_an_inbox_acknowledgement() {
     let server = broker().await;
     let intake = connect(&server, "intake").await;
-    let caller = calling(&server, "acme.ada").await;
+    let caller = connect_caller(&server, "acme.ada").await;
     let subject = "cp.inbox.acme.ada";
     let elsewhere = elsewhere();
     let sent = elsewhere.len();
@@ -186,7 +179,7 @@ async fn a_caller_cannot_redirect_an_inbox_acknowledgement() {
 #[tokio::test]
 async fn the_inbox_acknowledges_stored_messages() {
     let server = broker().await;
-    let caller = calling(&server, "acme.ada").await;
+    let caller = connect_caller(&server, "acme.ada").await;
     let publishing = async_nats::jetstream::new(caller.client);
     let subject = "cp.inbox.acme.ada";
     let kept = publishing.publish(subject, "x".into()).await.unwrap();
@@ -210,12 +203,7 @@ async fn the_inbox_acknowledges_stored_messages() {
 /// Inboxes do not reserve storage in advance.
 #[tokio::test]
 async fn a_small_store_has_room_for_the_inboxes_of_many_workspaces() {
-    let config = format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\", max_file_store: 1GB }}\n");
-    let options = ServerOptions {
-        config,
-        sync_always: false,
-    };
-    let server = NatsServer::start(options).await;
+    let server = server_with_store("1GB").await;
     let options = ConnectOptions::new(server.url(), "installer");
     let many = || InstallOptions {
         inboxes: (0..20).map(|it| workspace(&format!("w-{it}"))).collect(),
@@ -226,31 +214,22 @@ async fn a_small_store_has_room_for_the_inboxes_of_many_workspaces() {
 
     // `install` updates an inbox that was created by an older version.
     let client = server.client().await;
-    let asks = async |operation: &str, request: Value| -> Value {
-        let subject = format!("$JS.API.STREAM.{operation}.CONTROL_PLANE_INBOX_w-0");
-        let answer = client.request(subject, request.to_string().into()).await;
-        serde_json::from_slice(&answer.unwrap().payload).unwrap()
-    };
+    let inbox = "CONTROL_PLANE_INBOX_w-0";
     let limits = |config: &Value| [&config["max_msgs"], &config["max_bytes"]].map(Clone::clone);
-    let mut older = asks("INFO", json!({})).await["config"].clone();
+    let mut older = stream_config(&client, inbox).await;
     let newer = limits(&older);
     (older["max_msgs"], older["max_bytes"]) = (json!(-1), json!(256 * 1024 * 1024));
-    assert_eq!(asks("UPDATE", older).await.get("error"), None);
+    update_stream(&client, inbox, &older).await;
     assert!(Inbox::open(&options, workspace("w-0")).await.is_ok());
     let again = install(&options, many()).await.unwrap();
-    assert_eq!(again.changed, ["CONTROL_PLANE_INBOX_w-0"]);
-    assert_eq!(limits(&asks("INFO", json!({})).await["config"]), newer);
+    assert_eq!(again.changed, [inbox]);
+    assert_eq!(limits(&stream_config(&client, inbox).await), newer);
     assert!(Inbox::open(&options, workspace("w-0")).await.is_ok());
 }
 
 #[tokio::test]
 async fn a_store_that_is_too_small_is_rejected_immediately_with_a_fix() {
-    let config = format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\", max_file_store: 10MB }}\n");
-    let options = ServerOptions {
-        config,
-        sync_always: false,
-    };
-    let server = NatsServer::start(options).await;
+    let server = server_with_store("10MB").await;
     let options = ConnectOptions::new(server.url(), "installer");
     let installing = install(&options, InstallOptions::new(count(1)));
     let refused = tokio::time::timeout(Duration::from_secs(10), installing).await;
@@ -266,18 +245,18 @@ async fn a_store_that_is_too_small_is_rejected_immediately_with_a_fix() {
 /// expectation header and for the sequence number of the caller's message.
 #[tokio::test]
 async fn a_caller_cannot_observe_the_inbox_of_another_workspace() {
-    let mut learnt = Vec::new();
+    let mut observed = Vec::new();
     for is_busy in [false, true] {
         let server = broker().await;
         if is_busy {
-            let ada = async_nats::jetstream::new(calling(&server, "acme.ada").await.client);
+            let ada = async_nats::jetstream::new(connect_caller(&server, "acme.ada").await.client);
             for id in ["one", "two", "three"] {
                 let headers = headers(&[("Nats-Msg-Id", id)]);
                 let kept = ada.publish_with_headers("cp.inbox.acme.ada", headers, "x".into());
                 soon(kept.await.unwrap().into_future()).await.unwrap();
             }
         }
-        let eve = calling(&server, "globex.eve").await;
+        let eve = connect_caller(&server, "globex.eve").await;
         let mut answers = Vec::new();
         for expected in [
             &[("Nats-Msg-Id", "three")][..],
@@ -304,17 +283,17 @@ async fn a_caller_cannot_observe_the_inbox_of_another_workspace() {
             &[],
         ] {
             let headers = headers(expected);
-            let asking =
+            let requesting =
                 eve.client
                     .request_with_headers("cp.inbox.globex.eve", headers, "x".into());
-            let answer = soon(asking).await.unwrap();
+            let answer = soon(requesting).await.unwrap();
             answers.push(String::from_utf8(answer.payload.to_vec()).unwrap());
         }
-        learnt.push(answers);
+        observed.push(answers);
     }
-    assert_eq!(learnt[0], learnt[1]);
+    assert_eq!(observed[0], observed[1]);
     // These responses come from the broker, and some messages were accepted.
-    let all = learnt[0].join("\n");
+    let all = observed[0].join("\n");
     assert!(all.contains("CONTROL_PLANE_INBOX_globex"), "{all}");
     assert!(all.contains("error"), "{all}");
     assert!(!all.contains("acme"), "{all}");
@@ -334,18 +313,14 @@ fn headers(pairs: &[(&'static str, &'static str)]) -> HeaderMap {
 async fn the_legacy_shared_inbox_is_replaced_once_it_is_empty() {
     let server = empty_broker().await;
     let installer = guest(&server, "installer").await;
-    let asks = async |operation: &str, request: Value| -> Value {
-        let subject = format!("$JS.API.STREAM.{operation}.CONTROL_PLANE_INBOX");
-        let payload = serde_json::to_vec(&request).unwrap();
-        let answer = installer.client.request(subject, payload.into()).await;
-        serde_json::from_slice(&answer.unwrap().payload).unwrap()
-    };
+    let (client, inbox) = (&installer.client, "CONTROL_PLANE_INBOX");
     let settings = json!({
         "name": "CONTROL_PLANE_INBOX", "subjects": ["cp.inbox.>"], "retention": "workqueue",
         "no_ack": true, "max_bytes": 1_000_000, "discard": "new",
     });
-    assert_eq!(asks("CREATE", settings).await.get("error"), None);
-    let caller = calling(&server, "acme.ada").await;
+    let create = format!("$JS.API.STREAM.CREATE.{inbox}");
+    request(client, &create, settings.to_string()).await;
+    let caller = connect_caller(&server, "acme.ada").await;
     caller
         .client
         .publish("cp.inbox.acme.ada", "x".into())
@@ -359,12 +334,11 @@ async fn the_legacy_shared_inbox_is_replaced_once_it_is_empty() {
         "{refused:?}"
     );
     // The old inbox keeps its subjects, so that it can still be drained.
-    let found = asks("INFO", Value::Null).await;
-    assert_eq!(found["config"]["subjects"], json!(["cp.inbox.>"]));
-    let mut settings = found["config"].clone();
+    let mut settings = stream_config(client, inbox).await;
+    assert_eq!(settings["subjects"], json!(["cp.inbox.>"]));
     settings["max_age"] = json!(100_000_000);
     settings["duplicate_window"] = json!(100_000_000);
-    assert_eq!(asks("UPDATE", settings).await.get("error"), None);
+    update_stream(client, inbox, &settings).await;
     let done = loop {
         match install(&options, wanted()).await {
             Ok(done) => break done,
@@ -377,7 +351,7 @@ async fn the_legacy_shared_inbox_is_replaced_once_it_is_empty() {
             .contains(&"CONTROL_PLANE_INBOX_acme".to_owned())
     );
     let again = install(&options, wanted()).await;
-    assert_eq!(again.unwrap(), as_it_has_to_be(1));
+    assert_eq!(again.unwrap(), unchanged_report(1));
     let publishing = async_nats::jetstream::new(caller.client);
     let kept = publishing.publish("cp.inbox.acme.ada", "x".into()).await;
     assert_eq!(
@@ -395,11 +369,7 @@ async fn installation_fails_on_a_broker_with_a_single_account() {
              authorization {{ users: [ {{ user: installer, password: installer-password, \
              {permissions} }} ] }}\n"
         );
-        let options = ServerOptions {
-            config,
-            sync_always: false,
-        };
-        let server = NatsServer::start(options).await;
+        let server = server_with(config).await;
         let refused = install(&options_of(&server, "installer"), wanted()).await;
         assert!(
             matches!(refused, Err(ConnectError::SingleAccount)),

@@ -87,13 +87,13 @@ async fn naming_a_durable_consumer_in_the_request_body_does_not_modify_it() {
     let consumer = spec.name_for(events[0]);
     let consuming = executor.consume(spec).await.unwrap();
     let intake = guest(&server, "intake").await;
-    let info = async || {
+    let current_config = async || {
         let subject = format!("$JS.API.CONSUMER.INFO.{STREAM}.{consumer}");
-        let told = intake.request(&subject, &[], Vec::new()).await.unwrap();
-        let told: Value = serde_json::from_slice(&told.payload).unwrap();
-        told["config"].clone()
+        let info = intake.request(&subject, &[], Vec::new()).await.unwrap();
+        let info: Value = serde_json::from_slice(&info.payload).unwrap();
+        info["config"].clone()
     };
-    let before = info().await;
+    let before = current_config().await;
     assert!(before["filter_subject"].is_string());
 
     let reader = guest(&server, OPERATOR).await;
@@ -101,10 +101,10 @@ async fn naming_a_durable_consumer_in_the_request_body_does_not_modify_it() {
     for name in ["name", "durable_name"] {
         let config =
             json!({ name: consumer, "ack_policy": "explicit", "filter_subject": "controlPlane.x" });
-        let asked = json!({ "stream_name": STREAM, "config": config });
-        let body = asked.to_string().into_bytes();
+        let request = json!({ "stream_name": STREAM, "config": config });
+        let body = request.to_string().into_bytes();
         reader.request(&subject, &[], body).await.unwrap();
-        assert_eq!(info().await, before, "{name}");
+        assert_eq!(current_config().await, before, "{name}");
     }
     consuming.stop().await.unwrap();
 }
@@ -133,6 +133,9 @@ async fn a_reader_without_permission_to_follow_gets_an_error_with_a_fix() {
         panic!("the reader was able to follow the log");
     };
     assert!(error.is_permanent());
-    let said = format_error_chain(&error);
-    assert!(said.contains("`controlplane broker-config`"), "{said}");
+    let message = format_error_chain(&error);
+    assert!(
+        message.contains("`controlplane broker-config`"),
+        "{message}"
+    );
 }

@@ -64,7 +64,7 @@ async fn cancelled(journal: &dyn Journal) -> AggregateId {
 
 /// Events stop counting as backlog once a service has received them. Events for a service that has no consumer yet
 /// are not counted.
-async fn what_waits_to_be_begun(world: World) {
+async fn check_backlog(world: World) {
     let journal = world.journal().await;
     let store = async |event: EventName| {
         let aggregate = execution();
@@ -103,12 +103,12 @@ async fn what_waits_to_be_begun(world: World) {
 
 #[tokio::test]
 async fn the_backlog_is_counted_in_memory() {
-    what_waits_to_be_begun(World::memory(4)).await;
+    check_backlog(World::memory(4)).await;
 }
 
 #[tokio::test]
 async fn the_backlog_is_counted_on_a_server() {
-    what_waits_to_be_begun(World::one_server(4).await).await;
+    check_backlog(World::one_server(4).await).await;
 }
 
 pub async fn only_the_subscribed_events_are_delivered(world: &World) {
@@ -283,18 +283,9 @@ pub async fn a_consumer_reports_its_unacknowledged_and_pending_messages(world: &
 
 pub async fn two_processes_share_the_work(world: &World) {
     let journal = world.journal().await;
-    let mut one = world
-        .journal()
-        .await
-        .consume(spec(Service::Executor))
-        .await
-        .unwrap();
-    let mut two = world
-        .journal()
-        .await
-        .consume(spec(Service::Executor))
-        .await
-        .unwrap();
+    let (first, second) = (world.journal().await, world.journal().await);
+    let mut one = first.consume(spec(Service::Executor)).await.unwrap();
+    let mut two = second.consume(spec(Service::Executor)).await.unwrap();
     let aggregate = execution();
     let events = history(&aggregate, 120);
     append_each(&*journal, &events).await;

@@ -17,16 +17,16 @@ use journal::{
     Aggregates as _, Connection as _, Journal, Streams as _,
     append::AppendError,
     delivery::{ConsumerSpec, Message, Purpose},
-    history::ReadConsistency,
     jetstream::{ConnectOptions, JetStreamJournal},
-    tail::Scope,
 };
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use crate::{
-    durable_timers::{next_timer, timer},
-    grouping::batches,
+    durable_timers::{assert_fires, timer, timers},
+    grouping::{batches, while_unresponsive},
     samples::{KINDS, execution, history},
+    servers::stream_info,
+    stored::{load_positions, tail_all},
     world::{World, now, soon},
 };
 
@@ -41,15 +41,15 @@ struct Load {
 
 impl Load {
     fn start(journal: &Arc<dyn Journal>, writers: usize) -> Self {
-        let (tell, acknowledged) = mpsc::unbounded_channel();
+        let (notify, acknowledged) = mpsc::unbounded_channel();
         let writers = (0..writers).map(|_| {
-            let (journal, tell) = (Arc::clone(journal), tell.clone());
+            let (journal, notify) = (Arc::clone(journal), notify.clone());
             tokio::spawn(async move {
                 let aggregate = execution();
                 let mut positions = Vec::new();
                 for envelope in history(&aggregate, EVENTS / writers) {
                     positions.push(append(&*journal, &envelope).await);
-                    let _ = tell.send(());
+                    let _ = notify.send(());
                 }
                 (aggregate, positions)
             })
@@ -92,12 +92,7 @@ async fn check(
     delivered: BTreeSet<Position>,
 ) {
     for (aggregate, positions) in written {
-        let stored = journal
-            .load(aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
-        let stored: Vec<_> = stored.into_iter().map(|(position, _)| position).collect();
-        assert_eq!(&stored, positions);
+        assert_eq!(load_positions(journal, aggregate).await, *positions);
     }
     let all: BTreeSet<_> = written.values().flatten().copied().collect();
     assert_eq!(all.len(), EVENTS);
@@ -112,8 +107,7 @@ async fn check(
 
 /// Follows the log until `count` events have arrived. Fails if an event is repeated or out of order.
 async fn follow(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
-    let beginning = Positions::start();
-    let mut tail = journal.tail(&beginning, Scope::Everything).await.unwrap();
+    let mut tail = tail_all(&*journal).await;
     let mut reached = Positions::start();
     let mut seen = BTreeSet::new();
     while seen.len() < count {
@@ -129,7 +123,7 @@ async fn follow(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
 }
 
 /// Consumes until each of `count` events has been delivered at least once.
-async fn take(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
+async fn consume(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
     let spec = ConsumerSpec::events(Service::Executor, Purpose::Drive, KINDS)
         .ack_wait(Duration::from_secs(2));
     let mut deliveries = journal.consume(spec).await.unwrap();
@@ -163,11 +157,9 @@ async fn killed_under_load(mut world: World, writers: usize) -> World {
     let journal = world.journal().await;
     let epoch = journal.epoch();
     let following = tokio::spawn(follow(world.journal().await, EVENTS));
-    let taking = tokio::spawn(take(world.journal().await, EVENTS));
+    let consuming = tokio::spawn(consume(world.journal().await, EVENTS));
     let mut load = Load::start(&journal, writers);
-    let World::One { server, .. } = &mut world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server_mut();
     for _ in 0..3 {
         load.acknowledged(EVENTS / 5).await;
         server.kill9().await;
@@ -175,7 +167,7 @@ async fn killed_under_load(mut world: World, writers: usize) -> World {
     }
     let written = load.finish().await;
     let followed = soon(following).await.unwrap();
-    let delivered = soon(taking).await.unwrap();
+    let delivered = soon(consuming).await.unwrap();
     assert!(journal.epoch() >= epoch + 3);
     check(&*journal, &written, followed, delivered).await;
     world
@@ -196,14 +188,10 @@ async fn killing_the_leader_during_group_commits_loses_and_duplicates_nothing() 
 async fn leader_killed_under_load(mut world: World, writers: usize) -> World {
     let journal = world.journal().await;
     let following = tokio::spawn(follow(world.journal().await, EVENTS));
-    let taking = tokio::spawn(take(world.journal().await, EVENTS));
+    let consuming = tokio::spawn(consume(world.journal().await, EVENTS));
     let mut load = Load::start(&journal, writers);
     let client = world.raw_client().await.unwrap();
-    let answer = client
-        .request("$JS.API.STREAM.INFO.CONTROL_PLANE_00", "".into())
-        .await
-        .unwrap();
-    let info: serde_json::Value = serde_json::from_slice(&answer.payload).unwrap();
+    let info = stream_info(&client, "CONTROL_PLANE_00").await;
     let leader = info["cluster"]["leader"].as_str().unwrap().to_owned();
     load.acknowledged(EVENTS / 4).await;
     let World::Three { cluster, .. } = &mut world else {
@@ -213,7 +201,7 @@ async fn leader_killed_under_load(mut world: World, writers: usize) -> World {
     let written = load.finish().await;
     cluster.server(&leader).restart().await;
     let followed = soon(following).await.unwrap();
-    let delivered = soon(taking).await.unwrap();
+    let delivered = soon(consuming).await.unwrap();
     check(&*journal, &written, followed, delivered).await;
     world
 }
@@ -225,23 +213,10 @@ async fn an_append_whose_response_was_lost_recognizes_its_own_event() {
     let journal = world.journal().await;
     let aggregate = execution();
     let envelope = history(&aggregate, 1).remove(0);
-    let World::One { server, .. } = &world else {
-        panic!("this test requires a single server");
-    };
-    server.pause();
-    let appending = tokio::spawn({
-        let journal = Arc::clone(&journal);
-        async move { journal.append(&envelope).await }
-    });
-    tokio::time::sleep(Duration::from_millis(2_500)).await;
-    server.resume();
-    let position = soon(appending).await.unwrap().unwrap();
-    let stored = journal
-        .load(&aggregate, ReadConsistency::Confirmed)
+    let position = while_unresponsive(world.server(), journal.append(&envelope))
         .await
         .unwrap();
-    assert_eq!(stored.len(), 1);
-    assert_eq!(stored[0].0, position);
+    assert_eq!(load_positions(&*journal, &aggregate).await, [position]);
     assert_eq!(journal.last_sequence(position.stream).await.unwrap(), 1);
 }
 
@@ -250,9 +225,7 @@ async fn an_append_whose_response_was_lost_recognizes_its_own_event() {
 #[tokio::test]
 async fn an_append_that_timed_out_while_disconnected_is_not_stored_later() {
     let mut world = World::one_server(1).await;
-    let World::One { server, .. } = &mut world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server_mut();
     let options = ConnectOptions {
         append_deadline: Duration::from_secs(1),
         ..ConnectOptions::new(server.url(), "hasty")
@@ -288,9 +261,7 @@ async fn no_event_is_stored_after_a_predecessor_that_the_broker_lost() {
     let journal = world.journal().await;
     let events = history(&execution(), 3);
     journal.append(&events[0]).await.unwrap();
-    let World::One { server, .. } = &mut world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server_mut();
     server.pause();
     // The second event represents one that was acknowledged and then lost.
     let appending = tokio::spawn({
@@ -323,19 +294,14 @@ async fn timers_survive_a_server_crash() {
     for armed in [&meanwhile, &later] {
         journal.arm(armed).await.unwrap();
     }
-    let spec = ConsumerSpec::timers(Service::Executor);
-    let mut deliveries = journal.consume(spec).await.unwrap();
-    let World::One { server, .. } = &mut world else {
-        panic!("this test requires a single server");
-    };
+    let mut deliveries = timers(&*journal, Service::Executor).await;
+    let server = world.server_mut();
     server.kill9().await;
     let down = now().plus_ms(1_000).since_ms(now());
     tokio::time::sleep(Duration::from_millis(down)).await;
     server.restart().await;
     for expected in [meanwhile, later] {
-        let (fired, delivery) = soon(next_timer(&mut deliveries, &aggregate)).await;
-        assert_eq!(fired, expected);
-        delivery.handle.ack().await.unwrap();
+        assert_fires(&mut deliveries, &expected).await;
     }
 }
 
@@ -350,9 +316,7 @@ async fn consumption_resumes_soon_after_a_restart() {
         [EventName::CancelRequested],
     );
     let mut deliveries = journal.consume(spec).await.unwrap();
-    let World::One { server, .. } = &mut world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server_mut();
     for _ in 0..3 {
         server.kill9().await;
         server.restart().await;

@@ -6,6 +6,7 @@ use contracts::{
     event::Service, ids::Incarnation, position::StreamId, subject::AggregateId, time::Timestamp,
 };
 use journal::{
+    Journal,
     delivery::{ConsumerSpec, Deliveries, Delivery, Message},
     timer::Timer,
     turn::{Turn, TurnState},
@@ -37,10 +38,19 @@ pub fn timer(
     }
 }
 
-pub async fn next_timer(
-    deliveries: &mut Box<dyn Deliveries>,
-    of: &AggregateId,
-) -> (Timer, Delivery) {
+pub async fn timers(journal: &dyn Journal, service: Service) -> Box<dyn Deliveries> {
+    let spec = ConsumerSpec::timers(service);
+    journal.consume(spec).await.unwrap()
+}
+
+/// Checks that `expected` is the next timer of its aggregate to fire, and acknowledges it.
+pub async fn assert_fires(deliveries: &mut Box<dyn Deliveries>, expected: &Timer) {
+    let (fired, delivery) = soon(next_timer(deliveries, &expected.aggregate)).await;
+    assert_eq!(fired, *expected);
+    delivery.handle.ack().await.unwrap();
+}
+
+async fn next_timer(deliveries: &mut Box<dyn Deliveries>, of: &AggregateId) -> (Timer, Delivery) {
     loop {
         let delivery = deliveries.next().await;
         match &*delivery.message {
@@ -81,8 +91,7 @@ pub async fn a_timer_fires_once_and_is_gone_when_acknowledged(world: &World) {
 /// The broker treats a time after the year 2262 as being in the past.
 pub async fn a_timer_for_the_end_of_time_waits(world: &World) {
     let journal = world.journal().await;
-    let spec = ConsumerSpec::timers(Service::Executor);
-    let mut deliveries = journal.consume(spec).await.unwrap();
+    let mut deliveries = timers(&*journal, Service::Executor).await;
     let (aggregate, now) = (execution(), world.now());
     let never = Timer {
         due: "9999-12-31T23:59:59.999Z".parse().unwrap(),
@@ -97,10 +106,7 @@ pub async fn a_timer_for_the_end_of_time_waits(world: &World) {
 
 pub async fn arming_again_replaces(world: &World) {
     let journal = world.journal().await;
-    let mut deliveries = journal
-        .consume(ConsumerSpec::timers(Service::Executor))
-        .await
-        .unwrap();
+    let mut deliveries = timers(&*journal, Service::Executor).await;
     let aggregate = execution();
     let now = world.now();
     let other = timer(&aggregate, "deadline", 3, now, 600);
@@ -111,19 +117,14 @@ pub async fn arming_again_replaces(world: &World) {
     }
     world.pass(Duration::from_millis(1200));
     for expected in [other, second] {
-        let (fired, delivery) = soon(next_timer(&mut deliveries, &aggregate)).await;
-        assert_eq!(fired, expected);
-        delivery.handle.ack().await.unwrap();
+        assert_fires(&mut deliveries, &expected).await;
     }
     nothing(world, next_timer(&mut deliveries, &aggregate)).await;
 }
 
 pub async fn executions_are_found_by_the_timers_that_they_wait_for(world: &World) {
     let journal = world.journal().await;
-    let mut deliveries = journal
-        .consume(ConsumerSpec::timers(Service::Executor))
-        .await
-        .unwrap();
+    let mut deliveries = timers(&*journal, Service::Executor).await;
     let now = world.now();
     let (soon_over, waits, other) = (execution(), execution(), execution());
     // The key is unique to this test, because the broker may be shared.
@@ -158,12 +159,9 @@ pub async fn executions_are_found_by_the_timers_that_they_wait_for(world: &World
     assert_eq!(armed().await, [waits.clone()].into());
 }
 
-pub async fn a_timer_that_is_to_stay_is_not_put_off(world: &World) {
+pub async fn a_timer_with_keep_existing_is_not_postponed(world: &World) {
     let journal = world.journal().await;
-    let mut deliveries = journal
-        .consume(ConsumerSpec::timers(Service::Executor))
-        .await
-        .unwrap();
+    let mut deliveries = timers(&*journal, Service::Executor).await;
     let aggregate = execution();
     let stays = |version: u64, after_ms: u64| Timer {
         keep_existing: true,
@@ -174,72 +172,50 @@ pub async fn a_timer_that_is_to_stay_is_not_put_off(world: &World) {
         journal.arm(armed).await.unwrap();
     }
     world.pass(Duration::from_millis(600));
-    let (fired, delivery) = soon(next_timer(&mut deliveries, &aggregate)).await;
-    assert_eq!(fired, first);
-    delivery.handle.ack().await.unwrap();
+    assert_fires(&mut deliveries, &first).await;
     // After the timer has fired, a new one can be armed.
     let next = stays(6, 300);
     journal.arm(&next).await.unwrap();
     world.pass(Duration::from_millis(300));
-    let (fired, delivery) = soon(next_timer(&mut deliveries, &aggregate)).await;
-    assert_eq!(fired, next);
-    delivery.handle.ack().await.unwrap();
+    assert_fires(&mut deliveries, &next).await;
 }
 
 pub async fn a_timer_of_the_past_fires_at_once(world: &World) {
     let journal = world.journal().await;
-    let mut deliveries = journal
-        .consume(ConsumerSpec::timers(Service::Executor))
-        .await
-        .unwrap();
+    let mut deliveries = timers(&*journal, Service::Executor).await;
     let aggregate = execution();
     let armed = timer(&aggregate, "start", 2, Timestamp::from_millis(1_000_000), 0);
     journal.arm(&armed).await.unwrap();
-    let (fired, delivery) = soon(next_timer(&mut deliveries, &aggregate)).await;
-    assert_eq!(fired, armed);
-    delivery.handle.ack().await.unwrap();
+    assert_fires(&mut deliveries, &armed).await;
 }
 
 /// An aggregate's history may be an hour ahead of real time.
-pub async fn a_timer_fires_when_so_much_time_has_passed(world: &World) {
+pub async fn a_timer_fires_after_its_relative_delay(world: &World) {
     let journal = world.journal().await;
-    let mut deliveries = journal
-        .consume(ConsumerSpec::timers(Service::Executor))
-        .await
-        .unwrap();
+    let mut deliveries = timers(&*journal, Service::Executor).await;
     let aggregate = execution();
     let ahead = world.now().plus_ms(3_600_000);
     let armed = timer(&aggregate, "elapsed", 2, ahead, 400);
     journal.arm(&armed).await.unwrap();
     world.pass(Duration::from_millis(400));
-    let (fired, delivery) = soon(next_timer(&mut deliveries, &aggregate)).await;
-    assert_eq!(fired, armed);
-    delivery.handle.ack().await.unwrap();
+    assert_fires(&mut deliveries, &armed).await;
 }
 
 pub async fn a_timer_wakes_only_its_service(world: &World) {
     let journal = world.journal().await;
-    let mut planner = journal
-        .consume(ConsumerSpec::timers(Service::Planner))
-        .await
-        .unwrap();
-    let mut executor = journal
-        .consume(ConsumerSpec::timers(Service::Executor))
-        .await
-        .unwrap();
+    let mut planner = timers(&*journal, Service::Planner).await;
+    let mut executor = timers(&*journal, Service::Executor).await;
     let aggregate = execution();
     let armed = Timer {
         service: Service::Planner,
         ..timer(&aggregate, "draft", 2, world.now(), 0)
     };
     journal.arm(&armed).await.unwrap();
-    let (fired, delivery) = soon(next_timer(&mut planner, &aggregate)).await;
-    assert_eq!(fired, armed);
-    delivery.handle.ack().await.unwrap();
+    assert_fires(&mut planner, &armed).await;
     nothing(world, next_timer(&mut executor, &aggregate)).await;
 }
 
-pub async fn a_turn_is_heard_by_all_who_listen(world: &World) {
+pub async fn a_turn_reaches_every_listener(world: &World) {
     let (one, other) = (world.journal().await, world.journal().await);
     let is_cluster = matches!(world, World::Three { .. });
     let mut listeners = [one.turns().await.unwrap(), other.turns().await.unwrap()];

@@ -14,6 +14,7 @@ use testkit::nats::{DATA_DIRECTORY, NatsServer, ServerOptions};
 
 use crate::{
     samples::workspace,
+    servers::server_with_store,
     world::{World, connect, count, make_streams, soon},
 };
 
@@ -23,20 +24,24 @@ const BETWEEN: Duration = Duration::from_millis(50);
 
 /// Polls until the condition holds. No single check is conclusive: the broker needs time to notice some failures,
 /// and a slow broker is reported as down.
-async fn until(journal: &dyn Journal, is_so: impl Fn(Option<HealthError>) -> bool) {
-    let asking = async {
-        while !is_so(journal.health_error().await) {
+async fn until(journal: &dyn Journal, condition: impl Fn(Option<HealthError>) -> bool) {
+    let polling = async {
+        while !condition(journal.health_error().await) {
             tokio::time::sleep(BETWEEN).await;
         }
     };
-    soon(asking).await;
+    soon(polling).await;
+}
+
+fn is_down(error: Option<HealthError>) -> bool {
+    matches!(error, Some(HealthError::Down(_)))
 }
 
 #[tokio::test]
 async fn a_healthy_log_reports_no_failure() {
     for world in [World::one_server(4).await, World::three_servers(2).await] {
         let journal = world.journal().await;
-        until(&*journal, |fault| fault.is_none()).await;
+        until(&*journal, |error| error.is_none()).await;
         // The check stores no messages.
         for stream in journal.streams() {
             assert_eq!(journal.last_sequence(stream).await.unwrap(), 0);
@@ -46,21 +51,18 @@ async fn a_healthy_log_reports_no_failure() {
 
 #[tokio::test]
 async fn an_unreachable_broker_and_disabled_jetstream_are_reported() {
-    let mut server = NatsServer::start(ServerOptions::default()).await;
-    make_streams(&server.url(), 1, 1).await;
-    let journal = connect(&server.url(), count(1)).await;
+    let mut world = World::one_server(1).await;
+    let journal = world.journal().await;
+    let server = world.server_mut();
     server.kill9().await;
-    until(&*journal, |fault| fault == Some(HealthError::Unreachable)).await;
+    until(&*journal, |it| it == Some(HealthError::Unreachable)).await;
     server.restart_with("").await;
-    until(&*journal, |fault| {
-        matches!(fault, Some(HealthError::Down(_)))
-    })
-    .await;
+    until(&*journal, is_down).await;
     assert!(journal.is_connected());
     server.kill9().await;
     let again = format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\" }}\n");
     server.restart_with(&again).await;
-    until(&*journal, |fault| fault.is_none()).await;
+    until(&*journal, |error| error.is_none()).await;
 }
 
 #[tokio::test]
@@ -70,29 +72,21 @@ async fn a_cluster_that_lost_its_quorum_is_reported() {
     let World::Three { mut cluster, .. } = world else {
         panic!("this test requires three servers");
     };
-    until(&*journal, |fault| fault.is_none()).await;
+    until(&*journal, |error| error.is_none()).await;
     for server in &cluster.servers[1..] {
         server.kill9().await;
     }
-    until(&*journal, |fault| {
-        matches!(fault, Some(HealthError::Down(_)))
-    })
-    .await;
+    until(&*journal, is_down).await;
     cluster.servers[1].restart().await;
-    until(&*journal, |fault| fault.is_none()).await;
+    until(&*journal, |error| error.is_none()).await;
 }
 
 #[tokio::test]
 async fn a_full_store_is_reported() {
-    let config = format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\", max_file_store: 80MB }}\n");
-    let options = ServerOptions {
-        config,
-        sync_always: false,
-    };
-    let server = NatsServer::start(options).await;
+    let server = server_with_store("80MB").await;
     make_streams(&server.url(), 1, 1).await;
     let journal = connect(&server.url(), count(1)).await;
-    until(&*journal, |fault| fault.is_none()).await;
+    until(&*journal, |error| error.is_none()).await;
     let mut number = 0_u32;
     // When the disk is full, storing an object is retried for a while, but the failure is reported immediately.
     while journal.health_error().await != Some(HealthError::Full(StreamId::Log(0))) {
@@ -118,15 +112,12 @@ async fn a_deleted_consumer_that_cannot_be_recreated_is_reported() {
     let journal = connect(&server.url(), count(1)).await;
     let spec = ConsumerSpec::inbox(Service::Intake, workspace("acme"));
     let consuming = journal.consume(spec).await.unwrap();
-    until(&*journal, |fault| fault.is_none()).await;
+    until(&*journal, |error| error.is_none()).await;
     let jetstream = async_nats::jetstream::new(server.client().await);
     jetstream.delete_stream(INBOX).await.unwrap();
-    until(&*journal, |fault| {
-        fault == Some(HealthError::ConsumerMissing)
-    })
-    .await;
+    until(&*journal, |it| it == Some(HealthError::ConsumerMissing)).await;
     install(&options, wanted).await.unwrap();
-    until(&*journal, |fault| fault.is_none()).await;
+    until(&*journal, |error| error.is_none()).await;
     consuming.stop().await.unwrap();
 }
 
@@ -141,6 +132,6 @@ async fn a_deleted_stream_is_reported() {
         ("CONTROL_PLANE_01", Some(StreamId::Log(1))),
     ] {
         jetstream.delete_stream(name).await.unwrap();
-        until(&*journal, |fault| fault == Some(HealthError::Down(stream))).await;
+        until(&*journal, |it| it == Some(HealthError::Down(stream))).await;
     }
 }

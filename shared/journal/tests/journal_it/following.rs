@@ -16,7 +16,8 @@ use journal::{
 use uuid::Uuid;
 
 use crate::{
-    samples::{append_each, execution, history, sealed, skill, workspace},
+    samples::{append_each, execution, history, sealed, sized_history, skill, workspace},
+    stored::next_positions,
     world::{World, nothing, soon},
 };
 
@@ -90,15 +91,9 @@ pub async fn a_tail_delivers_existing_and_new_events(world: &World) {
     let (one, other) = (execution(), skill());
     let events = history(&one, 10);
     let before = append_each(&*journal, &events[..5]).await;
-    let mut tail = world
-        .journal()
-        .await
-        .tail(&from, Scope::Everything)
-        .await
-        .unwrap();
-    for position in before {
-        assert_eq!(soon(tail.next()).await.position, position);
-    }
+    let reader = world.journal().await;
+    let mut tail = reader.tail(&from, Scope::Everything).await.unwrap();
+    assert_eq!(next_positions(&mut *tail, before.len()).await, before);
     let mut after = append_each(&*journal, &events[5..]).await;
     let (disabled, recorded) = sealed(&other, None, EventName::SkillDisabled, "");
     after.push(journal.append(&disabled).await.unwrap());
@@ -153,13 +148,8 @@ pub async fn a_tail_buffers_a_limited_number_of_bytes(world: &World) {
     const HELD_BYTES_MAX: usize = 33 * 1024 * 1024;
     let journal = world.journal().await;
     let from = end(&*journal).await;
-    let (aggregate, text) = (execution(), "x".repeat(1_500_000));
-    let (mut head, mut written) = (None, Vec::new());
-    for _ in 0..32 {
-        let (envelope, recorded) = sealed(&aggregate, head.as_ref(), EventName::Paused, &text);
-        written.push(journal.append(&envelope).await.unwrap());
-        head = Some(recorded.head());
-    }
+    let aggregate = execution();
+    let written = append_each(&*journal, &sized_history(&aggregate, &[1_500_000; 32])).await;
     let scope = Scope::Aggregate(aggregate.clone());
     let mut tail = journal.tail(&from, scope).await.unwrap();
     let mut seen = Vec::new();
@@ -185,13 +175,9 @@ pub async fn a_tail_of_one_aggregate_shows_nothing_else(world: &World) {
         journal.append(&history(&execution(), 1)[0]).await.unwrap();
         written.push(journal.append(envelope).await.unwrap());
     }
-    for position in &written {
-        assert_eq!(soon(tail.next()).await.position, *position);
-    }
+    assert_eq!(next_positions(&mut *tail, 10).await, written);
     let mut later = journal.tail(&written[6].into(), scope).await.unwrap();
-    for position in &written[7..] {
-        assert_eq!(soon(later.next()).await.position, *position);
-    }
+    assert_eq!(next_positions(&mut *later, 3).await, written[7..]);
 }
 
 pub async fn a_tail_beyond_the_end_is_rejected(world: &World) {
@@ -211,7 +197,7 @@ pub async fn a_request_is_handled_by_one_of_the_responders(world: &World) {
     let name = format!("echo.{}", Uuid::new_v4());
     let subject = skill_subject(&workspace("acme"), &name);
     let journal = world.journal().await;
-    let ask = |timeout| Request {
+    let hello = |timeout| Request {
         subject: subject.clone(),
         headers: vec![("idempotency-key".to_owned(), "k1".to_owned())],
         payload: Bytes::from_static(b"hello"),
@@ -219,19 +205,13 @@ pub async fn a_request_is_handled_by_one_of_the_responders(world: &World) {
         dedicated_connection: false,
     };
     let patience = Duration::from_secs(10);
-    let nobody = journal.request(ask(patience)).await;
+    let nobody = journal.request(hello(patience)).await;
     assert!(matches!(nobody, Err(RequestError::NoResponders { .. })));
 
     let mut servers = Vec::new();
     for _ in 0..2 {
-        servers.push(
-            world
-                .journal()
-                .await
-                .serve(&subject, "workers")
-                .await
-                .unwrap(),
-        );
+        let responder = world.journal().await;
+        servers.push(responder.serve(&subject, "workers").await.unwrap());
     }
     let serving = servers.into_iter().map(|mut requests| async move {
         let mut served = 0;
@@ -249,7 +229,7 @@ pub async fn a_request_is_handled_by_one_of_the_responders(world: &World) {
     // In a cluster, the other servers learn about a new subscription a little later.
     let answered = async {
         loop {
-            match journal.request(ask(patience)).await {
+            match journal.request(hello(patience)).await {
                 Ok(reply) => return reply,
                 Err(RequestError::NoResponders { .. }) => tokio::task::yield_now().await,
                 Err(error) => panic!("{error}"),
@@ -258,13 +238,13 @@ pub async fn a_request_is_handled_by_one_of_the_responders(world: &World) {
     };
     let reply = soon(answered).await;
     assert_eq!(reply.payload.as_ref(), b"hello");
-    assert_eq!(reply.headers, ask(patience).headers);
-    let answers = join_all((0..50).map(|_| journal.request(ask(patience)))).await;
+    assert_eq!(reply.headers, hello(patience).headers);
+    let answers = join_all((0..50).map(|_| journal.request(hello(patience)))).await;
     assert!(answers.iter().all(Result::is_ok));
 
     let silent = Request {
         payload: Bytes::from_static(b"?"),
-        ..ask(Duration::from_millis(200))
+        ..hello(Duration::from_millis(200))
     };
     let silence = journal.request(silent).await;
     assert!(matches!(silence, Err(RequestError::Timeout { .. })));

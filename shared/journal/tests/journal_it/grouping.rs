@@ -17,7 +17,6 @@ use journal::{
     Aggregates as _, Journal,
     append::AppendError,
     broker::Durability,
-    history::ReadConsistency,
     jetstream::{CommitOutcome, ConnectOptions, JetStreamJournal},
 };
 use serde_json::{Value, json};
@@ -29,7 +28,8 @@ use tokio::{
 
 use crate::{
     samples::{execution, history, sealed},
-    world::{World, soon},
+    stored::{load, load_positions},
+    world::{World, connect, count, soon},
 };
 
 /// Enough writers for a group, but few enough that a join polls all of them before the group is formed.
@@ -65,57 +65,62 @@ pub async fn batches(world: &World) -> Vec<usize> {
 
 /// Returns the first events of `count` new executions.
 fn firsts(count: usize) -> Vec<Envelope> {
-    let mut events = (0..count).map(|_| history(&execution(), 1));
-    events.by_ref().flatten().collect()
+    (0..count).flat_map(|_| history(&execution(), 1)).collect()
 }
 
 /// Appends all events concurrently and returns each result.
-async fn append_at_once(
-    journal: &dyn Journal,
-    events: &[Envelope],
-) -> Vec<Result<Position, AppendError>> {
+async fn append_at_once(journal: &dyn Journal, events: &[Envelope]) -> Vec<AppendResult> {
     let appends = events.iter().map(|event| journal.append(event));
     soon(join_all(appends)).await
+}
+
+async fn append_successfully(journal: &dyn Journal, events: &[Envelope]) {
+    let results = append_at_once(journal, events).await;
+    assert!(results.iter().all(Result::is_ok), "{results:?}");
 }
 
 /// Checks that an event is stored at the given position, and that its aggregate has no other event.
 async fn stored(journal: &dyn Journal, event: &Envelope, position: Position) {
     let aggregate = &event.subject.aggregate;
-    let found = journal
-        .load(aggregate, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
-    let found: Vec<_> = found.into_iter().map(|(position, _)| position).collect();
-    assert_eq!(found, [position]);
+    assert_eq!(load_positions(journal, aggregate).await, [position]);
+}
+
+async fn all_stored(journal: &dyn Journal, events: &[Envelope], results: Vec<AppendResult>) {
+    for (event, result) in events.iter().zip(results) {
+        stored(journal, event, result.unwrap()).await;
+    }
 }
 
 /// Yields often enough for all spawned tasks to reach the point where they wait.
-async fn gathered() {
+async fn settle() {
     for _ in 0..100 {
         tokio::task::yield_now().await;
     }
 }
 
 /// Starts an append for each event. While the broker is busy with an earlier event, these form a group.
-fn gathering(journal: &Arc<dyn Journal>, events: &[Envelope]) -> Vec<JoinHandle<Answer>> {
+async fn start_appends(
+    journal: &Arc<dyn Journal>,
+    events: &[Envelope],
+) -> Vec<JoinHandle<AppendResult>> {
     let spawn = |event: &Envelope| {
         let (journal, event) = (Arc::clone(journal), event.clone());
         tokio::spawn(async move { journal.append(&event).await })
     };
-    events.iter().map(spawn).collect()
+    let appends = events.iter().map(spawn).collect();
+    settle().await;
+    appends
 }
 
-type Answer = Result<Position, AppendError>;
+type AppendResult = Result<Position, AppendError>;
 
 #[tokio::test]
 async fn concurrent_appends_form_one_group_and_each_gets_its_own_position() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     let events = firsts(WRITERS);
-    let answers = append_at_once(&*journal, &events).await;
-    for (event, answer) in events.iter().zip(answers) {
-        stored(&*journal, event, answer.unwrap()).await;
-    }
+    let results = append_at_once(&*journal, &events).await;
+    all_stored(&*journal, &events, results).await;
     assert_eq!(batches(&world).await, [WRITERS]);
 }
 
@@ -126,8 +131,7 @@ async fn concurrent_appends_form_one_group_in_a_cluster() {
     // While a new cluster settles, a batch may fail, and its events are then stored one by one.
     for _ in 0..10 {
         let journal = world.journal().await;
-        let answers = append_at_once(&*journal, &firsts(WRITERS)).await;
-        assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+        append_successfully(&*journal, &firsts(WRITERS)).await;
         if !batches(&world).await.is_empty() {
             break;
         }
@@ -138,9 +142,7 @@ async fn concurrent_appends_form_one_group_in_a_cluster() {
 #[tokio::test]
 async fn a_group_is_limited_in_events_and_bytes_and_overflows_into_the_next() {
     let world = World::one_server_that_fsyncs(1).await;
-    let World::One { server, .. } = &world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server();
     let journal = world.journal().await;
     // Ten of these events total slightly less than 1 MiB.
     let text = "x".repeat(100_000);
@@ -151,18 +153,11 @@ async fn a_group_is_limited_in_events_and_bytes_and_overflows_into_the_next() {
     for (events, sizes) in [(large, &[10, 10][..]), (many, &[512, 512, 176])] {
         let before = batches(&world).await.len();
         server.pause();
-        let held_up = gathering(&journal, &firsts(1));
-        gathered().await;
-        let appends = gathering(&journal, &events);
-        gathered().await;
+        let held_up = start_appends(&journal, &firsts(1)).await;
+        let appends = start_appends(&journal, &events).await;
         server.resume();
-        let answers = join_all(held_up.into_iter().chain(appends));
-        assert!(
-            soon(answers)
-                .await
-                .into_iter()
-                .all(|it| it.unwrap().is_ok())
-        );
+        let results = soon(join_all(held_up.into_iter().chain(appends))).await;
+        assert!(results.into_iter().all(|it| it.unwrap().is_ok()));
         assert_eq!(batches(&world).await[before..], *sizes);
     }
 }
@@ -173,11 +168,10 @@ async fn processes_never_reuse_a_batch_id() {
     let journals = [world.journal().await, world.journal().await];
     for _ in 0..3 {
         let (one, other) = (firsts(WRITERS), firsts(WRITERS));
-        let (some, others) = tokio::join!(
-            append_at_once(&*journals[0], &one),
-            append_at_once(&*journals[1], &other)
+        tokio::join!(
+            append_successfully(&*journals[0], &one),
+            append_successfully(&*journals[1], &other)
         );
-        assert!(some.iter().chain(&others).all(Result::is_ok));
     }
     assert_eq!(batches(&world).await, [WRITERS; 6]);
 }
@@ -193,19 +187,16 @@ async fn only_the_conflicting_event_of_a_rejected_group_fails() {
     // The broker rejects the whole group because this event is already stored. Its own append still succeeds.
     let own = journal.append(&events[3]).await.unwrap();
 
-    let mut answers = append_at_once(&*journal, &events).await;
-    let guilty = answers.remove(7);
-    assert!(matches!(guilty, Err(AppendError::Conflict { .. })));
+    let mut results = append_at_once(&*journal, &events).await;
+    let conflicting = results.remove(7);
+    assert!(matches!(conflicting, Err(AppendError::Conflict { .. })));
     stored(&*journal, &events.remove(7), before).await;
-    assert_eq!(*answers[3].as_ref().unwrap(), own);
-    for (event, answer) in events.iter().zip(answers) {
-        stored(&*journal, event, answer.unwrap()).await;
-    }
+    assert_eq!(*results[3].as_ref().unwrap(), own);
+    all_stored(&*journal, &events, results).await;
     assert!(batches(&world).await.is_empty());
 
     // The rejection does not affect the next group.
-    let answers = append_at_once(&*journal, &firsts(WRITERS)).await;
-    assert!(answers.iter().all(Result::is_ok));
+    append_successfully(&*journal, &firsts(WRITERS)).await;
     assert_eq!(batches(&world).await, [WRITERS]);
 }
 
@@ -215,22 +206,22 @@ async fn only_the_conflicting_event_of_a_rejected_group_fails() {
 async fn no_version_is_written_twice_in_a_group() {
     const ROUNDS: usize = 100;
     const AT_ONCE: usize = 10;
-    const GUILTY: usize = 6;
+    const CONFLICTING: usize = 6;
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     for round in 0..ROUNDS {
         let mut events = firsts(AT_ONCE);
-        let aggregate = &events[GUILTY].subject.aggregate;
+        let aggregate = &events[CONFLICTING].subject.aggregate;
         let (foreign, _) = sealed(aggregate, None, EventName::Paused, "another's");
         let before = journal.append(&foreign).await.unwrap();
-        let mut answers = append_at_once(&*journal, &events).await;
-        let guilty = answers.remove(GUILTY);
+        let mut results = append_at_once(&*journal, &events).await;
+        let conflicting = results.remove(CONFLICTING);
         assert!(
-            matches!(guilty, Err(AppendError::Conflict { .. })),
-            "round {round}: {guilty:?}"
+            matches!(conflicting, Err(AppendError::Conflict { .. })),
+            "round {round}: {conflicting:?}"
         );
-        stored(&*journal, &events.remove(GUILTY), before).await;
-        assert!(answers.iter().all(Result::is_ok), "round {round}");
+        stored(&*journal, &events.remove(CONFLICTING), before).await;
+        assert!(results.iter().all(Result::is_ok), "round {round}");
     }
 }
 
@@ -253,8 +244,8 @@ async fn no_version_is_written_twice_in_a_pipeline() {
         }
         let appends = decisions.iter();
         let appends = appends.map(|events| journal.append_all(&events[1..], None));
-        for answer in soon(join_all(appends)).await {
-            assert_eq!(answer.unwrap_err().stored, 1, "round {round}");
+        for result in soon(join_all(appends)).await {
+            assert_eq!(result.unwrap_err().stored, 1, "round {round}");
         }
         let end = journal.last_sequence(StreamId::Log(0)).await.unwrap();
         assert_eq!(end, (AT_ONCE * 3 * (round + 1)) as u64);
@@ -274,13 +265,10 @@ async fn the_events_of_one_decision_are_committed_in_one_group() {
         soon(join_all(appends)).await
     };
     let decisions: Vec<_> = (0..WRITERS).map(|_| history(&execution(), 2)).collect();
-    for (events, answer) in decisions.iter().zip(append_all(&decisions).await) {
+    for (events, result) in decisions.iter().zip(append_all(&decisions).await) {
         let aggregate = &events[0].subject.aggregate;
-        let found = journal
-            .load(aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
-        assert_eq!((found.len(), answer.unwrap()), (2, 2));
+        let found = load(&*journal, aggregate).await;
+        assert_eq!((found.len(), result.unwrap()), (2, 2));
     }
     assert_eq!(batches(&world).await, [2 * WRITERS]);
 
@@ -293,11 +281,11 @@ async fn the_events_of_one_decision_are_committed_in_one_group() {
         journal.append(event).await.unwrap();
     }
     decisions[7] = vec![first.clone(), second("second")];
-    let mut answers = append_all(&decisions).await;
-    let failed = answers.remove(7).unwrap_err();
+    let mut results = append_all(&decisions).await;
+    let failed = results.remove(7).unwrap_err();
     assert_eq!(failed.stored, 1);
     assert!(matches!(failed.source, AppendError::Conflict { .. }));
-    assert!(answers.iter().all(|it| *it.as_ref().unwrap() == 3));
+    assert!(results.iter().all(|it| *it.as_ref().unwrap() == 3));
 }
 
 /// The broker sends a single response for all events of the decision.
@@ -307,14 +295,14 @@ async fn without_group_commit_the_events_of_one_decision_are_pipelined() {
     let journal = world.journal().await;
     assert!(journal.supports_batches());
     let client = world.raw_client().await.unwrap();
-    let mut answers = client.subscribe("*.*.*.*.fail.*.2.$FI").await.unwrap();
+    let mut results = client.subscribe("*.*.*.*.fail.*.2.$FI").await.unwrap();
     // The response to this request proves that the broker has registered the subscription.
     client.request("$JS.API.INFO", "".into()).await.unwrap();
     let events = history(&execution(), 3);
     assert_eq!(journal.append_all(&events, None).await.unwrap(), 3);
-    let answer = soon(answers.next()).await.unwrap();
-    let answer: Value = serde_json::from_slice(&answer.payload).unwrap();
-    assert_eq!((&answer["seq"], &answer["count"]), (&json!(3), &json!(3)));
+    let result = soon(results.next()).await.unwrap();
+    let result: Value = serde_json::from_slice(&result.payload).unwrap();
+    assert_eq!((&result["seq"], &result["count"]), (&json!(3), &json!(3)));
 }
 
 /// The broker allows 50 open batches per stream.
@@ -332,10 +320,8 @@ async fn events_are_appended_individually_if_the_broker_has_too_many_open_batche
         assert!(opened.await.unwrap().payload.is_empty());
     }
     let events = firsts(WRITERS);
-    let answers = append_at_once(&*journal, &events).await;
-    for (event, answer) in events.iter().zip(answers) {
-        stored(&*journal, event, answer.unwrap()).await;
-    }
+    let results = append_at_once(&*journal, &events).await;
+    all_stored(&*journal, &events, results).await;
     assert!(batches(&world).await.is_empty());
 }
 
@@ -346,7 +332,7 @@ async fn an_append_that_is_not_polled_does_not_block_the_others() {
     let events = firsts(2);
     let mut idle = journal.append(&events[0]);
     assert!(futures::poll!(&mut idle).is_pending());
-    gathered().await;
+    settle().await;
     soon(journal.append(&events[1])).await.unwrap();
     soon(idle).await.unwrap();
 }
@@ -365,19 +351,16 @@ async fn two_events_of_one_aggregate_never_share_a_group() {
     events.extend([twice[0].clone(), twice[0].clone()]);
     events.extend(firsts(WRITERS - 6));
 
-    let answers = append_at_once(&*journal, &events).await;
-    assert!(answers[0].is_ok());
-    assert!(matches!(answers[1], Err(AppendError::Conflict { .. })));
-    assert!(answers[2..].iter().all(Result::is_ok));
+    let results = append_at_once(&*journal, &events).await;
+    assert!(results[0].is_ok());
+    assert!(matches!(results[1], Err(AppendError::Conflict { .. })));
+    assert!(results[2..].iter().all(Result::is_ok));
     assert_eq!(
-        answers[4].as_ref().unwrap(),
-        answers[5].as_ref().unwrap(),
+        results[4].as_ref().unwrap(),
+        results[5].as_ref().unwrap(),
         "a duplicate event must be stored only once"
     );
-    let found = journal
-        .load(&long, ReadConsistency::Confirmed)
-        .await
-        .unwrap();
+    let found = load(&*journal, &long).await;
     assert_eq!(found.len(), 2);
     // The batch contains the first event of each pair, and all the unpaired events.
     assert_eq!(batches(&world).await, [WRITERS - 3]);
@@ -390,28 +373,23 @@ async fn an_acknowledged_group_survives_kill_9() {
     let mut written = Vec::new();
     for _ in 0..3 {
         let events = firsts(WRITERS);
-        let answers = append_at_once(&*journal, &events).await;
-        let World::One { server, .. } = &mut world else {
-            panic!("this test requires a single server");
-        };
+        let results = append_at_once(&*journal, &events).await;
+        let server = world.server_mut();
         let epoch = journal.epoch();
         server.kill9().await;
         server.restart().await;
         // Events appended while disconnected would be sent individually.
         soon(journal.reconnected(epoch)).await;
-        written.extend(events.into_iter().zip(answers));
+        written.extend(events.into_iter().zip(results));
     }
-    for (event, answer) in written {
-        stored(&*journal, &event, answer.unwrap()).await;
+    for (event, result) in written {
+        stored(&*journal, &event, result.unwrap()).await;
     }
     assert_eq!(batches(&world).await, [WRITERS; 3]);
 }
 
 /// Pauses the broker for longer than an attempt's timeout. The broker then processes everything that it was sent.
-async fn while_nothing_is_answered<T>(
-    server: &NatsServer,
-    appending: impl Future<Output = T>,
-) -> T {
+pub async fn while_unresponsive<T>(server: &NatsServer, appending: impl Future<Output = T>) -> T {
     server.pause();
     let resumed = async {
         sleep(Duration::from_millis(2_500)).await;
@@ -424,15 +402,11 @@ async fn while_nothing_is_answered<T>(
 #[tokio::test]
 async fn a_group_whose_response_was_lost_is_recognized_as_stored() {
     let world = World::one_server_that_fsyncs(1).await;
-    let World::One { server, .. } = &world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server();
     let journal = world.journal().await;
     let events = firsts(WRITERS);
-    let answers = while_nothing_is_answered(server, append_at_once(&*journal, &events)).await;
-    for (event, answer) in events.iter().zip(answers) {
-        stored(&*journal, event, answer.unwrap()).await;
-    }
+    let results = while_unresponsive(server, append_at_once(&*journal, &events)).await;
+    all_stored(&*journal, &events, results).await;
     assert_eq!(batches(&world).await, [WRITERS]);
 }
 
@@ -441,16 +415,12 @@ async fn a_group_whose_response_was_lost_is_recognized_as_stored() {
 #[tokio::test]
 async fn pipelined_events_are_recognized_as_stored_after_the_deadline() {
     let world = World::one_server(1).await;
-    let World::One { server, .. } = &world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server();
     let journal = world.journal().await;
-    let (events, until) = (
-        history(&execution(), 2),
-        Instant::now() + Duration::from_secs(1),
-    );
+    let events = history(&execution(), 2);
+    let until = Instant::now() + Duration::from_secs(1);
     let appending = journal.append_all(&events, Some(until));
-    let stored = while_nothing_is_answered(server, appending).await;
+    let stored = while_unresponsive(server, appending).await;
     assert_eq!(stored.unwrap(), 2);
 }
 
@@ -460,21 +430,17 @@ async fn a_group_lost_in_a_broker_crash_is_stored_after_the_restart() {
     let mut world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     let events = firsts(WRITERS);
-    let World::One { server, .. } = &mut world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server_mut();
     server.pause();
     let appending = tokio::spawn({
         let (journal, events) = (Arc::clone(&journal), events.clone());
         async move { append_at_once(&*journal, &events).await }
     });
-    gathered().await;
+    settle().await;
     server.kill9().await;
     server.restart().await;
-    let answers = soon(appending).await.unwrap();
-    for (event, answer) in events.iter().zip(answers) {
-        stored(&*journal, event, answer.unwrap()).await;
-    }
+    let results = soon(appending).await.unwrap();
+    all_stored(&*journal, &events, results).await;
     let last = journal.last_sequence(journal.streams()[0]).await.unwrap();
     assert_eq!(last, WRITERS as u64);
 }
@@ -483,13 +449,10 @@ async fn a_group_lost_in_a_broker_crash_is_stored_after_the_restart() {
 async fn a_lone_append_is_sent_immediately_without_a_group() {
     const APPENDS: usize = 200;
     let world = World::one_server_that_fsyncs(1).await;
-    let World::One { server, count, .. } = &world else {
-        panic!("this test requires a single server");
-    };
-    let plain = crate::world::connect(&server.url(), *count).await;
-    let gathering = world.journal().await;
+    let plain = connect(&world.server().url(), count(1)).await;
+    let grouping = world.journal().await;
     let mut took = Vec::new();
-    for journal in [&plain, &gathering] {
+    for journal in [&plain, &grouping] {
         let began = Instant::now();
         for event in history(&execution(), APPENDS) {
             journal.append(&event).await.unwrap();
@@ -509,28 +472,24 @@ async fn a_lone_append_is_sent_immediately_without_a_group() {
 #[tokio::test]
 async fn appends_queued_during_shutdown_are_stored_and_acknowledged() {
     let world = World::one_server_that_fsyncs(1).await;
-    let World::One { server, .. } = &world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server();
     let (journal, reader) = (world.journal().await, world.journal().await);
     server.pause();
-    let first = gathering(&journal, &firsts(1));
-    gathered().await;
+    let first = start_appends(&journal, &firsts(1)).await;
     let events = firsts(WRITERS);
-    let appends = gathering(&journal, &events);
-    gathered().await;
+    let appends = start_appends(&journal, &events).await;
     let closing = tokio::spawn({
         let journal = Arc::clone(&journal);
         async move { journal.close().await }
     });
-    gathered().await;
+    settle().await;
     server.resume();
     soon(closing).await.unwrap();
-    for answer in soon(join_all(first)).await {
-        answer.unwrap().unwrap();
+    for result in soon(join_all(first)).await {
+        result.unwrap().unwrap();
     }
-    for (event, answer) in events.iter().zip(soon(join_all(appends)).await) {
-        stored(&*reader, event, answer.unwrap().unwrap()).await;
+    for (event, result) in events.iter().zip(soon(join_all(appends)).await) {
+        stored(&*reader, event, result.unwrap().unwrap()).await;
     }
     assert_eq!(batches(&world).await, [WRITERS]);
     // An append after the journal is closed returns an error.
@@ -540,18 +499,14 @@ async fn appends_queued_during_shutdown_are_stored_and_acknowledged() {
 #[tokio::test]
 async fn appends_queued_during_shutdown_fail_if_the_broker_is_unresponsive() {
     let world = World::one_server_that_fsyncs(1).await;
-    let World::One { server, .. } = &world else {
-        panic!("this test requires a single server");
-    };
+    let server = world.server();
     let journal = world.journal().await;
     server.pause();
-    let first = gathering(&journal, &firsts(1));
-    gathered().await;
-    let appends = gathering(&journal, &firsts(WRITERS));
-    gathered().await;
+    let first = start_appends(&journal, &firsts(1)).await;
+    let appends = start_appends(&journal, &firsts(WRITERS)).await;
     soon(journal.close()).await;
-    for answer in soon(join_all(first.into_iter().chain(appends))).await {
-        answer.unwrap().unwrap_err();
+    for result in soon(join_all(first.into_iter().chain(appends))).await {
+        result.unwrap().unwrap_err();
     }
     server.resume();
 }
@@ -559,28 +514,24 @@ async fn appends_queued_during_shutdown_fail_if_the_broker_is_unresponsive() {
 #[tokio::test]
 async fn the_metrics_callback_is_called_only_for_groups() {
     let world = World::one_server_that_fsyncs(1).await;
-    let World::One { server, count, .. } = &world else {
-        panic!("this test requires a single server");
-    };
-    let options = ConnectOptions::new(server.url(), "counted")
-        .streams(*count)
+    let options = ConnectOptions::new(world.server().url(), "counted")
+        .streams(count(1))
         .durability(Durability::Disk);
     let journal = JetStreamJournal::connect(&options).await.unwrap();
-    let told = Arc::new(Mutex::new(Vec::new()));
+    let observed = Arc::new(Mutex::new(Vec::new()));
     journal.observe_group_commits({
-        let told = Arc::clone(&told);
-        move |events, fate| told.lock().unwrap().push((events, fate))
+        let observed = Arc::clone(&observed);
+        move |events, outcome| observed.lock().unwrap().push((events, outcome))
     });
     let events = firsts(WRITERS);
     journal.append(&events[0]).await.unwrap();
     for events in [&events[..], &firsts(WRITERS), &firsts(2)] {
-        let answers = append_at_once(&journal, events).await;
-        assert!(answers.iter().all(Result::is_ok));
+        append_successfully(&journal, events).await;
     }
     let writers = u32::try_from(WRITERS).unwrap();
     let expected = [
         (writers, CommitOutcome::Rejected),
         (writers, CommitOutcome::Stored),
     ];
-    assert_eq!(*told.lock().unwrap(), expected);
+    assert_eq!(*observed.lock().unwrap(), expected);
 }

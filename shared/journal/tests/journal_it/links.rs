@@ -30,7 +30,7 @@ async fn service(url: String) -> JetStreamJournal {
     JetStreamJournal::connect(&options).await.unwrap()
 }
 
-fn question(subject: &str, timeout: Duration) -> Request {
+fn empty_request(subject: &str, timeout: Duration) -> Request {
     Request {
         subject: subject.to_owned(),
         headers: Vec::new(),
@@ -42,9 +42,8 @@ fn question(subject: &str, timeout: Duration) -> Request {
 
 #[tokio::test]
 async fn the_client_fails_over_from_an_unresponsive_broker() {
-    let World::One { server, .. } = World::one_server(1).await else {
-        panic!("this test requires a single server");
-    };
+    let world = World::one_server(1).await;
+    let server = world.server();
     let wires = [
         Relay::start(&server.url()).await,
         Relay::start(&server.url()).await,
@@ -71,7 +70,7 @@ async fn the_broker_disconnects_an_unresponsive_worker() {
     let subject = skill_subject(&acme(), SKILL);
     let _answering = worker.respond(&subject, |_, _| b"done".to_vec()).await;
     let executor = connect(&server, "executor").await;
-    let call = question(&subject, Duration::from_millis(500));
+    let call = empty_request(&subject, Duration::from_millis(500));
     while executor.request(call.clone()).await.is_err() {}
 
     wire.stall();
@@ -97,7 +96,7 @@ async fn the_caller_is_notified_when_a_worker_reconnects() {
     let subject = skill_subject(&acme(), SKILL);
     let _answering = worker.respond(&subject, |_, _| b"done".to_vec()).await;
     let executor = connect(&server, "executor").await;
-    let call = question(&subject, Duration::from_secs(1));
+    let call = empty_request(&subject, Duration::from_secs(1));
     while executor.request(call.clone()).await.is_err() {}
 
     let lost = executor.response_lost(&subject);
@@ -124,23 +123,22 @@ async fn the_caller_is_notified_when_a_worker_reconnects() {
 #[tokio::test]
 async fn an_endpoint_that_stops_loses_no_request() {
     const ROUNDS: usize = 30;
-    let World::One { server, .. } = World::one_server(1).await else {
-        panic!("this test requires a single server");
-    };
+    let world = World::one_server(1).await;
+    let server = world.server();
     let wire = Relay::start(&server.url()).await;
     wire.delay(Duration::from_millis(2));
     let serving = service(wire.url()).await;
-    let asker = Arc::new(service(server.url()).await);
+    let requester = Arc::new(service(server.url()).await);
     let mut answered = 0;
     for round in 0..ROUNDS {
         let subject = format!("cp.api.stopping.{round}");
         let mut requests = serving.serve(&subject, "queue").await.unwrap();
-        let mut asking = JoinSet::new();
-        let call = question(&subject, Duration::from_secs(5));
+        let mut in_flight = JoinSet::new();
+        let call = empty_request(&subject, Duration::from_secs(5));
         let calls = async {
             for _ in 0..100 {
-                let (asker, call) = (Arc::clone(&asker), call.clone());
-                asking.spawn(async move { asker.request(call).await });
+                let (requester, call) = (Arc::clone(&requester), call.clone());
+                in_flight.spawn(async move { requester.request(call).await });
                 sleep(Duration::from_micros(100)).await;
             }
         };
@@ -153,8 +151,8 @@ async fn an_endpoint_that_stops_loses_no_request() {
             }
         };
         tokio::join!(calls, answering);
-        while let Some(asked) = asking.join_next().await {
-            match asked.unwrap() {
+        while let Some(result) = in_flight.join_next().await {
+            match result.unwrap() {
                 Ok(_) => answered += 1,
                 Err(RequestError::NoResponders { .. }) => {}
                 Err(error) => panic!("round {round}: {error}"),

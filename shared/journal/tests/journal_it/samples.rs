@@ -79,24 +79,29 @@ pub fn caused(
         tracestate: None,
     };
     let at = Timestamp::from_millis(1_700_000_000_000);
-    seal(
-        aggregate,
-        head,
-        event(name, text),
-        Service::Intake,
-        &cause,
-        at,
-    )
-    .unwrap()
+    let event = event(name, text);
+    seal(aggregate, head, event, Service::Intake, &cause, at).unwrap()
 }
 
 /// Returns a hash-chained history of `count` events.
 pub fn history(aggregate: &AggregateId, count: usize) -> Vec<Envelope> {
-    let mut head = None;
-    let mut envelopes = Vec::new();
-    for number in 0..count {
-        let kind = KINDS[number % KINDS.len()];
-        let (envelope, recorded) = sealed(aggregate, head.as_ref(), kind, &number.to_string());
+    let events = (0..count).map(|number| (KINDS[number % KINDS.len()], number.to_string()));
+    chain(aggregate, events)
+}
+
+/// Returns a hash-chained history with one event for each text size, in bytes.
+pub fn sized_history(aggregate: &AggregateId, sizes: &[usize]) -> Vec<Envelope> {
+    let event = |size: &usize| (EventName::Paused, "x".repeat(*size));
+    chain(aggregate, sizes.iter().map(event))
+}
+
+fn chain(
+    aggregate: &AggregateId,
+    events: impl Iterator<Item = (EventName, String)>,
+) -> Vec<Envelope> {
+    let (mut head, mut envelopes) = (None, Vec::new());
+    for (kind, text) in events {
+        let (envelope, recorded) = sealed(aggregate, head.as_ref(), kind, &text);
         head = Some(recorded.head());
         envelopes.push(envelope);
     }

@@ -9,28 +9,29 @@ use journal::{history::ReadConsistency, tail::Scope};
 
 use crate::{
     archiver::{STREAM, archiver_of, run, written},
-    archiving::{paged, write_on},
-    samples::{execution, history, sealed},
+    archiving::append_filler,
+    samples::{append_each, execution, history, sealed, sized_history},
+    stored::{load_pages, load_positions, next_positions, positions_of, tail_all},
     world::{WINDOW, World, soon},
 };
 
-/// Returns the subjects of all API requests that the broker receives during `doing`.
-async fn asked(world: &World, doing: impl Future<Output = ()>) -> Vec<String> {
+/// Returns the subjects of all API requests that the broker receives during `action`.
+async fn api_requests(world: &World, action: impl Future<Output = ()>) -> Vec<String> {
     let client = world.raw_client().await.unwrap();
     let mut requests = client.subscribe("$JS.API.>").await.unwrap();
     let [begin, end] = ["THE_BEGINNING", "THE_END"].map(|it| format!("$JS.API.STREAM.INFO.{it}"));
     // The response to this request proves that the broker has registered the subscription.
     let _ = client.request(begin.clone(), "".into()).await.unwrap();
-    doing.await;
+    action.await;
     let _ = client.request(end.clone(), "".into()).await.unwrap();
-    let mut asked = Vec::new();
+    let mut subjects = Vec::new();
     loop {
         let subject = soon(requests.next()).await.unwrap().subject.to_string();
         if subject == end {
-            assert_eq!(asked.first(), Some(&begin));
-            return asked.split_off(1);
+            assert_eq!(subjects.first(), Some(&begin));
+            return subjects.split_off(1);
         }
-        asked.push(subject);
+        subjects.push(subject);
     }
 }
 
@@ -44,18 +45,13 @@ async fn live_events_are_read_without_querying_the_archive() {
     let journal = world.journal().await;
     let aggregate = execution();
     let events = history(&aggregate, 3);
-    let requests = asked(&world, async {
+    let requests = api_requests(&world, async {
         for envelope in &events {
             journal.append(envelope).await.unwrap();
         }
-        journal
-            .load(&aggregate, ReadConsistency::Nearest)
-            .await
-            .unwrap();
-        journal
-            .load(&aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
+        for read in [ReadConsistency::Nearest, ReadConsistency::Confirmed] {
+            journal.load(&aggregate, read).await.unwrap();
+        }
         journal.page(&aggregate, None).await.unwrap();
         let (position, head) = journal.head(&aggregate).await.unwrap().unwrap();
         journal.page(&aggregate, Some(&head)).await.unwrap();
@@ -99,7 +95,7 @@ async fn live_events_are_read_without_querying_the_archive() {
     // Reading an archived aggregate takes only two more requests: one for the list of parts, and one for the
     // part.
     let old = all[0].0.clone();
-    let requests = asked(&world, async {
+    let requests = api_requests(&world, async {
         journal.load(&old, ReadConsistency::Nearest).await.unwrap();
     });
     let info = "$JS.API.STREAM.INFO.CONTROL_PLANE_ARCHIVE";
@@ -118,20 +114,12 @@ async fn a_tail_that_falls_behind_a_purge_misses_nothing() {
     let of_one = journal.tail(&beginning, Scope::Aggregate(aggregate.clone()));
     let mut tails = [everything.unwrap(), of_one.await.unwrap()];
     // More data than the tail and its connection can buffer for a reader that pauses.
-    let text = "x".repeat(200_000);
-    let (mut head, mut written) = (None, Vec::new());
-    for _ in 0..400 {
-        let (envelope, recorded) = sealed(&aggregate, head.as_ref(), EventName::Paused, &text);
-        written.push(journal.append(&envelope).await.unwrap());
-        head = Some(recorded.head());
-    }
-    write_on(&*journal, STREAM, 17).await;
+    let written = append_each(&*journal, &sized_history(&aggregate, &[200_000; 400])).await;
+    append_filler(&*journal, STREAM, 17).await;
     let archiver = archiver_of(&world).await;
     assert!(run(&archiver).await >= written[399].sequence);
     for tail in &mut tails {
-        for position in &written {
-            assert_eq!(soon(tail.next()).await.position, *position);
-        }
+        assert_eq!(next_positions(&mut **tail, written.len()).await, written);
     }
 }
 
@@ -147,13 +135,9 @@ async fn reading_during_a_purge_returns_complete_histories() {
             let journal = world.journal().await;
             for round in 0..4 {
                 for (aggregate, positions) in all.iter().skip((reader + round) % 3) {
-                    let loaded = journal
-                        .load(aggregate, ReadConsistency::Confirmed)
-                        .await
-                        .unwrap();
-                    let loaded: Vec<_> = loaded.into_iter().map(|(position, _)| position).collect();
-                    assert_eq!(loaded, *positions);
-                    assert_eq!(paged(&*journal, aggregate).await, *positions);
+                    assert_eq!(load_positions(&*journal, aggregate).await, *positions);
+                    let (paged, _) = load_pages(&*journal, aggregate).await;
+                    assert_eq!(positions_of(&paged), *positions);
                 }
             }
         }
@@ -164,9 +148,8 @@ async fn reading_during_a_purge_returns_complete_histories() {
     };
     let (purged, _) = tokio::join!(archiving, join_all(readers));
     assert_eq!(purged, 24 * WINDOW.get());
-    let beginning = Positions::start();
     let journal = world.journal().await;
-    let mut tail = journal.tail(&beginning, Scope::Everything).await.unwrap();
+    let mut tail = tail_all(&*journal).await;
     for sequence in 1..=purged {
         assert_eq!(soon(tail.next()).await.position.sequence, sequence);
     }

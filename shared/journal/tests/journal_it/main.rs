@@ -11,52 +11,35 @@
     reason = "tests need no deterministic IDs or timestamps"
 )]
 
-#[path = "journal_it/appending.rs"]
 mod appending;
-#[path = "journal_it/archiver.rs"]
 mod archiver;
-#[path = "journal_it/archiving.rs"]
 mod archiving;
-#[path = "journal_it/broker_permissions.rs"]
 mod broker_permissions;
-#[path = "journal_it/callers.rs"]
 mod callers;
-#[path = "journal_it/consumers.rs"]
 mod consumers;
-#[path = "journal_it/consuming.rs"]
 mod consuming;
-#[path = "journal_it/crashes.rs"]
 mod crashes;
-#[path = "journal_it/faults.rs"]
-mod faults;
-#[path = "journal_it/following.rs"]
-mod following;
-#[path = "journal_it/grouping.rs"]
-mod grouping;
-#[path = "journal_it/lagging.rs"]
-mod lagging;
-#[path = "journal_it/links.rs"]
-mod links;
-#[path = "journal_it/placing.rs"]
-mod placing;
-// Private modules are included here, because the library has no test binary of its own.
-#[path = "journal_it/durable_timers.rs"]
 mod durable_timers;
-#[path = "journal_it/latest.rs"]
+mod faults;
+mod following;
+mod grouping;
+mod lagging;
 mod latest;
-#[path = "../src/jetstream/suspend.rs"]
-mod pulse;
-#[path = "journal_it/samples.rs"]
+mod links;
+mod placing;
 mod samples;
-#[path = "journal_it/starting.rs"]
+mod servers;
 mod starting;
-#[path = "journal_it/tiers.rs"]
+mod stored;
 mod tiers;
-#[allow(dead_code, reason = "the library uses all of it")]
-#[path = "../src/jetstream/versions.rs"]
-mod versions;
-#[path = "journal_it/world.rs"]
 mod world;
+
+// Private modules are included here, because the library has no test binary of its own.
+#[path = "../../src/jetstream/suspend.rs"]
+mod pulse;
+#[allow(dead_code, reason = "the library uses all of it")]
+#[path = "../../src/jetstream/versions.rs"]
+mod versions;
 
 macro_rules! conform {
     ($($cases:tt)+) => {
@@ -175,10 +158,10 @@ conform! {
         a_timer_fires_once_and_is_gone_when_acknowledged
         a_timer_for_the_end_of_time_waits
         arming_again_replaces
-        a_timer_that_is_to_stay_is_not_put_off
+        a_timer_with_keep_existing_is_not_postponed
         a_timer_of_the_past_fires_at_once
         executions_are_found_by_the_timers_that_they_wait_for
-        a_timer_fires_when_so_much_time_has_passed
+        a_timer_fires_after_its_relative_delay
         a_timer_wakes_only_its_service
-        a_turn_is_heard_by_all_who_listen;
+        a_turn_reaches_every_listener;
 }
